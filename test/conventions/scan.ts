@@ -22,7 +22,7 @@ function walk(folder: string, name: RegExp, found: SourceFile[]): void {
   for (const entry of listing(folder)) {
     const path = join(folder, entry.name);
     if (entry.isDirectory()) {
-      if (entry.name !== "node_modules" && entry.name !== ".git") walk(path, name, found);
+      if (!["node_modules", ".git", "dist"].includes(entry.name)) walk(path, name, found);
     } else if (name.test(entry.name)) {
       found.push({ path: relative(ROOT, path), text: readFileSync(path, "utf8") });
     }
