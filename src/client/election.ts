@@ -4,7 +4,7 @@ import { compare } from "./compare.ts";
 import { ClientError, CompactedError } from "./error.ts";
 import type { KeyValue } from "./key-value.ts";
 import type { KeptLease } from "./lease.ts";
-import { anySignal, causeOf, release, releaseQuietly, TTL_SECONDS } from "./lock.ts";
+import { anySignal, causeOf, releaseQuietly, TTL_SECONDS } from "./lock.ts";
 import { op } from "./op.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
 import { awaitPredecessors, type QueueEntry, enqueue } from "./queue.ts";
@@ -55,7 +55,7 @@ export class Leadership implements AsyncDisposable {
 
   /** Ends the leadership, so that the next candidate leads. */
   async resign(): Promise<void> {
-    await release(this.#client, this.#lease, this.#entry);
+    await this.#lease.revoke();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -81,14 +81,13 @@ export class Election {
   ): Promise<Leadership> {
     const lease = await this.#client.leases.keep(this.#ttl, { signal: options.signal });
     const signal = anySignal(lease.lost, options.signal);
-    let entry: QueueEntry | null = null;
     try {
-      entry = await enqueue(this.#client, this.#name, lease.id, value, signal);
+      const entry = await enqueue(this.#client, this.#name, lease.id, value, signal);
       await awaitPredecessors(this.#client, entry, signal);
       signal.throwIfAborted();
       return new Leadership(this.#client, lease, entry);
     } catch (thrown) {
-      await releaseQuietly(this.#client, lease, entry);
+      await releaseQuietly(lease);
       throw causeOf(thrown, lease);
     }
   }

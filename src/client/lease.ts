@@ -6,7 +6,7 @@ import { deferred } from "../base/deferred.ts";
 import type { Calls } from "./calls.ts";
 import { ClientError } from "./error.ts";
 import { KeepAlive } from "./keep-alive.ts";
-import { isStreamRetryable } from "./retry.ts";
+import { isStreamRetryable, REPEATABLE } from "./retry.ts";
 import type { CallOptions } from "./time.ts";
 
 export interface GrantOptions extends CallOptions {
@@ -40,12 +40,12 @@ export class KeptLease implements AsyncDisposable {
   readonly ttl: number;
   /** Aborted when the lease is lost, revoked or abandoned. `reason` has the error. */
   readonly lost: AbortSignal;
-  readonly #leases: Leases;
+  readonly #calls: Calls;
   readonly #controller: AbortController;
   readonly #release: () => void;
 
   constructor(
-    leases: Leases,
+    calls: Calls,
     granted: GrantedLease,
     controller: AbortController,
     release: () => void,
@@ -53,7 +53,7 @@ export class KeptLease implements AsyncDisposable {
     this.id = granted.id;
     this.ttl = granted.ttl;
     this.lost = controller.signal;
-    this.#leases = leases;
+    this.#calls = calls;
     this.#controller = controller;
     this.#release = release;
   }
@@ -62,7 +62,7 @@ export class KeptLease implements AsyncDisposable {
   async revoke(options: CallOptions = {}): Promise<void> {
     this.abandon();
     try {
-      await this.#leases.revoke(this.id, options);
+      await this.#calls.unary(LeaseService.leaseRevoke, { id: this.id }, REPEATABLE, options);
     } catch (thrown) {
       if (!(thrown instanceof ClientError && thrown.is("leaseNotFound"))) throw thrown;
     }
@@ -91,7 +91,9 @@ export class Leases {
   /** Creates a lease that ends after `ttl` seconds unless it is renewed. */
   async grant(ttl: number, options: GrantOptions = {}): Promise<GrantedLease> {
     const request = { ttl, id: options.id ?? 0n };
-    const response = await this.#calls.unary(LeaseService.leaseGrant, request, "write", options);
+    // If the server chooses the id, a lost response leaves only a lease without keys, which expires.
+    const kind = request.id === 0n ? REPEATABLE : "write";
+    const response = await this.#calls.unary(LeaseService.leaseGrant, request, kind, options);
     return { id: response.id, ttl: response.ttl };
   }
 
@@ -156,7 +158,9 @@ export class Leases {
       // An error that the caller's function throws must not stop the renewal of other leases.
       queueMicrotask(() => options.onLost?.(error));
     });
-    return new KeptLease(this, granted, controller, () => this.#keepAlive.remove(granted.id));
+    return new KeptLease(this.#calls, granted, controller, () =>
+      this.#keepAlive.remove(granted.id),
+    );
   }
 
   /** Returns null if the stream broke, and another one should be tried. */

@@ -4,7 +4,7 @@
  */
 import { ClientError } from "./error.ts";
 import type { KeptLease } from "./lease.ts";
-import { assertHeld, awaitPredecessors, dequeue, type QueueEntry, enqueue } from "./queue.ts";
+import { assertHeld, awaitPredecessors, type QueueEntry, enqueue } from "./queue.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
 
 export interface LockOptions {
@@ -18,12 +18,10 @@ export const TTL_SECONDS = 10;
 
 /** A lock that is held. */
 export class Lock implements AsyncDisposable {
-  readonly #client: CoordinationClient;
   readonly #lease: KeptLease;
   readonly #entry: QueueEntry;
 
-  constructor(client: CoordinationClient, lease: KeptLease, entry: QueueEntry) {
-    this.#client = client;
+  constructor(lease: KeptLease, entry: QueueEntry) {
     this.#lease = lease;
     this.#entry = entry;
   }
@@ -44,7 +42,7 @@ export class Lock implements AsyncDisposable {
   }
 
   async unlock(): Promise<void> {
-    await release(this.#client, this.#lease, this.#entry);
+    await this.#lease.revoke();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -59,14 +57,13 @@ export async function lock(
 ): Promise<Lock> {
   const lease = await client.leases.keep(options.ttl ?? TTL_SECONDS, { signal: options.signal });
   const signal = anySignal(lease.lost, options.signal);
-  let entry: QueueEntry | null = null;
   try {
-    entry = await enqueue(client, name, lease.id, "", signal);
+    const entry = await enqueue(client, name, lease.id, "", signal);
     await awaitPredecessors(client, entry, signal);
     await assertHeld(client, entry, signal);
-    return new Lock(client, lease, entry);
+    return new Lock(lease, entry);
   } catch (thrown) {
-    await releaseQuietly(client, lease, entry);
+    await releaseQuietly(lease);
     throw causeOf(thrown, lease);
   }
 }
@@ -79,44 +76,25 @@ export async function tryLock(
 ): Promise<Lock | null> {
   const lease = await client.leases.keep(options.ttl ?? TTL_SECONDS, { signal: options.signal });
   const signal = anySignal(lease.lost, options.signal);
-  let entry: QueueEntry | null = null;
   try {
-    entry = await enqueue(client, name, lease.id, "", signal);
+    const entry = await enqueue(client, name, lease.id, "", signal);
     const first = await client.kv.range(
       { prefix: entry.prefix },
       { limit: 1, sort: { by: "create" }, keysOnly: true, signal },
     );
-    if (first.rows[0]?.createRevision === entry.revision) return new Lock(client, lease, entry);
-    await releaseQuietly(client, lease, entry);
+    if (first.rows[0]?.createRevision === entry.revision) return new Lock(lease, entry);
+    await releaseQuietly(lease);
     return null;
   } catch (thrown) {
-    await releaseQuietly(client, lease, entry);
+    await releaseQuietly(lease);
     throw thrown;
   }
 }
 
-/** Deletes the key, then the lease. If one of the two fails, the other still releases the lock. */
-export async function release(
-  client: CoordinationClient,
-  lease: KeptLease,
-  entry: QueueEntry,
-): Promise<void> {
+/** Leaves the queue. Ignores errors, because the caller reports another one. */
+export async function releaseQuietly(lease: KeptLease): Promise<void> {
   try {
-    await dequeue(client, entry);
-  } finally {
     await lease.revoke();
-  }
-}
-
-/** Like `release`, but ignores errors, because the caller reports another one. */
-export async function releaseQuietly(
-  client: CoordinationClient,
-  lease: KeptLease,
-  entry: QueueEntry | null,
-): Promise<void> {
-  try {
-    if (entry === null) await lease.revoke();
-    else await release(client, lease, entry);
   } catch {
     // The lease is no longer renewed, so the key is deleted when it expires.
   }

@@ -80,15 +80,6 @@ export async function assertHeld(
   throw new ClientError("aborted", API_ERRORS.lockSessionExpired.text);
 }
 
-/** Deletes the key, if it still belongs to this entry. */
-export async function dequeue(client: CoordinationClient, entry: QueueEntry): Promise<void> {
-  await client.kv
-    .txn()
-    .if(compare.createRevision(entry.key, "=", entry.revision))
-    .do(op.delete(entry.key))
-    .commit();
-}
-
 async function awaitDeletion(
   client: CoordinationClient,
   key: string,

@@ -8,6 +8,9 @@ import type { ErrorCode } from "../base/errors.ts";
 /** A "local" call is a read that a member answers without the leader. */
 export type CallKind = "read" | "local" | "write";
 
+/** A write that does no harm if it is applied twice is repeated like a read. */
+export const REPEATABLE: CallKind = "read";
+
 /** The failure of one attempt. */
 export interface Failure {
   readonly code: ErrorCode;

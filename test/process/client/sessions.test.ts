@@ -1,6 +1,7 @@
 /** Leases, locks and elections with one member, through a proxy that can break the connections. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../support/cluster.ts";
 import { scrape } from "../../support/scrape.ts";
 import { until } from "../../support/tools.ts";
@@ -130,6 +131,24 @@ describe("client.lock", () => {
       "a later holder has a greater revision",
     );
     assert.equal(await client.kv.count({ prefix: "mutex/" }), 0);
+  });
+
+  it("is taken and released although the connection breaks during each of the two calls", async () => {
+    async function interrupted<T>(call: () => Promise<T>): Promise<T> {
+      // After a recent response, the client sends the call without a probe.
+      await client.kv.get("warm");
+      proxy.silence();
+      const [result] = await Promise.all([call(), sleep(100).then(() => proxy.restore())]);
+      return result;
+    }
+    const lock = await interrupted(() => client.lock("door"));
+    assert.equal(await client.kv.count({ prefix: "door/" }), 1);
+    await interrupted(() => lock.unlock());
+    assert.equal(await client.kv.count({ prefix: "door/" }), 0);
+
+    const lease = await client.leases.keep(60);
+    await interrupted(() => lease.revoke());
+    assert.equal((await client.leases.timeToLive(lease.id)).ttl, -1);
   });
 
   it("leaves no key behind if a waiting client gives up", async () => {
