@@ -2,10 +2,11 @@
  * Reads and checks `<boot-dir>/<name>.json`, the file with which an operator controls a member. It may be replaced at
  * any time, also through a symbolic link to one of its parent directories.
  */
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { BootFence, BootFile, BootMode, BootTicket } from "../../src/api/boot.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { decodeText } from "../../src/base/text.ts";
+import { codeOf, rereadUserBytes } from "../../src/base/user-file.ts";
 import { parseInitialCluster } from "../config/initial-cluster.ts";
 
 /** Does not allow a member on an empty disk, and stops none on a disk with data. */
@@ -22,15 +23,12 @@ export function bootFilePath(directory: string, name: string): string {
 
 /** An absent file counts as an empty one. Rejects with "configuration", naming file and field. */
 export async function readBootFile(path: string): Promise<BootFile> {
-  let text: string;
   try {
-    text = await readFile(path, "utf8");
+    return parseBootFile(path, decodeText(path, await rereadUserBytes(path)));
   } catch (error) {
-    const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
-    if (code === "ENOENT") return EMPTY_BOOT_FILE;
-    throw new QuorateError("configuration", `${path} cannot be read (${code})`, error);
+    if (error instanceof QuorateError && codeOf(error.cause) === "ENOENT") return EMPTY_BOOT_FILE;
+    throw error;
   }
-  return parseBootFile(path, text);
 }
 
 /** Throws "configuration", naming file and field. Ignores unknown fields, which a later release may have added. */

@@ -1,7 +1,7 @@
 /** `--auth-token`: which tokens users get after they have given their password. */
-import { readFileSync } from "node:fs";
 import { JWT_METHODS, JwtTokens } from "../../src/auth/jwt.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { readUserBytes, readUserPem } from "../../src/base/user-file.ts";
 import { parseDuration } from "./duration.ts";
 import { throwConfigError, type FlagReader } from "./flag-reader.ts";
 
@@ -95,8 +95,8 @@ export type TokenScheme =
 export function openTokens(options: AuthTokenOptions): TokenScheme {
   if (options.kind === "simple") return options;
   const { method, ttlMs } = options;
-  const publicKey = readKey("pub-key", options.publicKey);
-  const privateKey = readKey("priv-key", options.privateKey);
+  const publicKey = readKey(method, "pub-key", options.publicKey);
+  const privateKey = readKey(method, "priv-key", options.privateKey);
   try {
     return { kind: "jwt", jwt: new JwtTokens({ method, ttlMs, publicKey, privateKey }) };
   } catch (error) {
@@ -105,15 +105,9 @@ export function openTokens(options: AuthTokenOptions): TokenScheme {
   }
 }
 
-function readKey(name: string, path: string | null): Uint8Array | null {
+/** The secret of an HS method is every byte of its file, as in etcd: other members and issuers sign with the same bytes. */
+function readKey(method: string, name: string, path: string | null): Uint8Array | null {
   if (path === null) return null;
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    throw new QuorateError(
-      "configuration",
-      `--auth-token: the file of ${name}, ${path}, cannot be read: check its path and permissions`,
-      error,
-    );
-  }
+  const read = method.startsWith("HS") ? readUserBytes : readUserPem;
+  return read(path, `--auth-token: the file of ${name}, ${path},`);
 }

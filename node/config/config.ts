@@ -1,7 +1,8 @@
 /** The member's configuration, read and checked once at the start. */
 import { availableParallelism } from "node:os";
-import { readFileSync } from "node:fs";
 import { QuorateError } from "../../src/base/errors.ts";
+import { decodeText } from "../../src/base/text.ts";
+import { readUserBytes } from "../../src/base/user-file.ts";
 import type { HostUrl } from "../../src/base/urls.ts";
 import { readAuth, type AuthConfig } from "./auth-token.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
@@ -13,7 +14,6 @@ import { parseInitialCluster } from "./initial-cluster.ts";
 import { FlagReader, throwConfigError, toPlainUrl } from "./flag-reader.ts";
 import { type MemoryBudgets, readMemoryBudgets } from "./memory.ts";
 import { readSettings, type Settings, type SettingsSource } from "./sources.ts";
-import { decodeText } from "./text-file.ts";
 import { readTlsSettings, type TlsSettings } from "./tls.ts";
 
 export interface Config extends AuthConfig, MemoryBudgets {
@@ -114,14 +114,7 @@ function withPlace(error: unknown, places: Settings["places"]): unknown {
 }
 
 function readConfigFile(path: string): string {
-  let bytes: Uint8Array;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    const reason = error instanceof Error ? `: ${error.message}` : "";
-    throw new QuorateError("configuration", `--config-file=${path} cannot be read${reason}`, error);
-  }
-  return decodeText(path, bytes);
+  return decodeText(path, readUserBytes(path, `--config-file=${path}`));
 }
 
 export function buildConfig(settings: Settings, memoryLimitBytes: number | null = null): Config {

@@ -1,9 +1,10 @@
 /** Reads and checks the TLS files for client connections or for peer connections: certificates, keys, CAs, revocations. */
 import { createPrivateKey, X509Certificate, type KeyObject } from "node:crypto";
-import { readFile } from "node:fs/promises";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import type { TlsInUse } from "../../src/api/boot.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { decodePemFile } from "../../src/base/text.ts";
+import { rereadUserBytes } from "../../src/base/user-file.ts";
 import { decodePem } from "../../src/x509/pem.ts";
 import { readRevocationList } from "../../src/x509/revocation.ts";
 import type { NamedFile, NamedPair, TlsSettings } from "../config/tls.ts";
@@ -36,9 +37,6 @@ export interface Material {
 /** The content of the files, by path. */
 export type FileSet = ReadonlyMap<string, Buffer>;
 
-/** The largest files are revocation lists of large CAs. */
-const FILE_BYTES_MAX = 64 * 1024 * 1024;
-
 export function filesOf(settings: TlsSettings): NamedFile[] {
   const pairs = [settings.pair, settings.clientPair].filter((pair) => pair !== null);
   const single = [settings.trusted, settings.revocations].filter((file) => file !== null);
@@ -48,17 +46,8 @@ export function filesOf(settings: TlsSettings): NamedFile[] {
 /** Rejects with a "configuration" error that names the file and the reason. */
 export async function readFiles(settings: TlsSettings): Promise<FileSet> {
   const files = new Map<string, Buffer>();
-  for (const file of filesOf(settings)) {
-    let content: Buffer;
-    try {
-      content = await readFile(file.path);
-    } catch (error) {
-      const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
-      throw wrong(file, `cannot be read (${code})`, error);
-    }
-    if (content.length > FILE_BYTES_MAX) throw wrong(file, "is too large");
-    files.set(file.path, content);
-  }
+  for (const { flag, path } of filesOf(settings))
+    files.set(path, decodePemFile(await rereadUserBytes(path, `--${flag}=${path}`)));
   return files;
 }
 

@@ -1,8 +1,9 @@
 /** Reads certificates and keys for grpc-js. */
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { type ChannelCredentials, credentials, type VerifyOptions } from "@grpc/grpc-js";
+import { decodePemFile } from "../base/text.ts";
+import { readUserPem } from "../base/user-file.ts";
 import { ClientError } from "./error.ts";
 
 /** PEM as text, as bytes, or in a file. */
@@ -80,14 +81,11 @@ function identityCheck(
 
 function read(pem: Pem | undefined): Buffer | null {
   if (pem === undefined) return null;
-  if (typeof pem === "string") return Buffer.from(pem);
-  if (pem instanceof Uint8Array) return Buffer.from(pem);
+  if (typeof pem === "string" || pem instanceof Uint8Array) return decodePemFile(Buffer.from(pem));
   try {
-    return readFileSync(pem.file);
+    return readUserPem(pem.file);
   } catch (thrown) {
     const why = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new ClientError("configuration", `tls: ${pem.file} cannot be read: ${why}`, {
-      cause: thrown,
-    });
+    throw new ClientError("configuration", `tls: ${why}`, { cause: thrown });
   }
 }

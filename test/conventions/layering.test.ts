@@ -18,6 +18,7 @@ const WATCH = "src/mvcc/watch/";
 /** What a folder or file may import besides itself. Folders end with `/`; everything else is an exact name. */
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
+  "src/base/user-file.ts": ["node:fs", "node:fs/promises"],
   "src/raft/": ["src/base/"],
   "src/wal/": ["src/base/", "src/raft/types.ts", "node:zlib"],
   "src/backend/": ["src/base/", "node:zlib"],

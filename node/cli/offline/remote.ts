@@ -1,5 +1,4 @@
 /** The connection of `quorate snapshot save` to a member. */
-import { readFileSync } from "node:fs";
 import {
   type ChannelCredentials,
   Client,
@@ -13,6 +12,7 @@ import { type SnapshotResponse, snapshotRequest } from "../../../src/api/gen/mai
 import type { MethodSpec } from "../../../src/api/method.ts";
 import { type ErrorCode, QuorateError } from "../../../src/base/errors.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";
+import { readUserPem } from "../../../src/base/user-file.ts";
 import { secureChannel } from "../../../src/client/tls.ts";
 import { type Arguments, type Option, usageError } from "./arguments.ts";
 
@@ -165,19 +165,11 @@ function endpointOf(parsed: Arguments): string {
 function credentialsOf(parsed: Arguments, endpoint: string): ChannelCredentials {
   const [authorities, key, certificate] = ["cacert", "key", "cert"].map((name) => {
     const path = parsed.text(name);
-    return path === null ? null : readBytes(name, path);
+    return path === null ? null : readUserPem(path, `--${name}=${path}`);
   });
   const isTls = endpoint.startsWith("https://") || authorities != null || certificate != null;
   if (!isTls) return credentials.createInsecure();
   if ((key == null) !== (certificate == null))
     throw usageError("--cert and --key go together: add the other");
   return secureChannel(authorities ?? null, key ?? null, certificate ?? null);
-}
-
-function readBytes(flag: string, path: string): Buffer {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    throw new QuorateError("configuration", `--${flag}=${path} cannot be read`, error);
-  }
 }

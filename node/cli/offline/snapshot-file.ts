@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import { QuorateError } from "../../../src/base/errors.ts";
+import { codeOf, isPipe } from "../../../src/base/user-file.ts";
 import type { CommandIo } from "../command-io.ts";
 import { readAt, sourceOf } from "../../etcd-database/file-bytes.ts";
 import { EtcdFile } from "../../etcd-database/import.ts";
@@ -95,10 +96,16 @@ export class SnapshotFile {
 }
 
 async function openFile(path: string): Promise<FileHandle> {
+  if (isPipe(path)) {
+    throw new QuorateError(
+      "configuration",
+      `${path} is a pipe, but a snapshot is not read from start to end: save it to a file first`,
+    );
+  }
   try {
-    return await open(path, "r");
+    return await open(path === "-" ? "/dev/stdin" : path, "r");
   } catch (error) {
-    const code = error instanceof Error && "code" in error ? String(error.code) : "";
+    const code = codeOf(error) ?? "";
     const reason = code === "ENOENT" ? "does not exist" : `cannot be read (${code})`;
     throw new QuorateError("configuration", `${path} ${reason}`, error);
   }

@@ -300,6 +300,7 @@ function kindOf(entry: Entry) {
     isFile: () => entry.kind === "file",
     isDirectory: () => entry.kind === "directory",
     isSocket: () => false,
+    isFIFO: () => false,
   };
 }
 

@@ -1,0 +1,144 @@
+/**
+ * Decodes text as editors and shells save it: UTF-8, or UTF-16 as on Windows, with or without byte-order marks, and with any
+ * line ending. Errors have the code "configuration", begin with `where`, and contain nothing of the text, which may be a secret.
+ */
+import { QuorateError } from "./errors.ts";
+
+type Encoding = "utf-8" | "utf-16le" | "utf-16be";
+
+const NEWLINES: Readonly<Record<Encoding, Buffer>> = {
+  "utf-8": Buffer.from([0x0a]),
+  "utf-16le": Buffer.from([0x0a, 0]),
+  "utf-16be": Buffer.from([0, 0x0a]),
+};
+
+/** Returns the text with line feeds at the ends of lines. Throws if the bytes are not text. */
+export function decodeText(where: string, bytes: Uint8Array): string {
+  const lines = new LineDecoder(where);
+  lines.add(bytes);
+  const found: string[] = [];
+  for (let line = lines.next(); line !== null; line = lines.next()) found.push(line);
+  return [...found, lines.last()].join("\n");
+}
+
+/** Like `decodeText`, but bytes that are not text become U+FFFD. For formats whose parser rejects or ignores those. */
+export function decodeLoosely(bytes: Uint8Array): string {
+  return normalize(new TextDecoder(encodingOf(bytes)).decode(bytes));
+}
+
+/**
+ * Returns PEM as OpenSSL reads it, and anything else, such as DER, unchanged. Tools write comments between the blocks in any
+ * encoding, and `cat` joins two blocks in one line if the first file has no newline at its end.
+ */
+export function decodePemFile(bytes: Uint8Array): Buffer {
+  const text = decodeLoosely(bytes);
+  if (!text.includes("-----BEGIN ")) return Buffer.from(bytes);
+  return Buffer.from(text.replaceAll(/-----\ufeff?-----BEGIN /g, "-----\n-----BEGIN "));
+}
+
+/** A password or a token: the text without the line endings and blank lines after it. Spaces are part of it. */
+export function decodePassword(where: string, bytes: Uint8Array): string {
+  const text = decodeText(where, bytes);
+  const end = text.indexOf("\n", text.trimEnd().length);
+  return end < 0 ? text : text.slice(0, end);
+}
+
+/**
+ * The passwords that may have been set from these bytes, the most likely first. Earlier releases took the bytes as UTF-8 whatever
+ * they were, with or without their last line ending, and what was set then must still log in.
+ */
+export function possiblePasswords(bytes: Uint8Array): readonly string[] {
+  const verbatim = Buffer.from(bytes).toString();
+  const earlier = [verbatim.replace(/\r?\n$/, ""), verbatim];
+  try {
+    return [...new Set([decodePassword("", bytes), ...earlier])];
+  } catch {
+    return [...new Set(earlier)];
+  }
+}
+
+/** Decodes input that arrives in pieces, line by line. It decodes no further than the line that is asked for. */
+export class LineDecoder {
+  readonly #where: string;
+  #encoding: Encoding | null = null;
+  #bytes: Buffer = Buffer.alloc(0);
+  /** So many of the bytes are known to contain no newline. */
+  #searched = 0;
+  /** Lines that were decoded together because carriage returns separate them, the next one last. */
+  #decoded: string[] = [];
+  #number = 0;
+
+  constructor(where: string) {
+    this.#where = where;
+  }
+
+  add(bytes: Uint8Array): void {
+    this.#bytes = Buffer.concat([this.#bytes, bytes]);
+  }
+
+  /** The next line without its ending; null if it is not complete. `isLoose`: as in `decodeLoosely`. */
+  next(isLoose = false): string | null {
+    if (this.#decoded.length === 0) {
+      const end = this.#endOfLine();
+      if (end < 0) return null;
+      this.#decoded = this.#decode(end, isLoose).split("\n").slice(0, -1).reverse();
+    }
+    this.#number++;
+    return this.#decoded.pop() ?? null;
+  }
+
+  /** At the end of the input, once `next` returns null: the text after the last line feed. */
+  last(isLoose = false): string {
+    return this.#decode(this.#bytes.length, isLoose);
+  }
+
+  /** Removes bytes that were not decoded, and returns them as they are. */
+  take(count: number = this.#bytes.length): Buffer {
+    const taken = this.#bytes.subarray(0, count);
+    this.#bytes = this.#bytes.subarray(count);
+    this.#searched = 0;
+    return taken;
+  }
+
+  /** The offset after the next line feed, or -1. */
+  #endOfLine(): number {
+    const bytes = this.#bytes;
+    // Two bytes tell the encoding, but a terminal sends an empty line as one.
+    if (bytes.length >= 2) this.#encoding ??= encodingOf(bytes);
+    const newline = NEWLINES[this.#encoding ?? "utf-8"];
+    let at = bytes.indexOf(newline, this.#searched);
+    while (at >= 0 && at % newline.length !== 0) at = bytes.indexOf(newline, at + 1);
+    if (at >= 0) return at + newline.length;
+    this.#searched = Math.max(0, bytes.length - 1);
+    return -1;
+  }
+
+  #decode(count: number, isLoose: boolean): string {
+    const bytes = this.take(count);
+    const decoder = new TextDecoder(this.#encoding ?? "utf-8", { fatal: !isLoose });
+    try {
+      const text = decoder.decode(bytes);
+      // UTF-32 and binary data often decode without an error.
+      if (isLoose || !text.includes("\0")) return normalize(text);
+    } catch {
+      // See below.
+    }
+    throw new QuorateError(
+      "configuration",
+      `${this.#where} is neither UTF-8 nor UTF-16, see line ${this.#number + 1}: save it as UTF-8`,
+    );
+  }
+}
+
+/** Files that were joined have a mark at the start of each, and those that were converted twice end lines with CR CR LF. */
+function normalize(text: string): string {
+  return text.replaceAll(/\r{0,2}\n|\r/g, "\n").replaceAll(/(?<=^|\n)\ufeff+/g, "");
+}
+
+/** Without a mark, UTF-16 shows by a zero byte next to the first character, which is ASCII in every format that is read. */
+function encodingOf([first, second]: Uint8Array): Encoding {
+  if (first === undefined || second === undefined) return "utf-8";
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
+  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return "utf-16be";
+  return "utf-8";
+}

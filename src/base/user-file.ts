@@ -1,0 +1,121 @@
+/**
+ * Reads the files that users bring. Each may also be a pipe, or standard input under the name `-`. Errors have the code
+ * "configuration" and begin with `where`, such as `--cert-file=server.pem`.
+ */
+import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
+import { readFile, stat } from "node:fs/promises";
+import { QuorateError } from "./errors.ts";
+import { decodePemFile, decodeText } from "./text.ts";
+
+/** The largest files are revocation lists of large CAs. A device such as /dev/urandom has no end. */
+const FILE_BYTES_MAX = 64 * 1024 * 1024;
+const READ_BYTES = 64 * 1024;
+const RETRY_MS = 10;
+
+/** A pipe gives its content once, but certificates, keys and passwords are read again and again. */
+const piped = new Map<number | string, Buffer>();
+
+export function readUserText(path: string, where: string = path): string {
+  return decodeText(where, readUserBytes(path, where));
+}
+
+/** Certificates, keys and revocation lists: see `decodePemFile`. */
+export function readUserPem(path: string, where: string = path): Buffer {
+  return decodePemFile(readUserBytes(path, where));
+}
+
+/** The bytes as they are. Blocks until a pipe ends. */
+export function readUserBytes(path: string, where: string = path): Buffer {
+  const descriptor = descriptorOf(path);
+  const known = piped.get(descriptor ?? path);
+  if (known !== undefined) return known;
+  try {
+    if (!isPipe(path)) return readPath(path === "-" ? "/dev/stdin" : path, where);
+    // A socket, or the pipe of another user, cannot be opened by its name.
+    const bytes = descriptor === null ? readPath(path, where) : readToEnd(descriptor, where);
+    if (bytes.length === 0)
+      throw new QuorateError(
+        "configuration",
+        `${where} is a pipe with nothing in it: the command that writes it failed, or it was read before`,
+      );
+    piped.set(descriptor ?? path, bytes);
+    return bytes;
+  } catch (error) {
+    throw unreadable(where, error);
+  }
+}
+
+/** Like `readUserBytes`, for files that are read again while requests are served: a slow file system does not block those. */
+export async function rereadUserBytes(path: string, where: string = path): Promise<Buffer> {
+  if (descriptorOf(path) !== null || piped.has(path)) return readUserBytes(path, where);
+  try {
+    const stats = await stat(path);
+    const isPlain = stats.isFile() && stats.size <= FILE_BYTES_MAX;
+    return isPlain ? await readFile(path) : readUserBytes(path, where);
+  } catch (error) {
+    throw unreadable(where, error);
+  }
+}
+
+/** Whether the path names something that can be read only once, and only from its start. False if there is nothing. */
+export function isPipe(path: string): boolean {
+  const descriptor = descriptorOf(path);
+  try {
+    const stats = descriptor === null ? statSync(path) : fstatSync(descriptor);
+    return stats.isFIFO() || stats.isSocket() || (descriptor !== null && stats.isCharacterDevice());
+  } catch {
+    // The attempt to open it reports the cause.
+    return false;
+  }
+}
+
+/** The open file that the path stands for, such as 63 for the `/dev/fd/63` of a process substitution; otherwise null. */
+export function descriptorOf(path: string): number | null {
+  if (path === "-" || path === "/dev/stdin") return 0;
+  const digits = /^\/(?:dev|proc\/self)\/fd\/(\d+)$/.exec(path)?.[1];
+  return digits === undefined ? null : Number(digits);
+}
+
+/** Converts an error of the file system, which becomes the cause. Returns other errors as they are. */
+export function unreadable(where: string, error: unknown): unknown {
+  const code = codeOf(error);
+  if (error instanceof QuorateError || code === null) return error;
+  return new QuorateError("configuration", `${where} cannot be read (${code})`, error);
+}
+
+export function codeOf(error: unknown): string | null {
+  return error instanceof Error && "code" in error ? String(error.code) : null;
+}
+
+function readPath(path: string, where: string): Buffer {
+  const descriptor = openSync(path, "r");
+  try {
+    return readToEnd(descriptor, where);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function readToEnd(descriptor: number, where: string): Buffer {
+  const buffer = Buffer.alloc(READ_BYTES);
+  const parts: Buffer[] = [];
+  for (let total = 0; total <= FILE_BYTES_MAX;) {
+    const count = readSome(descriptor, buffer);
+    if (count === 0) return Buffer.concat(parts);
+    parts.push(Buffer.from(buffer.subarray(0, count)));
+    total += count;
+  }
+  throw new QuorateError("configuration", `${where} is too large: the limit is 64 MiB`);
+}
+
+/** Standard input does not block once `process.stdin` was used, or if the parent process left it so. */
+function readSome(descriptor: number, buffer: Buffer): number {
+  for (;;) {
+    try {
+      return readSync(descriptor, buffer);
+    } catch (error) {
+      if (codeOf(error) !== "EAGAIN") throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
+    }
+  }
+}
