@@ -34,6 +34,7 @@ function entryPoints(): string[] {
   return [
     ...started,
     ...Object.values(PACKAGE.bin),
+    ...readTree(["src/client/examples"], /\.mjs$/).map(({ path }) => path),
     "node/main.ts",
     "operator/main.ts",
     "operator/plugin/main.ts",
