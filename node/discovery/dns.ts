@@ -5,7 +5,7 @@ import { dialHost, hostUrl } from "../../src/base/urls.ts";
 import type { Config } from "../config/config.ts";
 import { portOf } from "../config/flag-reader.ts";
 import type { Discovery } from "../config/discovery.ts";
-import { addressesOf } from "../runtime/lookups.ts";
+import { addressesOf } from "../../src/client/lookups.ts";
 
 export interface Dns {
   resolveSrv(name: string): Promise<readonly { readonly name: string; readonly port: number }[]>;

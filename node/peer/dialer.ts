@@ -1,11 +1,14 @@
-/** Connects to other members, with TLS if their URL says so. */
+/**
+ * Connects to other members, with TLS if their URL says so. Never through a proxy: variables that are set for downloads must not
+ * cost a cluster its quorum.
+ */
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect } from "node:tls";
 import type { ChannelCredentials, Client } from "@grpc/grpc-js";
 import { dialHost, hostUrl, parseHostUrl } from "../../src/base/urls.ts";
-import { grpcTarget } from "../../src/client/zone.ts";
+import { addressesOf } from "../../src/client/lookups.ts";
+import { DIRECT, grpcTarget } from "../../src/client/resolver.ts";
 import { isSecure, portOf } from "../config/flag-reader.ts";
-import { addressesOf } from "../runtime/lookups.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import { grpcJs } from "./grpc-js.ts";
 
@@ -66,7 +69,7 @@ export function peerDialer(tls: Credentials): PeerDialer {
       ? peerChannel(tls, url.hostname)
       : grpc.credentials.createInsecure();
     const keepalive = use === "calls" ? KEEPALIVE_OPTIONS : {};
-    return new grpc.Client(target, channel, { ...PEER_CHANNEL_OPTIONS, ...keepalive });
+    return new grpc.Client(target, channel, { ...DIRECT, ...PEER_CHANNEL_OPTIONS, ...keepalive });
   };
 }
 

@@ -1,15 +1,11 @@
 /** Loads @grpc/grpc-js, which only calls to other members need. A cluster of one member saves its six megabytes. */
 import { createRequire } from "node:module";
 import type * as GrpcJs from "@grpc/grpc-js";
-import { shareLookups } from "./grpc-resolver.ts";
 
 let loaded: typeof GrpcJs | null = null;
 
 /** The first call blocks the event loop for tens of milliseconds, so make it before requests depend on it. */
 export function grpcJs(): typeof GrpcJs {
-  if (loaded === null) {
-    loaded = createRequire(import.meta.url)("@grpc/grpc-js") as typeof GrpcJs;
-    shareLookups(loaded);
-  }
+  loaded ??= createRequire(import.meta.url)("@grpc/grpc-js") as typeof GrpcJs;
   return loaded;
 }

@@ -7,7 +7,7 @@ import { plainAddress } from "../../src/grpc/peer.ts";
 import type { SecureSocket } from "../../src/grpc/tls.ts";
 import { toSerial } from "../../src/x509/revocation.ts";
 import type { TlsSettings } from "../config/tls.ts";
-import { addressesOf, namesOf } from "../runtime/lookups.ts";
+import { addressesOf, namesOf } from "../../src/client/lookups.ts";
 
 /** Compares alternative names only, not the common name. A star stands for one label (RFC 6125). */
 const HOST_RULES = {

@@ -268,6 +268,8 @@ export class MemberAdmin implements Admin {
       endpoints: members.map(({ client }) => client),
       ...(tls === null ? {} : { tls: { ...tls, serverName: tls.serverNames } }),
       ...(password === null ? {} : { user: { name: "root", password } }),
+      // The members are in the same Kubernetes cluster.
+      useHttpsProxy: false,
       timeoutMs: CALL_MS,
       attemptTimeoutMs: ATTEMPT_MS,
     });

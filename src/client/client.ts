@@ -62,6 +62,8 @@ export interface ClientOptions {
   readonly endpoints: readonly string[];
   /** Used for `https` endpoints and for those without a scheme. */
   readonly tls?: TlsOptions | undefined;
+  /** False if `HTTPS_PROXY` is meant for other connections of the program. The default is true, as in etcd's client. */
+  readonly useHttpsProxy?: boolean | undefined;
   /** Needed if authentication is enabled in the cluster. */
   readonly user?: UserPassword | undefined;
   /** A JSON Web Token that the cluster accepts, instead of `user`. */
@@ -92,6 +94,7 @@ export class Client implements AsyncDisposable {
   readonly #calls: Calls;
   readonly #closer = new AbortController();
   readonly #defaults: CallDefaults;
+  readonly #useHttpsProxy: boolean;
   #tls: TlsOptions | null;
 
   /** Starts to connect. Throws a "configuration" error for invalid options. */
@@ -108,6 +111,7 @@ export class Client implements AsyncDisposable {
         );
     }
     this.#tls = options.tls ?? null;
+    this.#useHttpsProxy = options.useHttpsProxy ?? true;
     this.#endpoints = new Endpoints(options.endpoints, this.#settings());
     const { user = null, token } = options;
     const identity = token === undefined ? user : { token };
@@ -197,6 +201,7 @@ export class Client implements AsyncDisposable {
     return {
       credentials: this.#tls === null ? null : readCredentials(this.#tls),
       serverName: [this.#tls?.serverName ?? []].flat()[0] ?? null,
+      useHttpsProxy: this.#useHttpsProxy,
       dialTimeoutMs: attemptTimeoutMs,
       probeTimeoutMs,
       silenceMs: attemptTimeoutMs,

@@ -9,18 +9,18 @@ import {
   type ServiceError,
   connectivityState,
   credentials,
-  experimental,
   status,
 } from "@grpc/grpc-js";
 import { Health } from "../api/gen/methods.ts";
-import { ClientError } from "./error.ts";
-import { grpcTarget } from "./zone.ts";
+import { type Route, routeTo } from "./route.ts";
 
 export interface EndpointSettings {
   /** Null for plaintext, or for the default CAs if the endpoint is an `https` URL. */
   readonly credentials: ChannelCredentials | null;
   /** The name that the member's certificate must contain; null for the endpoint's host. */
   readonly serverName: string | null;
+  /** False if `HTTPS_PROXY` does not apply. */
+  readonly useHttpsProxy: boolean;
   /** After this time a connection attempt is abandoned and a new one starts, in milliseconds. */
   readonly dialTimeoutMs: number;
   /** Timeout of a health check, in milliseconds. */
@@ -29,7 +29,6 @@ export interface EndpointSettings {
   readonly silenceMs: number;
 }
 
-const DEFAULT_PORT = 2379;
 /** After a failure, other endpoints are preferred for this time. It doubles with each further failure. */
 const BACKOFF_FIRST_MS = 100;
 const BACKOFF_MAX_MS = 5_000;
@@ -38,34 +37,12 @@ const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.min_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 1_000,
-  // A member may get another address under the same name.
-  "grpc.dns_min_time_between_resolutions_ms": 1_000,
   "grpc.max_receive_message_length": -1,
   "grpc.max_send_message_length": -1,
   "grpc.use_local_subchannel_pool": 1,
   // retry.ts decides about retries.
   "grpc.enable_retries": 0,
 };
-
-export interface Target {
-  /** The address for grpc-js. */
-  readonly address: string;
-  /** Null if the endpoint has no scheme: then the client's options decide. */
-  readonly secure: boolean | null;
-}
-
-/** Parses `host`, `host:port`, `http://…`, `https://…` or `unix:///path`. Throws a "configuration" error for any other. */
-function parseEndpoint(text: string): Target {
-  if (text.startsWith("unix:")) return { address: text, secure: false };
-  const match =
-    /^(?:(https?):\/\/)?(\[[\da-fA-F:.]+(?:%[\w.~-]+)?\]|[\w.-]+)(?::(\d{1,5}))?\/?$/.exec(text);
-  const [, scheme, host, port] = match ?? [];
-  if (host === undefined) {
-    throw new ClientError("configuration", `'${text}' is not an endpoint: use host:port or a URL`);
-  }
-  const secure = scheme === undefined ? null : scheme === "https";
-  return { address: grpcTarget(experimental, host, Number(port ?? DEFAULT_PORT)), secure };
-}
 
 export interface Cancellable {
   cancel(): void;
@@ -74,7 +51,7 @@ export interface Cancellable {
 export class Endpoint {
   /** The text in the client's options. */
   readonly name: string;
-  readonly #target: Target;
+  readonly #route: Route;
   #settings: EndpointSettings;
   #client: Client;
   #closed = false;
@@ -92,7 +69,7 @@ export class Endpoint {
 
   constructor(name: string, settings: EndpointSettings) {
     this.name = name;
-    this.#target = parseEndpoint(name);
+    this.#route = routeTo(name, settings.useHttpsProxy);
     this.#settings = settings;
     this.#client = this.#open();
   }
@@ -113,7 +90,13 @@ export class Endpoint {
 
   /** Why there is no connection; empty if unknown. */
   get connectError(): string {
-    return this.#connectError;
+    const { proxy } = this.#route;
+    if (proxy === null) return this.#connectError;
+    // grpc-js has no reason if the proxy has failed.
+    const reason = ["", "undefined"].includes(this.#connectError)
+      ? "no connection"
+      : this.#connectError;
+    return `${reason} (through the proxy ${proxy})`;
   }
 
   get silentMs(): number {
@@ -178,12 +161,12 @@ export class Endpoint {
 
   #open(): Client {
     const { serverName, credentials: shared } = this.#settings;
-    const { address, secure } = this.#target;
+    const { address, options, secure } = this.#route;
     let chosen = shared ?? credentials.createInsecure();
     if (secure === false) chosen = credentials.createInsecure();
     if (secure === true && shared === null) chosen = credentials.createSsl();
     const named = serverName === null ? {} : { "grpc.ssl_target_name_override": serverName };
-    return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...named });
+    return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...options, ...named });
   }
 
   #replace(): void {

@@ -64,8 +64,18 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/x509/": ["src/base/", "node:crypto"],
   "src/archive/": ["src/base/", "src/api/", "node:crypto", "node:zlib"],
-  "src/client/": ["src/base/", "src/api/", "@grpc/grpc-js", "node:crypto", "node:tls", "node:fs"],
   "src/client/examples/": ["quorate-client", "node:timers/promises"],
+  "src/client/": [
+    "src/base/",
+    "src/api/",
+    "@grpc/grpc-js",
+    "node:crypto",
+    "node:dns",
+    "node:dns/promises",
+    "node:net",
+    "node:tls",
+    "node:fs",
+  ],
 };
 
 interface Program {

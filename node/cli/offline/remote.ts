@@ -11,8 +11,8 @@ import { Auth, Maintenance } from "../../../src/api/gen/methods.ts";
 import { type SnapshotResponse, snapshotRequest } from "../../../src/api/gen/maintenance.ts";
 import type { MethodSpec } from "../../../src/api/method.ts";
 import { type ErrorCode, QuorateError } from "../../../src/base/errors.ts";
-import { withoutScheme } from "../../../src/base/urls.ts";
 import { readUserPem } from "../../../src/base/user-file.ts";
+import { type Route, routeTo } from "../../../src/client/route.ts";
 import { secureChannel } from "../../../src/client/tls.ts";
 import { type Arguments, type Option, usageError } from "./arguments.ts";
 
@@ -35,6 +35,8 @@ export const REMOTE_OPTIONS: Readonly<Record<string, Option>> = {
 };
 
 const CONNECT_MS = 5_000;
+/** Without pings, the command would wait forever for a silent member. etcd rejects more than one in five seconds. */
+const KEEPALIVE_MS = 10_000;
 const FIRST_MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 export class Remote {
@@ -45,7 +47,8 @@ export class Remote {
   /** Connects, and logs in if there is a --user. */
   static async open(parsed: Arguments): Promise<Remote> {
     const endpoint = endpointOf(parsed);
-    const remote = new Remote(endpoint, credentialsOf(parsed, endpoint));
+    const route = routeOf(endpoint);
+    const remote = new Remote(endpoint, route, credentialsOf(parsed, route));
     try {
       await remote.#connect();
       const user = parsed.text("user");
@@ -57,9 +60,13 @@ export class Remote {
     }
   }
 
-  private constructor(endpoint: string, channel: ChannelCredentials) {
-    this.#endpoint = endpoint;
-    this.#client = new Client(withoutScheme(endpoint), channel, {
+  private constructor(endpoint: string, route: Route, channel: ChannelCredentials) {
+    this.#endpoint =
+      route.proxy === null ? endpoint : `${endpoint} (through the proxy ${route.proxy})`;
+    this.#client = new Client(route.address, channel, {
+      ...route.options,
+      "grpc.keepalive_time_ms": KEEPALIVE_MS,
+      "grpc.keepalive_timeout_ms": KEEPALIVE_MS,
       "grpc.max_receive_message_length": FIRST_MESSAGE_BYTES_MAX,
     });
   }
@@ -162,12 +169,20 @@ function endpointOf(parsed: Arguments): string {
   );
 }
 
-function credentialsOf(parsed: Arguments, endpoint: string): ChannelCredentials {
+function routeOf(endpoint: string): Route {
+  try {
+    return routeTo(endpoint, true);
+  } catch (error) {
+    throw usageError(`--endpoints: ${QuorateError.from(error).message}`);
+  }
+}
+
+function credentialsOf(parsed: Arguments, { secure }: Route): ChannelCredentials {
   const [authorities, key, certificate] = ["cacert", "key", "cert"].map((name) => {
     const path = parsed.text(name);
     return path === null ? null : readUserPem(path, `--${name}=${path}`);
   });
-  const isTls = endpoint.startsWith("https://") || authorities != null || certificate != null;
+  const isTls = secure === true || authorities != null || certificate != null;
   if (!isTls) return credentials.createInsecure();
   if ((key == null) !== (certificate == null))
     throw usageError("--cert and --key go together: add the other");

@@ -29,6 +29,8 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
     const password = options.text("password-file");
     this.#client = new Client({
       endpoints: this.#endpoints,
+      // HTTPS_PROXY is for the store of the backups.
+      useHttpsProxy: false,
       timeoutMs: CALL_MS,
       ...tlsOf(options),
       ...(user === null || password === null

@@ -117,6 +117,8 @@ export async function openClient({
   const build = (password: string | null): Client =>
     new Client({
       endpoints,
+      // HTTPS_PROXY is for the store of the backups.
+      useHttpsProxy: false,
       timeoutMs: 20_000,
       ...(tlsDir === null
         ? {}

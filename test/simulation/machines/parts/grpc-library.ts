@@ -98,7 +98,7 @@ export class Client {
   readonly #to: Address;
 
   constructor(target: string) {
-    const { hostname, port } = new URL(`http://${target}`);
+    const { hostname, port } = new URL(target.replace(/^\w+:/, "http://"));
     this.#to = { address: hostname, port: Number(port) };
   }
 
@@ -174,4 +174,4 @@ export const status = {
   UNAVAILABLE: GRPC_STATUS.unavailable,
 } as const;
 export const credentials: { createInsecure(): null } = { createInsecure: () => null };
-export const experimental: object = {};
+export const experimental: object = { registerResolver() {} };

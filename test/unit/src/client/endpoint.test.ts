@@ -6,6 +6,7 @@ import { refusingEndpoint } from "../../../support/cluster.ts";
 const SETTINGS = {
   credentials: null,
   serverName: null,
+  useHttpsProxy: true,
   dialTimeoutMs: 100,
   probeTimeoutMs: 100,
   silenceMs: 1_000,

@@ -1,7 +1,7 @@
 /**
  * Looks up the names of other machines, so that one name that hangs does not hold up the others.
  *
- * `getaddrinfo` cannot be canceled, and runs on at most half of libuv's threads (see `main.ts`). Callers that give up and try
+ * `getaddrinfo` cannot be canceled, and runs on at most half of libuv's threads. Callers that give up and try
  * again would fill its queue. So each name has one lookup at a time, which its callers share. While that is slow or fails for
  * the time being, they get the previous answer.
  */
@@ -16,9 +16,14 @@ const LOOKUP_MS_MAX = 30_000;
 /** The names in the certificates of peers are looked up too, and may be many. */
 const NAMES_MAX = 1_024;
 
+interface Caller<Answer> {
+  readonly resolve: (answer: Answer) => void;
+  readonly reject: (error: Error) => void;
+}
+
 export class SharedLookups<Answer> {
   readonly #lookUp: (name: string) => Promise<Answer>;
-  readonly #running = new Map<string, Set<PromiseWithResolvers<Answer>>>();
+  readonly #running = new Map<string, Set<Caller<Answer>>>();
   /** The last answer for each name, the oldest first. */
   readonly #answers = new Map<string, Answer>();
 
@@ -28,24 +33,28 @@ export class SharedLookups<Answer> {
 
   async get(name: string): Promise<Answer> {
     const callers = this.#running.get(name) ?? this.#begin(name);
-    const caller = Promise.withResolvers<Answer>();
-    const giveUp = (): void => caller.reject(new Error(`the lookup of ${name} took too long`));
-    const timer = setTimeout(giveUp, this.#answers.has(name) ? REFRESH_MS_MAX : LOOKUP_MS_MAX);
-    callers.add(caller);
+    const waitMs = this.#answers.has(name) ? REFRESH_MS_MAX : LOOKUP_MS_MAX;
+    let timer: NodeJS.Timeout | undefined;
     try {
-      return await caller.promise;
+      return await new Promise<Answer>((resolve, reject) => {
+        const caller = { resolve, reject };
+        callers.add(caller);
+        timer = setTimeout(() => {
+          callers.delete(caller);
+          reject(new Error(`the lookup of ${name} took too long`));
+        }, waitMs);
+      });
     } catch (error) {
       const previous = this.#answers.get(name);
       if (previous === undefined) throw error;
       return previous;
     } finally {
       clearTimeout(timer);
-      callers.delete(caller);
     }
   }
 
-  #begin(name: string): Set<PromiseWithResolvers<Answer>> {
-    const callers = new Set<PromiseWithResolvers<Answer>>();
+  #begin(name: string): Set<Caller<Answer>> {
+    const callers = new Set<Caller<Answer>>();
     this.#running.set(name, callers);
     this.#lookUp(name).then(
       (answer) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SharedLookups } from "../../../../node/runtime/lookups.ts";
+import { SharedLookups } from "../../../../src/client/lookups.ts";
 
 /** Lookups that end when the test says so. */
 function resolver(): { lookups: SharedLookups<string>; asked: PromiseWithResolvers<string>[] } {

@@ -1,16 +1,32 @@
-/** Lets all clients of grpc-js in this process share their lookups, with each other and with the links. */
+/**
+ * Targets for grpc-js with a resolver of our own. That of grpc-js starts a lookup for each channel, so that one name that hangs
+ * can hold up all others. It also asks for TXT records, which etcd's client does not, and rejects the zone of an IPv6 address.
+ */
 import type * as GrpcJs from "@grpc/grpc-js";
-import { addressesOf } from "../runtime/lookups.ts";
+import { GRPC_STATUS } from "../api/api-errors.ts";
+import { dialHost, withoutZone } from "../base/urls.ts";
+import { addressesOf } from "./lookups.ts";
 
+type Experimental = typeof GrpcJs.experimental;
 type Listener = GrpcJs.experimental.ResolverListener;
 type Target = GrpcJs.experimental.GrpcUri;
 
+/** Every channel needs this option, or grpc-js looks for a proxy by a rule of its own. Ours is in proxy.ts. */
+export const DIRECT: GrpcJs.ChannelOptions = { "grpc.enable_http_proxy": 0 };
+
+const SCHEME = "quorate";
 /** grpc-js asks again after each connection that fails, and at once if the lookup has failed. */
 const BETWEEN_LOOKUPS_MS = 1_000;
+let isRegistered = false;
 
-/** Replaces the resolver for targets without a scheme, which starts a lookup of its own for each client. */
-export function shareLookups({ experimental, status }: typeof GrpcJs): void {
-  const { registerResolver, splitHostPort, statusOrFromError, statusOrFromValue } = experimental;
+/** The target for `host:port`. An IPv6 address is in brackets, and a zone follows `%25` as in URLs, or `%`. */
+export function grpcTarget(grpc: Experimental, host: string, port: number): string {
+  if (!isRegistered) register(grpc);
+  isRegistered = true;
+  return `${SCHEME}:${host}:${port}`;
+}
+
+function register({ registerResolver, statusOrFromError, statusOrFromValue }: Experimental): void {
   class SharedResolver {
     readonly #host: string;
     readonly #port: number;
@@ -19,14 +35,14 @@ export function shareLookups({ experimental, status }: typeof GrpcJs): void {
     #round: { isAskedAgain: boolean } | null = null;
 
     constructor({ path }: Target, listener: Listener) {
-      const { host = "", port = 443 } = splitHostPort(path) ?? {};
-      this.#host = host;
-      this.#port = port;
+      const colon = path.lastIndexOf(":");
+      this.#host = dialHost(path.slice(0, colon));
+      this.#port = Number(path.slice(colon + 1));
       this.#listener = listener;
     }
 
     static getDefaultAuthority({ path }: Target): string {
-      return path;
+      return withoutZone(path);
     }
 
     updateResolution(): void {
@@ -46,8 +62,12 @@ export function shareLookups({ experimental, status }: typeof GrpcJs): void {
       const endpoints = await addressesOf(this.#host).then(
         (found) =>
           statusOrFromValue(found.map(({ address }) => ({ addresses: [{ host: address, port }] }))),
+        // By these words, retry.ts knows that the request was not sent.
         ({ message }: Error) =>
-          statusOrFromError<never>({ code: status.UNAVAILABLE, details: message }),
+          statusOrFromError<never>({
+            code: GRPC_STATUS.unavailable,
+            details: `Name resolution failed: ${message}`,
+          }),
       );
       if (this.#round !== round) return;
       this.#listener(endpoints, {}, null, "");
@@ -58,5 +78,5 @@ export function shareLookups({ experimental, status }: typeof GrpcJs): void {
       }, BETWEEN_LOOKUPS_MS).unref();
     }
   }
-  registerResolver("dns", SharedResolver);
+  registerResolver(SCHEME, SharedResolver);
 }

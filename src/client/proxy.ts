@@ -1,0 +1,84 @@
+/**
+ * Whether a connection to a member goes through an HTTP proxy. The rule is that of etcd's client, which has it from Go:
+ * `HTTPS_PROXY` applies with and without TLS, `HTTP_PROXY` never, and neither loopback nor the hosts in `NO_PROXY` use the proxy.
+ * `grpc_proxy` and `no_grpc_proxy`, the variables of grpc-js, override them.
+ */
+import { BlockList, isIP } from "node:net";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface Proxy {
+  /** An IPv6 address is in brackets. */
+  readonly host: string;
+  readonly port: number;
+  /** `name:password`; null if the proxy's URL has no user. */
+  readonly login: string | null;
+}
+
+const LOOPBACK = "127.0.0.0/8,::1";
+
+/** Null for a direct connection. `host` is a name, or an address without brackets and zone. */
+export function proxyFor(
+  host: string,
+  port: number,
+  environment: Environment,
+  useHttpsProxy: boolean,
+): Proxy | null {
+  const first = (...names: string[]): string =>
+    names.map((name) => environment[name] ?? "").find((value) => value !== "") ?? "";
+  const url = useHttpsProxy
+    ? first("grpc_proxy", "HTTPS_PROXY", "https_proxy")
+    : first("grpc_proxy");
+  const name = host.toLowerCase();
+  if (url === "" || name === "localhost") return null;
+  const exceptions = `${LOOPBACK},${first("no_grpc_proxy", "NO_PROXY", "no_proxy")}`.split(",");
+  const isDirect = exceptions.some((entry) => matches(entry.trim().toLowerCase(), name, port));
+  return isDirect ? null : parseProxy(url);
+}
+
+/** Null if the text is neither a URL nor `host:port`: Go ignores such a value too. */
+function parseProxy(text: string): Proxy | null {
+  const whole = text.includes("://") ? text : `http://${text}`;
+  if (!URL.canParse(whole)) return null;
+  const { protocol, hostname, port, username, password } = new URL(whole);
+  if (hostname === "") return null;
+  const implied = protocol === "https:" ? 443 : 80;
+  const login = username === "" ? null : decode(`${username}:${password}`);
+  return { host: hostname, port: port === "" ? implied : Number(port), login };
+}
+
+function decode(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    // A percent sign that starts no escape stands for itself.
+    return text;
+  }
+}
+
+/** An entry is `*`, a network, or an address or a domain with an optional port. A leading dot leaves out the domain itself. */
+function matches(entry: string, host: string, port: number): boolean {
+  if (entry === "*") return true;
+  const [, network, bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
+  if (network !== undefined) return isInNetwork(host, network, Number(bits));
+  const [, bracketed, plain, only] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(entry) ?? [];
+  if (only !== undefined && Number(only) !== port) return false;
+  const pattern = bracketed ?? plain ?? entry;
+  if (isIP(host) !== 0) return isInNetwork(host, pattern, null);
+  const domain = pattern.replace(/^\*\./, ".");
+  if (domain === "") return false;
+  return domain.startsWith(".") ? host.endsWith(domain) : `.${host}`.endsWith(`.${domain}`);
+}
+
+/** `bits` is null for a single address. */
+function isInNetwork(host: string, network: string, bits: number | null): boolean {
+  const bitsMax = isIP(network) === 4 ? 32 : 128;
+  if (isIP(host) === 0 || isIP(network) === 0 || (bits ?? 0) > bitsMax) return false;
+  const list = new BlockList();
+  list.addSubnet(network, bits ?? bitsMax, familyOf(network));
+  return list.check(host, familyOf(host));
+}
+
+function familyOf(address: string): "ipv4" | "ipv6" {
+  return isIP(address) === 4 ? "ipv4" : "ipv6";
+}

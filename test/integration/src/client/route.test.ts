@@ -1,0 +1,163 @@
+/** How clients, commands and other members reach a member: proxies, slow name servers and the forms of an endpoint. */
+import assert from "node:assert/strict";
+import dns from "node:dns/promises";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { pipeline } from "node:stream";
+import { after, before, beforeEach, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { loadConfig } from "../../../../node/config/config.ts";
+import { peerDialer } from "../../../../node/peer/dialer.ts";
+import { Credentials } from "../../../../node/tls/credentials.ts";
+import { openClient } from "../../../../operator/backup/transfer/source.ts";
+import { silentLogger } from "../../../../src/base/ports.ts";
+import { Client, type ClientOptions } from "../../../../src/client/client.ts";
+import { commandOf, freePorts } from "../../../support/cluster.ts";
+import { issue, Pki } from "../../../support/tls.ts";
+import { succeed, until } from "../../../support/tools.ts";
+import { AuthMember } from "../../../unit/node/auth/auth-member.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-route-"));
+const pki = new Pki(folder);
+const tls = { ca: pki.trusted };
+const [plainPort = 0, securePort = 0] = await freePorts(2);
+/** The target of each CONNECT, with its login. */
+let tunnels: string[] = [];
+
+/** Leads every name to loopback, except `denied.test`. */
+const proxy = createServer().on("connect", ({ url = "", headers }, socket) => {
+  const login = headers["proxy-authorization"]?.replace("Basic ", "");
+  const [host, port] = url.split(":");
+  if (host === "denied.test") return void socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
+  // grpc-js may repeat a failed attempt after its client is closed, during the next test.
+  if (host !== "other.test") tunnels.push(login === undefined ? url : `${atob(login)}@${url}`);
+  socket.write("HTTP/1.1 200 OK\r\n\r\n");
+  pipeline(socket, connect(Number(port), "127.0.0.1"), socket, () => {});
+});
+await once(proxy.listen(0, "127.0.0.1"), "listening");
+const proxyAddress = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+
+let member: AuthMember;
+before(async () => {
+  const names = ["kv.test", "secure.sock"];
+  pki.write("named", issue(pki.authority, { commonName: "kv", names, uses: ["server"] }));
+  const urls = [
+    `http://127.0.0.1:${plainPort}`,
+    `https://127.0.0.1:${securePort}`,
+    `unix://${folder}/plain.sock`,
+    `unixs://${folder}/secure.sock`,
+  ];
+  member = await AuthMember.start([
+    `--listen-client-urls=${urls.join(",")}`,
+    `--cert-file=${pki.path("named.pem")}`,
+    `--key-file=${pki.path("named.key")}`,
+  ]);
+});
+beforeEach(() => {
+  tunnels = [];
+  for (const name of Object.keys(process.env))
+    if (/_proxy$/i.test(name)) Reflect.deleteProperty(process.env, name);
+});
+after(async () => {
+  await member.stop();
+  proxy.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+async function read(endpoint: string, options: Partial<ClientOptions> = {}): Promise<void> {
+  await using client = new Client({ endpoints: [endpoint], timeoutMs: 30_000, ...options });
+  await client.kv.get("key");
+}
+
+const LOOPBACK = [{ address: "127.0.0.1", family: 4 }];
+
+describe("with a proxy in the environment", () => {
+  it("a client uses HTTPS_PROXY, with and without TLS", async () => {
+    process.env["HTTPS_PROXY"] = `http://ann:p%40ss@${proxyAddress}`;
+    await read(`kv.test:${plainPort}`);
+    await read(`https://kv.test:${securePort}`, { tls });
+    const expected = [plainPort, securePort].map((port) => `ann:p@ss@kv.test:${port}`);
+    assert.deepEqual([...new Set(tunnels)], expected);
+  });
+
+  it("a client checks the member's name through the proxy", async () => {
+    process.env["HTTPS_PROXY"] = proxyAddress;
+    const endpoints = [`https://other.test:${securePort}`];
+    await using client = new Client({ endpoints, tls, timeoutMs: 200 });
+    await until("the name is rejected", 30_000, async () => {
+      const failure = await client.kv.get("key").then(() => assert.fail("connected"), String);
+      return /other\.test.*kv\.test.*through the proxy/s.test(failure);
+    });
+  });
+
+  it("a client names the proxy that turns it away", async () => {
+    process.env["HTTPS_PROXY"] = proxyAddress;
+    const failure = read("denied.test:2379", { timeoutMs: 200 });
+    await assert.rejects(failure, new RegExp(`no connection \\(through the proxy ${proxyAddress}`));
+  });
+
+  it("a client reaches loopback directly", async () => {
+    process.env["https_proxy"] = process.env["http_proxy"] = `http://${proxyAddress}`;
+    await read(`127.0.0.1:${plainPort}`);
+    assert.deepEqual(tunnels, []);
+  });
+
+  it("`snapshot save` follows the same rule", async () => {
+    process.env["HTTPS_PROXY"] = proxyAddress;
+    const save = ["snapshot", "save", join(folder, "db"), `--endpoints=kv.test:${plainPort}`];
+    await succeed([...commandOf("quorate"), ...save]);
+    assert.deepEqual(tunnels, [`kv.test:${plainPort}`]);
+  });
+
+  it("members and backups reach a member directly", async ({ mock }) => {
+    mock.method(dns, "lookup", () => Promise.resolve(LOOPBACK));
+    for (const name of ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"])
+      process.env[name] = `http://${proxyAddress}`;
+    const endpoints = [`http://kv.test:${plainPort}`];
+    const credentials = await Credentials.open(loadConfig([], {}).peerTls, silentLogger);
+    const peer = peerDialer(credentials)(endpoints);
+    await promisify(peer.waitForReady.bind(peer))(Date.now() + 30_000);
+    peer.close();
+    credentials.close();
+    const source = { endpoints, tlsDir: null, serverNames: [], passwordsFile: null };
+    await using backup = await openClient(source);
+    await backup.kv.get("key");
+    assert.deepEqual(tunnels, []);
+  });
+});
+
+describe("a client", () => {
+  it("shares a slow lookup with the other clients of its process", async ({ mock }) => {
+    const lookup = mock.method(dns, "lookup", () => sleep(200, LOOPBACK));
+    await Promise.all([1, 2, 3].map(() => read(`slow.test:${plainPort}`)));
+    assert.equal(lookup.mock.calls.filter((call) => call.arguments[0] === "slow.test").length, 1);
+  });
+
+  it("tries every address of a name, and asks for no TXT record", async ({ mock }) => {
+    const addresses = [
+      { address: "::1", family: 6 },
+      { address: "127.0.0.2", family: 4 },
+    ];
+    mock.method(dns, "lookup", () => Promise.resolve([...addresses, ...LOOPBACK]));
+    const text = mock.method(dns, "resolveTxt", () => Promise.resolve([]));
+    await read(`many.test:${plainPort}`);
+    assert.equal(text.mock.callCount(), 0);
+  });
+
+  it("reaches a host that is named like a scheme of gRPC", async ({ mock }) => {
+    mock.method(dns, "lookup", () => Promise.resolve(LOOPBACK));
+    await read(`http://dns:${plainPort}`);
+  });
+
+  it("takes the forms of an endpoint that etcd's client takes", async () => {
+    await read(`:${plainPort}`);
+    await read(`unix://${folder}/plain.sock`);
+    await read(`unix://${relative(".", folder)}/plain.sock`);
+    await read(`unixs://${folder}/secure.sock`, { tls });
+  });
+});
