@@ -1,5 +1,6 @@
 /** An HTTP/1.1 request with its reply, behind the same interface as one over HTTP/2. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { assert } from "../base/assert.ts";
 import type { HttpReceiver, HttpResponse, HttpStream } from "./service.ts";
 
 export class Http1Stream implements HttpStream {
@@ -8,6 +9,8 @@ export class Http1Stream implements HttpStream {
   readonly #onError: (error: unknown) => void;
   #receiver: HttpReceiver | null = null;
   #queued = 0;
+  /** Bytes that are missing from the chunk of `beginChunk`. */
+  #chunkBytesLeft = 0;
   #drainedAt = 0;
   #onDrained: (() => void) | null = null;
 
@@ -57,6 +60,21 @@ export class Http1Stream implements HttpStream {
     if (this.#response.writableEnded || this.#response.destroyed || bytes.length === 0) return;
     this.#queued += bytes.length;
     this.#response.write(bytes, () => this.#wrote(bytes.length));
+    if (this.#chunkBytesLeft === 0) return;
+    this.#chunkBytesLeft -= bytes.length;
+    assert(this.#chunkBytesLeft >= 0, "a chunk has the size that was announced");
+    if (this.#chunkBytesLeft > 0) return;
+    this.#response.write("\r\n");
+    this.#response.chunkedEncoding = true;
+  }
+
+  beginChunk(bytes: number): void {
+    // HTTP/1.0 has no chunks.
+    if (!this.#response.chunkedEncoding || this.#response.destroyed) return;
+    // Makes node:http pass the bytes on as they are.
+    this.#response.chunkedEncoding = false;
+    this.#response.write(`${bytes.toString(16)}\r\n`);
+    this.#chunkBytesLeft = bytes;
   }
 
   onDrained(below: number, callback: () => void): void {

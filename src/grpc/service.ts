@@ -199,6 +199,8 @@ export interface HttpStream {
   writeHead(status: number, headers: Readonly<Record<string, string>>): void;
   /** Queues a part of the body, after `writeHead`. The bytes must not change afterwards. Never blocks; see `queuedBytes`. */
   write(bytes: Uint8Array): void;
+  /** Only over HTTP/1, where each `write` is a chunk: makes one chunk of the next writes, which must have `bytes` in all. */
+  beginChunk?(bytes: number): void;
   /** Bytes that the socket has not taken yet. */
   readonly queuedBytes: number;
   /** Calls back once, as soon as `queuedBytes` is at most half of `below`. */

@@ -4,47 +4,81 @@ import type { HttpStream } from "../../../src/grpc/service.ts";
 import { encodeJson } from "./json-encode.ts";
 import { QUEUED_BYTES_MAX } from "./reply.ts";
 
+const LINE_PREFIX = '{"result":';
+const LINE_SUFFIX = "}\n";
+
+interface Message {
+  readonly type: AnyMessage;
+  readonly bytes: Uint8Array;
+  /** Whether it is a line of a stream, rather than the whole body. */
+  readonly line: boolean;
+}
+
 /** Writes a message in parts, as fast as the client reads them, so that a large one does not block the event loop. */
 export class Rendering {
   readonly #stream: HttpStream;
+  readonly #message: Message;
+  /** The whole text if it is small, as usual; otherwise null, and `writeParts` sends it. */
+  readonly whole: string | null;
   readonly #parts: Generator<string, void>;
-  readonly #suffix: string;
-  readonly #onDone: () => void;
-  #prefix: string;
+  /** What was taken from `#parts` and not written yet. */
+  #taken: string;
 
-  constructor(
-    stream: HttpStream,
-    message: { readonly type: AnyMessage; readonly bytes: Uint8Array; readonly line: boolean },
-    onDone: () => void,
-  ) {
+  constructor(stream: HttpStream, message: Message) {
     this.#stream = stream;
+    this.#message = message;
     this.#parts = encodeJson(message.type, message.bytes, message.line);
-    this.#prefix = message.line ? '{"result":' : "";
-    this.#suffix = message.line ? "}\n" : "";
-    this.#onDone = onDone;
+    const first = (message.line ? LINE_PREFIX : "") + (take(this.#parts) ?? "");
+    const second = take(this.#parts);
+    this.whole = second === null ? first + this.#suffix : null;
+    this.#taken = second === null ? "" : first + second;
   }
 
-  /** Returns the first part. Usually the message is then complete, and `rest` is not needed. */
-  first(): { readonly text: string; readonly complete: boolean } {
-    const text = this.#prefix + (this.#take() ?? "");
-    this.#prefix = "";
-    const more = this.#take();
-    if (more === null) return { text: text + this.#suffix, complete: true };
-    this.#prefix = more;
-    return { text, complete: false };
+  get #suffix(): string {
+    return this.#message.line ? LINE_SUFFIX : "";
   }
 
-  /** Writes the other parts, and then calls `onDone`. */
-  rest(): void {
-    const part = this.#take();
-    this.#stream.write(Buffer.from(this.#prefix + (part ?? this.#suffix)));
-    this.#prefix = "";
-    if (part === null) this.#onDone();
-    else this.#stream.onDrained(QUEUED_BYTES_MAX, () => setImmediate(() => this.rest()));
+  /**
+   * Writes all parts, and then calls `onDone`. A line is one HTTP chunk, as in etcd: etcd3gw and other clients parse each chunk
+   * by itself. A chunk begins with its size, so the line is converted twice, rather than kept in memory.
+   */
+  writeParts(onDone: () => void): void {
+    const { type, bytes, line } = this.#message;
+    const taken = this.#taken;
+    this.#taken = "";
+    if (!line || this.#stream.beginChunk === undefined) {
+      this.#write(this.#parts, taken, onDone);
+      return;
+    }
+    this.#measure(Buffer.byteLength(taken) + LINE_SUFFIX.length, (size) => {
+      this.#stream.beginChunk?.(size);
+      this.#write(encodeJson(type, bytes, line), LINE_PREFIX, onDone);
+    });
   }
 
-  #take(): string | null {
-    const next = this.#parts.next();
-    return next.done === true ? null : next.value;
+  #measure(size: number, onMeasured: (size: number) => void): void {
+    const part = take(this.#parts);
+    if (part === null) onMeasured(size);
+    else {
+      const sum = size + Buffer.byteLength(part);
+      this.#later(() => this.#measure(sum, onMeasured));
+    }
   }
+
+  #write(parts: Generator<string, void>, before: string, onDone: () => void): void {
+    const part = take(parts);
+    this.#stream.write(Buffer.from(before + (part ?? this.#suffix)));
+    if (part === null) onDone();
+    else this.#later(() => this.#write(parts, "", onDone));
+  }
+
+  /** Continues in a later turn, when the client has read enough; never, if it has gone. */
+  #later(next: () => void): void {
+    this.#stream.onDrained(QUEUED_BYTES_MAX, () => setImmediate(next));
+  }
+}
+
+function take(parts: Generator<string, void>): string | null {
+  const next = parts.next();
+  return next.done === true ? null : next.value;
 }

@@ -153,16 +153,13 @@ export class StreamRequest implements HttpReceiver {
       this.#writing = false;
       this.#pump();
     };
-    const rendering = new Rendering(stream, { type, bytes: message, line: true }, () =>
-      stream.onDrained(QUEUED_BYTES_MAX, onDrained),
-    );
-    const { text, complete } = rendering.first();
+    const rendering = new Rendering(stream, { type, bytes: message, line: true });
     this.#sendHead(OK_HEADERS);
-    stream.write(Buffer.from(text));
-    if (!complete) {
-      rendering.rest();
+    if (rendering.whole === null) {
+      rendering.writeParts(() => stream.onDrained(QUEUED_BYTES_MAX, onDrained));
       return false;
     }
+    stream.write(Buffer.from(rendering.whole));
     if (stream.queuedBytes > QUEUED_BYTES_MAX) {
       stream.onDrained(QUEUED_BYTES_MAX, onDrained);
       return false;

@@ -74,16 +74,14 @@ export class UnaryRequest implements HttpReceiver {
     this.#answered = true;
     const { stream, headers } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");
-    const rendering = new Rendering(stream, { type, bytes, line: false }, () => stream.end());
-    const { text, complete } = rendering.first();
+    const rendering = new Rendering(stream, { type, bytes, line: false });
     const all = { ...headers, ...OK_HEADERS };
-    if (complete) {
-      stream.respond({ status: 200, headers: all, body: text });
+    if (rendering.whole !== null) {
+      stream.respond({ status: 200, headers: all, body: rendering.whole });
       return;
     }
     stream.writeHead(200, all);
-    stream.write(Buffer.from(text));
-    rendering.rest();
+    rendering.writeParts(() => stream.end());
   }
 
   #fail(error: unknown): void {
