@@ -3,7 +3,6 @@
  * cost a cluster its quorum.
  */
 import { connect as connectTcp, type Socket } from "node:net";
-import { connect } from "node:tls";
 import type { ChannelCredentials, Client } from "@grpc/grpc-js";
 import { dialHost, hostUrl, parseHostUrl } from "../../src/base/urls.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
@@ -28,8 +27,6 @@ export const RETRY_FIRST_MS = 50;
 export const RETRY_MAX_MS = 1_000;
 /** Short, because packets to the old address of a moved member get no answer, while its name leads to the new one. */
 const CONNECT_MS_MAX = 2_000;
-/** The same as `handshakeTimeoutMs` of the listeners. */
-const HANDSHAKE_MS_MAX = 10_000;
 
 const PEER_CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.initial_reconnect_backoff_ms": RETRY_FIRST_MS,
@@ -86,15 +83,8 @@ export function peerConnector(tls: Credentials): PeerConnector {
       lookup: (_host, _options, done) => process.nextTick(done, null, addresses),
     });
     await settled(socket, "connect", "the connection took too long", CONNECT_MS_MAX);
-    return isSecure(url) ? await shakeHands(tls, url.hostname, socket) : socket;
+    return isSecure(url) ? await tls.connect(url.hostname, socket) : socket;
   };
-}
-
-/** Makes a TLS connection over `socket`. Resolves once the other end has proved its identity. */
-async function shakeHands(tls: Credentials, host: string, socket: Socket): Promise<Socket> {
-  const secure = connect({ ...tls.connectOptions(host), socket, ALPNProtocols: ["h2"] });
-  await settled(secure, "secureConnect", "the handshake took too long", HANDSHAKE_MS_MAX);
-  return secure;
 }
 
 /** Resolves with the event. Rejects, and destroys the socket, on an error or after `ms`. */
@@ -141,7 +131,7 @@ function peerChannel(tls: Credentials, host: string): ChannelCredentials {
       callCredentials?: CallCredentials,
     ): Connector {
       return {
-        connect: async (socket) => ({ socket: await shakeHands(tls, host, socket), secure: true }),
+        connect: async (socket) => ({ socket: await tls.connect(host, socket), secure: true }),
         waitForReady: () => Promise.resolve(),
         getCallCredentials: () => callCredentials ?? credentials.createEmpty(),
         destroy: () => {},

@@ -1,10 +1,11 @@
 /** The checks of a certificate that OpenSSL does not make: revocation, allowed names, and the address of a peer. */
 import { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate, PeerCertificate } from "node:tls";
+import type { PeerCertificate } from "node:tls";
 import { isIP } from "node:net";
 import { dialHost, withoutZone } from "../../src/base/urls.ts";
 import { plainAddress } from "../../src/grpc/peer.ts";
 import type { SecureSocket } from "../../src/grpc/tls.ts";
+import { chainOf } from "../../src/x509/chain.ts";
 import { toSerial } from "../../src/x509/revocation.ts";
 import type { TlsSettings } from "../config/tls.ts";
 import { addressesOf, namesOf } from "../../src/client/lookups.ts";
@@ -17,16 +18,25 @@ const HOST_RULES = {
   multiLabelWildcards: false,
 } as const;
 
-/** Longer chains are not checked to their end. */
-const CHAIN_MAX = 16;
+/** Of the names in a message. */
+const NAMES_LENGTH_MAX = 300;
 /** After so long without an answer, the next lookup begins beside it. */
 const NEXT_LOOKUP_MS = 100;
 
-export function isFor(certificate: X509Certificate, host: string): boolean {
+function isFor(certificate: X509Certificate, host: string): boolean {
   const bare = withoutZone(dialHost(host));
   const found =
-    isIP(bare) === 0 ? certificate.checkHost(bare, HOST_RULES) : certificate.checkIP(bare);
+    isIP(bare) === 0
+      ? certificate.checkHost(bare.replace(/\.$/, ""), HOST_RULES)
+      : certificate.checkIP(bare);
   return found !== undefined;
+}
+
+/** Why a server with this certificate is not `host`; null if it is. */
+export function findNameError(certificate: X509Certificate, host: string): string | null {
+  if (isFor(certificate, host)) return null;
+  const names = certificate.subjectAltName?.slice(0, NAMES_LENGTH_MAX) ?? "no host";
+  return `the certificate is not for ${host}, but for ${names}: reissue it with ${host} in its subjectAltName`;
 }
 
 /** Why the other end's certificate is not accepted; null if it is, or if there is none. */
@@ -52,14 +62,8 @@ export function findCertificateError(
 
 /** The first revoked serial in a chain. As in etcd, the revocation list applies to all certificates of the chain. */
 function revokedOf(leaf: PeerCertificate, revoked: ReadonlySet<string>): string | null {
-  let at: DetailedPeerCertificate | undefined = leaf as DetailedPeerCertificate;
-  for (let depth = 0; at !== undefined && depth < CHAIN_MAX; depth++) {
-    const serial = toSerial(at.serialNumber);
-    if (revoked.has(serial)) return serial;
-    // A root certificate is its own issuer.
-    at = at.issuerCertificate === at ? undefined : at.issuerCertificate;
-  }
-  return null;
+  const serials = chainOf(leaf).map(({ serialNumber }) => toSerial(serialNumber));
+  return serials.find((serial) => revoked.has(serial)) ?? null;
 }
 
 /** Checks a client after its handshake. Returns null to accept it, or the reason against it. */

@@ -3,15 +3,17 @@
  * ones, open connections stay as they are. If new files are invalid, the member logs why and keeps the old certificates.
  */
 import { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
-import { type ConnectionOptions, createSecureContext, type PeerCertificate } from "node:tls";
+import type { Duplex } from "node:stream";
+import { createSecureContext, type TLSSocket } from "node:tls";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { dialHost } from "../../src/base/urls.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { TlsListenerOptions } from "../../src/grpc/tls.ts";
-import { findCertificateError, isFor, checkClient } from "./admission.ts";
+import { findRejection } from "../../src/x509/chain.ts";
+import { findCertificateError, findNameError, checkClient } from "./admission.ts";
 import { ExpiryWatch } from "./expiry.ts";
+import { shakeHands } from "./handshake.ts";
 import {
   areEqual,
   buildMaterial,
@@ -109,25 +111,23 @@ export class Credentials {
     };
   }
 
-  /** The options for a new connection to `host`, with the current certificates. */
-  connectOptions(host: string): ConnectionOptions {
+  /** Makes a TLS connection over `socket`, with the current certificates. Resolves once `host` has proved its identity. */
+  connect(host: string, socket: Duplex): Promise<TLSSocket> {
     const { settings } = this;
-    const { client, revoked } = this.#material;
+    const { client, trusted, revoked } = this.#material;
     const bare = dialHost(host);
-    return {
-      secureContext: client ?? createSecureContext({ ...settings.protocol }),
-      host: bare,
-      // SNI allows no addresses (RFC 6066 section 3).
-      ...(isIP(bare) === 0 ? { servername: bare } : {}),
+    const context = client ?? createSecureContext({ ...settings.protocol });
+    return shakeHands(socket, bare, context, (secure) => {
       // With --peer-auto-tls each member makes its own certificate. As in etcd, that encrypts but proves no identity.
-      rejectUnauthorized: settings.selfSigned === null,
-      checkServerIdentity: (_host: string, certificate: PeerCertificate): Error | undefined => {
-        const reason = isFor(new X509Certificate(certificate.raw), bare)
-          ? findCertificateError(settings, revoked, certificate)
-          : `its certificate is not for ${bare}`;
-        return reason === null ? undefined : new Error(reason);
-      },
-    };
+      if (settings.selfSigned !== null) return null;
+      const rejection = findRejection(secure, trusted, "server");
+      if (rejection !== null) return rejection.reason;
+      const leaf = secure.getPeerCertificate(true);
+      return (
+        findNameError(new X509Certificate(leaf.raw), bare) ??
+        findCertificateError(settings, revoked, leaf)
+      );
+    });
   }
 
   close(): void {

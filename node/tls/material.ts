@@ -25,6 +25,8 @@ export interface Material {
   readonly server: SecureContextOptions | null;
   /** For connections to other members; null for Node's default: no certificate, and the public CAs. */
   readonly client: SecureContext | null;
+  /** The CAs of the trusted file; empty without one. */
+  readonly trusted: readonly X509Certificate[];
   /** Serials as `toSerial` writes them. */
   readonly revoked: ReadonlySet<string>;
   readonly loaded: readonly LoadedCertificate[];
@@ -79,14 +81,15 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     settings.side === "peer" ? outgoing(settings, authorities, presentedToPeers) : null;
   const revoked =
     revocations === null ? new Set<string>() : readRevocations(revocations, files, now, warnings);
-  const inUse = presented === null ? null : toInUse(presented.leaf, authorities ?? []);
-  return { server, client, revoked, loaded, inUse, warnings };
+  const certificates = (authorities ?? []).map((text) => new X509Certificate(text));
+  const inUse = presented === null ? null : toInUse(presented.leaf, certificates);
+  return { server, client, trusted: certificates, revoked, loaded, inUse, warnings };
 }
 
-function toInUse(leaf: X509Certificate, authorities: readonly string[]): TlsInUse {
+function toInUse(leaf: X509Certificate, authorities: readonly X509Certificate[]): TlsInUse {
   return {
     certificate: fingerprintOf(leaf),
-    authorities: authorities.map((text) => fingerprintOf(new X509Certificate(text))),
+    authorities: authorities.map(fingerprintOf),
   };
 }
 

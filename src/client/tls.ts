@@ -1,9 +1,10 @@
 /** Reads certificates and keys for grpc-js. */
 import { X509Certificate } from "node:crypto";
-import { createSecureContext } from "node:tls";
-import { type ChannelCredentials, credentials, type VerifyOptions } from "@grpc/grpc-js";
+import { checkServerIdentity, createSecureContext, TLSSocket } from "node:tls";
+import { ChannelCredentials, credentials, type VerifyOptions } from "@grpc/grpc-js";
 import { decodePemFile } from "../base/text.ts";
 import { readUserPem } from "../base/user-file.ts";
+import { findRejection, parseCertificates } from "../x509/chain.ts";
 import { ClientError } from "./error.ts";
 
 /** PEM as text, as bytes, or in a file. */
@@ -34,7 +35,66 @@ export function secureChannel(
   if (ca === null) return credentials.createSsl(null, key, cert, options);
   const pair = key === null || cert === null ? {} : { key, cert };
   const context = createSecureContext({ ca, ...pair, allowPartialTrustChain: true });
-  return credentials.createFromSecureContext(context, options);
+  const lenient = credentials.createFromSecureContext(context, {
+    ...options,
+    rejectUnauthorized: false,
+  });
+  if (options.rejectUnauthorized === false) return lenient;
+  const trusted = parseCertificates(ca.toString("latin1"));
+  const checkName = options.checkServerIdentity ?? checkServerIdentity;
+  return new VerifyingChannel(lenient, (socket) => {
+    if (socket.authorized) return null;
+    // Node.js does not check the name once OpenSSL has rejected the chain.
+    const { servername } = socket;
+    if (typeof servername !== "string") return String(socket.authorizationError);
+    const wrongName = checkName(servername, socket.getPeerCertificate());
+    return wrongName?.message ?? findRejection(socket, trusted, "server")?.reason ?? null;
+  });
+}
+
+type CreateConnector = ChannelCredentials["_createSecureConnector"];
+
+/** Credentials that give grpc-js a connection only if `findError` has nothing against it. */
+class VerifyingChannel extends ChannelCredentials {
+  readonly #inner: ChannelCredentials;
+  readonly #findError: (socket: TLSSocket) => string | null;
+
+  constructor(inner: ChannelCredentials, findError: (socket: TLSSocket) => string | null) {
+    super();
+    this.#inner = inner;
+    this.#findError = findError;
+  }
+
+  override _isSecure(): boolean {
+    return true;
+  }
+
+  override _equals(other: ChannelCredentials): boolean {
+    return other === this;
+  }
+
+  override _createSecureConnector(
+    ...parameters: Parameters<CreateConnector>
+  ): ReturnType<CreateConnector> {
+    const inner = this.#inner._createSecureConnector(...parameters);
+    return {
+      connect: async (plain) => {
+        const result = await inner.connect(plain);
+        const { socket } = result;
+        try {
+          const reason = socket instanceof TLSSocket ? this.#findError(socket) : "TLS is off";
+          if (reason !== null) throw new Error(reason);
+        } catch (thrown) {
+          socket.destroy();
+          throw thrown;
+        }
+        return result;
+      },
+      waitForReady: () => inner.waitForReady(),
+      getCallCredentials: () => inner.getCallCredentials(),
+      destroy: () => inner.destroy(),
+    };
+  }
 }
 
 /** Reads the files. Throws a "configuration" error that names the file or the missing option. */

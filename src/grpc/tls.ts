@@ -1,5 +1,5 @@
 /** TLS for listeners: handshakes with a deadline, ALPN, and a check of each client after its handshake. */
-import { constants } from "node:crypto";
+import { constants, type X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import {
@@ -10,6 +10,7 @@ import {
   type TlsOptions,
   type TLSSocket,
 } from "node:tls";
+import { chainOf, findRejection, parseCertificates } from "../x509/chain.ts";
 import { addressOf } from "./peer.ts";
 
 /** What a check of a client needs to know. */
@@ -76,9 +77,13 @@ interface Contexts {
   readonly _sharedCreds?: { readonly context?: { setAllowPartialTrustChain?(): void } };
 }
 
+/** The CAs of each listener, for `findRejection`. */
+const authorities = new WeakMap<Server, readonly X509Certificate[]>();
+
 /** Uses certificates and CAs for all further handshakes. */
 export function setCertificates(listener: Server, options: SecureContextOptions): void {
   listener.setSecureContext({ ...options, secureOptions: SECURE_OPTIONS });
+  authorities.set(listener, parseCertificates([options.ca ?? []].flat().join("\n")));
   // As in Go, a CA may be trusted without the one that signed it. Node.js offers this to clients only.
   (listener as Contexts)._sharedCreds?.context?.setAllowPartialTrustChain?.();
 }
@@ -109,12 +114,55 @@ export function createTlsListener(
     onRejected?.(known ?? addressOf(socket), reason);
     socket.destroy();
   };
+  const mustProve = tls.options.requestCert === true && tls.options.rejectUnauthorized !== false;
+  if (mustProve) listener.on("keylog", takeOverVerdict);
   listener.on("secureConnection", (socket) => {
     socket.on("error", ignore);
+    if (mustProve) {
+      const rejection = findRejection(socket, authorities.get(listener) ?? [], "client");
+      if (rejection !== null) return reject(socket, rejection.reason);
+      socket.authorized = true;
+    }
     admitClient(tls, deadlineMs, socket, onSocket, reject);
   });
   listener.on("tlsClientError", (error, socket) => reject(socket, reasonOf(error, socket)));
   return listener;
+}
+
+/**
+ * Keeps Node.js from closing a connection whose chain OpenSSL rejects, so that `findRejection` decides. The public way,
+ * `rejectUnauthorized: false`, would also drop the alert that tells a client without a certificate that it needs one. Only the
+ * event `keylog` reveals every socket before its handshake ends.
+ */
+function takeOverVerdict(_line: Buffer, socket: TLSSocket & SocketInternals): void {
+  if (socket._rejectUnauthorized === false) return;
+  socket._rejectUnauthorized = false;
+  socket.prependOnceListener("secure", () => keepChain(socket));
+}
+
+/** Private fields of node:tls's sockets. */
+interface SocketInternals {
+  _rejectUnauthorized?: boolean;
+  readonly ssl?: { verifyError?(): Error | null } | null;
+}
+
+/**
+ * Makes `getPeerCertificate` return all certificates that the client has sent, since any of them may be revoked. Node.js
+ * forgets them when it accepts a client, and omits some if they are out of order.
+ */
+function keepChain(socket: TLSSocket & SocketInternals): void {
+  const leaf = socket.getPeerCertificate(true);
+  socket.getPeerCertificate = () => leaf;
+  // `getPeerX509Certificate` leaks the chain's memory, so strangers must not reach it. For the others Node.js calls it anyway.
+  if (socket.ssl?.verifyError?.() !== null) return;
+  const chain = chainOf(leaf);
+  let last = chain.at(-1);
+  let sent = socket.getPeerX509Certificate()?.issuerCertificate;
+  for (; sent !== undefined && last !== undefined; sent = sent.issuerCertificate) {
+    const der = sent.raw;
+    if (chain.some(({ raw }) => raw.equals(der))) continue;
+    last = last.issuerCertificate = sent.toLegacyObject() as DetailedPeerCertificate;
+  }
 }
 
 /** Checks a client after its handshake. */

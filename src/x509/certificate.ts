@@ -1,4 +1,4 @@
-/** Encodes X.509 certificates, version 3 (RFC 5280). OpenSSL verifies them, through `node:tls`. */
+/** Encodes X.509 certificates, version 3 (RFC 5280). */
 import { createHash, createPublicKey, type KeyObject } from "node:crypto";
 import {
   bitString,

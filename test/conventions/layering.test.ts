@@ -47,6 +47,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/grpc/": [
     "src/base/",
+    "src/x509/chain.ts",
     "node:net",
     "node:tls",
     "node:http",
@@ -62,12 +63,13 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
     "node:v8",
     "node:worker_threads",
   ],
-  "src/x509/": ["src/base/", "node:crypto"],
+  "src/x509/": ["src/base/", "node:crypto", "node:tls"],
   "src/archive/": ["src/base/", "src/api/", "node:crypto", "node:zlib"],
   "src/client/examples/": ["quorate-client", "node:timers/promises"],
   "src/client/": [
     "src/base/",
     "src/api/",
+    "src/x509/chain.ts",
     "@grpc/grpc-js",
     "node:crypto",
     "node:dns",

@@ -1,0 +1,43 @@
+/** The client's side of a TLS handshake. */
+import { isIP } from "node:net";
+import type { Duplex } from "node:stream";
+import { connect, type SecureContext, type TLSSocket } from "node:tls";
+
+/** The same as `handshakeTimeoutMs` of the listeners. */
+export const HANDSHAKE_MS_MAX = 10_000;
+
+/**
+ * Makes a TLS connection over `socket`. Once the handshake is complete, `findError` must verify the other end, with
+ * `findRejection` for its chain. If it returns a reason, the connection is closed and this rejects with it.
+ */
+export function shakeHands(
+  socket: Duplex,
+  host: string,
+  secureContext: SecureContext,
+  findError: (secure: TLSSocket) => string | null,
+): Promise<TLSSocket> {
+  const secure = connect({
+    socket,
+    secureContext,
+    // SNI allows no addresses (RFC 6066 section 3).
+    ...(isIP(host) === 0 ? { servername: host } : {}),
+    ALPNProtocols: ["h2"],
+    rejectUnauthorized: false,
+    checkServerIdentity: () => undefined,
+  });
+  return new Promise((resolve, reject) => {
+    const fail = (reason: string): void => void secure.destroy(new Error(reason));
+    const timer = setTimeout(fail, HANDSHAKE_MS_MAX, "the handshake took too long");
+    secure.once("secureConnect", () => {
+      clearTimeout(timer);
+      const reason = findError(secure);
+      if (reason === null) resolve(secure);
+      else fail(reason);
+    });
+    secure.on("error", reject);
+    secure.once("close", () => {
+      clearTimeout(timer);
+      reject(new Error("the connection was closed during its handshake"));
+    });
+  });
+}

@@ -1,0 +1,149 @@
+/** Certificates from common recipes, at each end of each kind of connection. `test/conformance` gives the same ones to etcd. */
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo } from "node:net";
+import { get } from "node:https";
+import { text } from "node:stream/consumers";
+import { after, afterEach, beforeEach, describe, it } from "node:test";
+import { createServer } from "node:tls";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client, Metadata, status } from "@grpc/grpc-js";
+import { peerConnector } from "../../../../node/peer/dialer.ts";
+import { readCredentials, type TlsOptions } from "../../../../src/client/tls.ts";
+import {
+  ACCEPTED,
+  type Files,
+  REJECTED,
+  TO_REISSUE,
+  Workshop,
+} from "../../../support/certificate-recipes.ts";
+import { issueRevocationList } from "../../../support/revocation-list.ts";
+import { until } from "../../../support/tools.ts";
+import { HOUR_MS, Scene } from "../../../unit/node/tls/fixture.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-recipes-"));
+after(() => rmSync(folder, { recursive: true }));
+const shop = new Workshop(folder);
+
+let scene: Scene;
+beforeEach(() => (scene = new Scene()));
+afterEach(() => scene.close());
+
+/** The other end shows whatever it is given. */
+const ANYTHING = { ciphers: "DEFAULT:@SECLEVEL=0", rejectUnauthorized: false } as const;
+
+function install({ cert, key, ca }: Files): void {
+  scene.pki.replace("peer.pem", cert);
+  scene.pki.replace("peer.key", key);
+  scene.pki.replace("ca.pem", ca);
+}
+
+/** The user that a member takes from this certificate; null if it closes the connection. */
+function userAt(url: string, { cert, key }: Files): Promise<string | null> {
+  return new Promise((resolve) => {
+    const options = { ...ANYTHING, cert, key, agent: false };
+    get(url, options, (response) => resolve(text(response))).on("error", () => resolve(null));
+  });
+}
+
+/** Why the client library does not connect; null if it does. */
+async function libraryError(url: string, tls: TlsOptions, name?: string): Promise<string | null> {
+  const named = name === undefined ? {} : { "grpc.ssl_target_name_override": name };
+  const client = new Client(new URL(url).host, readCredentials(tls), named);
+  scene.open.push(client);
+  return await new Promise((resolve) => {
+    const empty = (): Buffer => Buffer.alloc(0);
+    client.makeUnaryRequest("/a/b", empty, empty, null, new Metadata(), (error) =>
+      resolve(error?.code === status.UNIMPLEMENTED ? null : String(error?.details)),
+    );
+  });
+}
+
+async function serverWith({ cert, key }: Files): Promise<string> {
+  const server = createServer({ ...ANYTHING, cert, key }, (socket) => socket.on("error", () => {}));
+  scene.open.push(server);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+describe("a certificate that etcd accepts is accepted by members and the library", () => {
+  for (const [what, recipe] of Object.entries(ACCEPTED)) {
+    it(`with ${what}`, async () => {
+      const files = recipe(shop);
+      install(files);
+      const credentials = await scene.opened(scene.peerSettings());
+      const url = await scene.served(credentials);
+      assert.equal(`CN=${await userAt(url, files)}`, new X509Certificate(files.cert).subject);
+      (await peerConnector(credentials)([url])).destroy();
+      assert.equal(await libraryError(url, files), null);
+      assert.ok(!scene.logged(/reissue|trust that CA/));
+    });
+  }
+});
+
+describe("a certificate is rejected by members and the library, with the reason,", () => {
+  for (const [what, [recipe, reason]] of Object.entries({ ...REJECTED, ...TO_REISSUE })) {
+    it(`with ${what}`, async () => {
+      const files = recipe(shop);
+      scene.pki.writeTrusted(scene.pki.trusted + files.ca);
+      const credentials = await scene.opened(scene.peerSettings());
+      assert.equal(await userAt(await scene.served(credentials), files), null);
+      await until("the log line", 10_000, () => scene.logged(/rejected a TLS connection/));
+      assert.match(JSON.stringify(scene.lines.at(-1)), reason);
+      const url = await serverWith(files);
+      await assert.rejects(peerConnector(credentials)([url]), reason);
+      assert.match(String(await libraryError(url, { ca: files.ca })), reason);
+    });
+  }
+});
+
+describe("a certificate that only Go's rules accept", () => {
+  it("must still be for the host", async () => {
+    const extensions = ["subjectAltName=DNS:kv.example.org", "nsCertType=email"];
+    const files = shop.member([], { extensions });
+    install(files);
+    const credentials = await scene.opened(
+      scene.peerSettings("--peer-skip-client-san-verification"),
+    );
+    const url = await scene.served(credentials);
+    await assert.rejects(peerConnector(credentials)([url]), /is not for 127.0.0.1, but for DNS:kv/);
+    assert.match(String(await libraryError(url, files)), /does not match/);
+    assert.match(String(await libraryError(url, files, "other.example.org")), /does not match/);
+    assert.match(String(await libraryError(url, { ...files, serverName: ["a"] })), /none of a/);
+    assert.equal(await libraryError(url, files, "kv.example.org"), null);
+  });
+
+  it("is rejected once its CA is no longer trusted", async () => {
+    const files = shop.member(["nsCertType=email"]);
+    scene.pki.writeTrusted(scene.pki.trusted + files.ca);
+    const url = await scene.served(await scene.opened(scene.clientSettings()));
+    assert.equal(await userAt(url, files), "member");
+    scene.pki.writeTrusted(scene.pki.authority.certificate);
+    await until("the rejection", 20_000, async () => (await userAt(url, files)) === null);
+  });
+});
+
+describe("a client below a revoked intermediate CA is rejected", () => {
+  const upper = shop.authority({ subject: "upper", by: shop.root, serial: 4711 });
+  const lower = shop.authority({ subject: "lower", by: upper });
+  const cases = [
+    ["if its chain is in order", [], lower.cert + upper.cert],
+    ["if its chain is out of order", [], upper.cert + lower.cert],
+    ["if only Go's rules accept its chain", ["nsCertType=email"], lower.cert + upper.cert],
+  ] as const;
+  for (const [what, more, chain] of cases) {
+    it(what, async () => {
+      const own = shop.member(more, { by: lower });
+      const [now, later] = [new Date(), new Date(Date.now() + HOUR_MS)];
+      scene.pki.replace("crl", issueRevocationList(scene.pki.authority, [4711n], 1n, now, later));
+      scene.pki.writeTrusted(shop.root.cert);
+      const settings = scene.clientSettings(`--client-crl-file=${scene.pki.path("crl")}`);
+      const url = await scene.served(await scene.opened(settings));
+      assert.equal(await userAt(url, { ...own, cert: own.cert + chain }), null);
+      assert.ok(scene.logged(/serial 1267 is revoked/));
+    });
+  }
+});
