@@ -5,6 +5,7 @@ import { loadConfig, type Config } from "./config/config.ts";
 import { explainDisk } from "./storage/disk-error.ts";
 import { onEndSignal } from "./runtime/end-signals.ts";
 import { greetingText } from "./cli/greeting.ts";
+import { printHelp } from "./cli/command-io.ts";
 import { helpText } from "./cli/help.ts";
 import { describeFinding, findingOf, restartToRebuild } from "./integrity/damage.ts";
 import type { Finding } from "./storage/rebuild-request.ts";
@@ -20,7 +21,7 @@ const STOP_MS_MAX = 20_000;
 
 export async function main(args: readonly string[]): Promise<void> {
   if (args.includes("--help") || args.includes("-h")) {
-    process.stdout.write(helpText());
+    printHelp(process, helpText());
     return;
   }
   if (args.includes("--version")) {

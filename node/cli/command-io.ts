@@ -1,4 +1,5 @@
 import type { Readable, Writable } from "node:stream";
+import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 
 /** The parts of the process that a command uses. Tests replace them. */
 export interface CommandIo {
@@ -12,6 +13,13 @@ export interface CommandIo {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Aborted by SIGINT, SIGTERM and SIGHUP. The command then stops and removes incomplete files. */
   readonly signal: AbortSignal;
+}
+
+/** Erases the progress line of a terminal. */
+export const CLEAR_LINE = "\r\u001B[K";
+
+export function printHelp({ stdout }: Pick<CommandIo, "stdout">, text: string): void {
+  stdout.write(fitText(text, columnsOf(stdout)));
 }
 
 /** Returned instead of an exit code: the process ends itself with the signal that aborted `CommandIo.signal`. */

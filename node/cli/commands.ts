@@ -2,9 +2,15 @@
  * The commands: `quorate NAME ARGUMENTS`. Their modules are loaded on demand, which keeps the start of a member fast.
  */
 import { QuorateError } from "../../src/base/errors.ts";
-import { explainDisk } from "../storage/disk-error.ts";
-import { nearest } from "../config/nearest.ts";
-import { type CommandIo, ENDED_BY_SIGNAL, type RunCommand } from "./command-io.ts";
+import { helpLine } from "../../src/base/terminal-text.ts";
+import {
+  CLEAR_LINE,
+  type CommandIo,
+  ENDED_BY_SIGNAL,
+  printHelp,
+  type RunCommand,
+} from "./command-io.ts";
+import { isCommand } from "./is-command.ts";
 
 interface Command {
   /** One line. */
@@ -15,8 +21,6 @@ interface Command {
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
 const NAME_COLUMNS = 12;
-/** Removes progress output. */
-const CLEAR_LINE = "\r\u001B[K";
 
 /** In the order of --help. */
 const COMMANDS: Readonly<Record<string, Command>> = {
@@ -54,17 +58,17 @@ export function commandNames(): readonly (readonly [name: string, help: string])
 /** The list of commands for --help. */
 export function commandLines(): string {
   return Object.entries(COMMANDS)
-    .map(([name, { help }]) => `  ${name.padEnd(NAME_COLUMNS)}${help}`)
+    .map(([name, { help }]) => helpLine(name, NAME_COLUMNS, help))
     .join("\n");
 }
 
 /** `args` starts with the name of the command. Resolves with the exit code. Rejects only after a bug. */
 export async function runCommand(args: readonly string[], io: CommandIo): Promise<number> {
   const [name = "", ...rest] = args;
+  if (name === "help") return await runHelp(rest, io);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) {
-    const known = nearest(name, Object.keys(COMMANDS));
-    io.stderr.write(`quorate: unknown command '${name}': did you mean '${known}'?\n`);
+    io.stderr.write(`quorate: unknown command '${name}': ${await hintFor(name)}\n`);
     return EXIT_USAGE;
   }
   try {
@@ -73,9 +77,27 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
   } catch (thrown) {
     if (io.isTerminal) io.stderr.write(CLEAR_LINE);
     if (io.signal.aborted) return ENDED_BY_SIGNAL;
+    const { explainDisk } = await import("../storage/disk-error.ts");
     const error = explainDisk(thrown, process.cwd());
     if (!(error instanceof QuorateError)) throw error;
     io.stderr.write(`quorate ${name}: ${error.message}\n`);
     return error.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE;
   }
+}
+
+/** `quorate help [COMMAND…]`. */
+async function runHelp(words: readonly string[], io: CommandIo): Promise<number> {
+  if (isCommand(words)) return await runCommand([...words, "--help"], io);
+  printHelp(io, (await import("./help.ts")).helpText());
+  return 0;
+}
+
+async function hintFor(name: string): Promise<string> {
+  const { hint, meantBy, similar } = await import("./hints.ts");
+  const ofCtl = (await import("./ctl/commands.ts")).firstWords();
+  const guess = ofCtl.includes(name)
+    ? name
+    : (meantBy(name) ?? similar(name, [...Object.keys(COMMANDS), ...ofCtl]));
+  const isOfCtl = guess !== null && ofCtl.includes(guess) && !Object.hasOwn(COMMANDS, guess);
+  return hint(isOfCtl ? `quorate ctl ${guess}` : guess, "quorate");
 }

@@ -9,7 +9,7 @@ import { FLAG_SECTIONS } from "../config/flags.ts";
 import type { CommandIo } from "./command-io.ts";
 import { commandNames } from "./commands.ts";
 import { SCRIPTS, scriptOf } from "./completion-scripts.ts";
-import { ctlCommands } from "./ctl/ctl.ts";
+import { ctlCommands } from "./ctl/commands.ts";
 import type { Flag } from "./ctl/flags.ts";
 import { FORMATS, GLOBAL_FLAGS } from "./ctl/globals.ts";
 import { readArguments, type Usage, usageError } from "./offline/arguments.ts";

@@ -1,9 +1,10 @@
 /** The text of `quorate --help`. */
+import { helpLine } from "../../src/base/terminal-text.ts";
 import { commandLines } from "./commands.ts";
 import type { Flag } from "../config/flag.ts";
 import { FLAG_SECTIONS } from "../config/flags.ts";
 
-const NAME_COLUMNS = 38;
+const NAME_COLUMNS = 36;
 
 export function helpText(): string {
   const sections = FLAG_SECTIONS.map(
@@ -24,5 +25,5 @@ ${sections.join("\n\n")}
 
 function line(flag: Flag): string {
   const fallback = flag.fallback === "" ? "" : ` (default: ${flag.fallback})`;
-  return `  --${flag.name}`.padEnd(NAME_COLUMNS) + `${flag.help ?? ""}${fallback}`;
+  return helpLine(`--${flag.name}`, NAME_COLUMNS, `${flag.help ?? ""}${fallback}`);
 }

@@ -12,7 +12,7 @@ export function nearest(word: string, candidates: Iterable<string>): string {
 }
 
 /** Levenshtein distance, computed row by row. */
-function editDistance(a: string, b: string): number {
+export function editDistance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (let i = 1; i <= a.length; i++) {
     const next = [i];

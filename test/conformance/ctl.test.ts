@@ -11,8 +11,8 @@ const txn = (stdin: string, flags = ""): Step => ({ run: `txn ${flags}`, stdin }
 
 describe("quorate ctl", () => {
   sameAsEtcdctl("put, get and del, with every flag, in every format", [
-    ...ALL("put apple red"),
-    ...ALL("put apple green --prev-kv"),
+    ...formats("put apple red"),
+    ...formats("put apple green --prev-kv"),
     { run: "put banana", stdin: "from standard input\n" },
     { run: "put banana", stdin: "" },
     "put cherry 'a b'",
@@ -73,7 +73,7 @@ describe("quorate ctl", () => {
     "ge apple",
     "bogus",
     "del nothing",
-    ...ALL("del apple --prev-kv"),
+    ...formats("del apple --prev-kv"),
     "del banana --prev-kv -w json",
     "put x 1",
     "del c d --range --prev-kv",
@@ -84,6 +84,9 @@ describe("quorate ctl", () => {
     "del",
     "del x --from-key",
     "get '' --prefix",
+    // Last, because etcdctl writes before it rejects the format.
+    "put apple red -w table",
+    "del apple -w table",
   ]);
 
   sameAsEtcdctl("bytes that are no text, and text that is not ASCII", [
@@ -107,7 +110,7 @@ describe("quorate ctl", () => {
       txn(`value("k") ${op} "w"\n\nget k\n\nget no\n\n`),
     ]),
     txn('ver("k") = "2"\nc("k") = "2"\nm("k") = "3"\nval("k") = "w"\n\nget k\n\n\n'),
-    ...["simple", "json", "fields", "table"].map((format) =>
+    ...["simple", "json", "fields"].map((format) =>
       txn(
         "\nput b 2\nget b\ndel b --prev-kv\nput b 3 --prev-kv\nget '' --prefix\n\n\n",
         `-w ${format}`,
@@ -125,6 +128,7 @@ describe("quorate ctl", () => {
     txn("\nput a 1\nput a 2\n\n\n"),
     txn("\nget a"),
     "txn more",
+    txn("\nput b 2\n\n\n", "-w table"),
   ]);
 
   sameAsEtcdctl("leases", [

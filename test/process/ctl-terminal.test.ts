@@ -32,7 +32,11 @@ describe("quorate ctl on a terminal", () => {
   }
 
   function ctl(line: string): Terminal {
-    const terminal = new Terminal(`"${process.execPath}" "${MAIN}" ctl ${line}`, environment());
+    return onTerminal(`"${process.execPath}" "${MAIN}" ctl ${line}`);
+  }
+
+  function onTerminal(line: string): Terminal {
+    const terminal = new Terminal(line, environment());
     open.add(terminal);
     return terminal;
   }
@@ -103,11 +107,45 @@ describe("quorate ctl on a terminal", () => {
   it("reads a value up to Ctrl-D, and then asks for the user's password", async () => {
     const terminal = ctl("--user=ann put fruit");
     terminal.type(`apple\r${CTRL_D}`);
-    await terminal.shows("Password: ");
+    await terminal.shows("Password to log in as ann: ");
     terminal.type("secret\r");
     await terminal.shows("OK");
     assert.deepEqual(await terminal.end(), { code: 0, echoes: true });
     await expectOutput("get fruit", /^fruit\napple\n\n$/);
+  });
+
+  it("fits a table to the terminal, and leaves it as wide as etcdctl's in a pipe", async () => {
+    const { endpoint } = cluster.member(0);
+    const status = `"${process.execPath}" "${MAIN}" ctl endpoint status -w table`;
+    const three = `--endpoints=${endpoint},${endpoint},${endpoint}`;
+    const terminal = onTerminal(`stty cols 80; ${status} ${three}; echo piped; ${status} | cat`);
+    assert.equal((await terminal.end()).code, 0);
+    const { screen } = terminal;
+    const fitted = screen.slice(0, screen.indexOf("piped"));
+    assert.ok(Math.max(...fitted.map((line) => line.length)) <= 80, fitted.join("\n"));
+    assert.match(fitted.join("\n"), /IS LEADER( │ +true){3} │/);
+    assert.match(screen.at(fitted.length + 2) ?? "", /ENDPOINT.*DOWNGRADE ENABLED/);
+  });
+
+  it("breaks help between words", async () => {
+    for (const words of [["help"], ["ctl"], ["snapshot", "restore"]]) {
+      const line = words[0] === "help" ? "--help" : `${words.join(" ")} --help`;
+      const terminal = onTerminal(`stty cols 72; "${process.execPath}" "${MAIN}" ${line}`);
+      await terminal.end();
+      const { screen } = terminal;
+      assert.deepEqual(
+        screen.filter(({ length }) => length > 72),
+        [],
+      );
+      const piped = await command([...words, "--help"]);
+      assert.deepEqual(screen.join(" ").match(/[^\s,]+/g), piped.stdout.match(/[^\s,]+/g));
+    }
+  });
+
+  it("warns that a value with spaces needs quotes", async () => {
+    const terminal = ctl("put greeting hello world");
+    await terminal.shows("Quote a value that has spaces");
+    assert.equal((await terminal.end()).code, 0);
   });
 
   it("prompts for each part of a transaction", async () => {

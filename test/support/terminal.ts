@@ -43,6 +43,17 @@ export class Terminal {
     return this.#output;
   }
 
+  /** The lines that remain visible, without the note about the exit. Knows carriage returns, and erasing a line. */
+  get screen(): readonly string[] {
+    const lines = this.#output.replace(EXIT, "").split("\r\n");
+    return lines.map((line) =>
+      (line.split("\r\u001B[K").at(-1) ?? "")
+        .split("\r")
+        .reduce((below, text) => text + below.slice(text.length))
+        .trimEnd(),
+    );
+  }
+
   /** Keys: `\r` is Return, `\u0003` Ctrl-C, `\u0004` Ctrl-D. */
   type(keys: string): void {
     this.#script.stdin?.write(keys);

@@ -5,6 +5,7 @@ import { ClientError } from "../../../src/client/client.ts";
 import { type Context, type CtlCommand, headerFields } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import type { Flag } from "./flags.ts";
+import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { roleText } from "./role.ts";
 
 async function enable(ctl: Context): Promise<void> {
@@ -159,7 +160,13 @@ async function revokeRole(ctl: Context): Promise<void> {
 export const AUTH_COMMANDS: Readonly<Record<string, CtlCommand>> = {
   enable: { usage: "", help: "enables authentication", flags: [], run: enable },
   disable: { usage: "", help: "disables authentication", flags: [], run: disable },
-  status: { usage: "", help: "prints whether authentication is enabled", flags: [], run: status },
+  status: {
+    usage: "",
+    help: "prints whether authentication is enabled",
+    flags: [],
+    formats: MESSAGE_FORMATS,
+    run: status,
+  },
 };
 
 export const USER_COMMANDS: Readonly<Record<string, CtlCommand>> = {
@@ -175,27 +182,43 @@ export const USER_COMMANDS: Readonly<Record<string, CtlCommand>> = {
         help: "the user can only log in with a client certificate",
       },
     ],
+    formats: FIELD_FORMATS,
     run: userAdd,
   },
-  delete: { usage: "NAME", help: "deletes a user", flags: [], run: userDelete },
+  delete: {
+    usage: "NAME",
+    help: "deletes a user",
+    flags: [],
+    formats: FIELD_FORMATS,
+    run: userDelete,
+  },
   get: {
     usage: "NAME",
     help: "prints the roles of a user",
     flags: [{ name: "detail", kind: "bool", help: "print the permissions of each role too" }],
+    formats: (flags) => (flags.bool("detail") ? FIELD_FORMATS : MESSAGE_FORMATS),
     run: userGet,
   },
-  list: { usage: "", help: "lists the users", flags: [], run: userList },
+  list: { usage: "", help: "lists the users", flags: [], formats: MESSAGE_FORMATS, run: userList },
   passwd: {
     usage: "NAME",
     help: "changes a user's password",
     flags: [INTERACTIVE],
+    formats: FIELD_FORMATS,
     run: userPassword,
   },
-  "grant-role": { usage: "NAME ROLE", help: "grants a role to a user", flags: [], run: grantRole },
+  "grant-role": {
+    usage: "NAME ROLE",
+    help: "grants a role to a user",
+    flags: [],
+    formats: FIELD_FORMATS,
+    run: grantRole,
+  },
   "revoke-role": {
     usage: "NAME ROLE",
     help: "revokes a role from a user",
     flags: [],
+    formats: FIELD_FORMATS,
     run: revokeRole,
   },
 };

@@ -1,14 +1,16 @@
 /** The commands of `quorate ctl`, and the context in which they run: flags, clients and output. */
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
-import { assertDefined } from "../../../src/base/assert.ts";
+import { assert, assertDefined } from "../../../src/base/assert.ts";
+import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { CommandIo } from "../command-io.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import type { Flag, Flags } from "./flags.ts";
-import { type Format, formatOf, openClient } from "./globals.ts";
+import { type Format, FORMATS, formatOf, openClient } from "./globals.ts";
 import { messageJson } from "./go-json.ts";
 import { Input } from "./input.ts";
+import { drawTable } from "./table.ts";
 
 export interface CtlCommand {
   /** Arguments in the synopsis. */
@@ -16,6 +18,11 @@ export interface CtlCommand {
   /** One line. */
   readonly help: string;
   readonly flags: readonly Flag[];
+  /**
+   * The formats that the command passes to `show`. Any other is rejected before it runs, so that it has changed nothing. Absent
+   * if the command prints the same text in every format.
+   */
+  readonly formats?: readonly Format[] | ((flags: Flags) => readonly Format[] | undefined);
   /**
    * By default a signal ends the process at once. With `cleansUp`, the command settles first. With `completes`, a signal is the
    * normal way to end the command, which then decides the exit code.
@@ -33,7 +40,7 @@ export interface Shown {
   readonly message?: readonly [name: string, value: object];
   readonly simple: () => Output;
   readonly fields?: () => Output;
-  readonly table?: () => string;
+  readonly table?: readonly [header: readonly string[], rows: readonly (readonly string[])[]];
   /** Overrides the JSON of `message`. */
   readonly json?: () => string;
   readonly protobuf?: () => Uint8Array;
@@ -46,14 +53,20 @@ export class Context {
   readonly format: Format;
   readonly isHex: boolean;
   readonly #clients: Client[] = [];
+  readonly #formats: readonly Format[] | undefined;
   #shared: Promise<Client> | null = null;
+  #password: Promise<string> | null = null;
 
-  constructor(flags: Flags, io: CommandIo) {
+  /** Throws if the flags ask for a format that is not among `formats`. */
+  constructor(flags: Flags, io: CommandIo, formats?: CtlCommand["formats"]) {
     this.flags = flags;
     this.io = io;
     this.input = new Input(io);
     this.format = formatOf(flags);
     this.isHex = flags.bool("hex");
+    this.#formats = typeof formats === "function" ? formats(flags) : formats;
+    if (this.#formats?.includes(this.format) === false)
+      throw new CtlError(Exit.badFeature, `${this.format} not supported as output format`);
   }
 
   get args(): readonly string[] {
@@ -78,7 +91,7 @@ export class Context {
   }
 
   async clientOf(endpoints: readonly string[]): Promise<Client> {
-    const client = await openClient(this.flags, endpoints, (prompt) => this.input.password(prompt));
+    const client = await openClient(this.flags, endpoints, (user) => this.#passwordOf(user));
     this.#clients.push(client);
     return client;
   }
@@ -97,7 +110,10 @@ export class Context {
   }
 
   show(shown: Shown): void {
-    this.print(this.#render(shown));
+    const formats = FORMATS.filter((format) => this.#printer(shown, format) !== undefined);
+    const declared = FORMATS.filter((format) => this.#formats?.includes(format));
+    assert(formats.join() === declared.join(), "a command declares the formats of its result");
+    this.print(assertDefined(this.#printer(shown, this.format), "the format was checked")());
   }
 
   close(): void {
@@ -105,26 +121,28 @@ export class Context {
     for (const client of this.#clients) client.close();
   }
 
-  #render(shown: Shown): Output {
-    const { message } = shown;
-    switch (this.format) {
-      case "simple":
-        return shown.simple();
-      case "fields":
-        return shown.fields?.() ?? this.#unsupported();
-      case "table":
-        return shown.table?.() ?? this.#unsupported();
-      case "json":
-        if (shown.json !== undefined) return `${shown.json()}\n`;
-        return message === undefined ? this.#unsupported() : `${messageJson(...message)}\n`;
-      default:
-        if (shown.protobuf !== undefined) return Buffer.from(shown.protobuf());
-        return message === undefined ? this.#unsupported() : encode(...message);
-    }
+  /** Asks once, although some commands connect to each endpoint separately. */
+  #passwordOf(user: string): Promise<string> {
+    const prompt = this.io.isTerminal ? `Password to log in as ${user}: ` : "Password: ";
+    this.#password ??= this.input.password(prompt);
+    return this.#password;
   }
 
-  #unsupported(): never {
-    throw new CtlError(Exit.badFeature, `${this.format} not supported as output format`);
+  #printer(shown: Shown, format: Format): (() => Output) | undefined {
+    const { message, table, json } = shown;
+    switch (format) {
+      case "simple":
+        return shown.simple;
+      case "fields":
+        return shown.fields;
+      case "table":
+        return table && (() => drawTable(...table, columnsOf(this.io.stdout)));
+      case "json":
+        if (json !== undefined) return () => `${json()}\n`;
+        return message && (() => `${messageJson(...message)}\n`);
+      case "protobuf":
+        return shown.protobuf ?? (message && (() => encode(...message)));
+    }
   }
 }
 

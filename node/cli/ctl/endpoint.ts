@@ -11,10 +11,12 @@ import { toRangeRequest } from "../../../src/client/op.ts";
 import { type Context, type CtlCommand, headerFields } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
 import type { Flag } from "./flags.ts";
+import type { Format } from "./globals.ts";
 import { messageJson, stringJson } from "./go-json.ts";
 import { sizeText } from "../size-text.ts";
 import { durationText, quote } from "./go-text.ts";
-import { drawTable } from "./table.ts";
+
+const ENDPOINT_FORMATS: readonly Format[] = ["simple", "fields", "json", "table"];
 
 export const CLUSTER_FLAG: Flag = {
   name: "cluster",
@@ -58,11 +60,10 @@ async function health(ctl: Context): Promise<void> {
         .join("");
     },
     fields: () => found.map(healthFields).join(""),
-    table: () =>
-      drawTable(
-        ["endpoint", "health", "took", "error"],
-        found.map(({ endpoint, took, error }) => [endpoint, String(error === ""), took, error]),
-      ),
+    table: [
+      ["endpoint", "health", "took", "error"],
+      found.map(({ endpoint, took, error }) => [endpoint, String(error === ""), took, error]),
+    ],
     json: () => `[${found.map(healthJson).join(",")}]`,
   });
   if (good.length < found.length) throw new CtlError(Exit.error, "unhealthy cluster");
@@ -158,7 +159,7 @@ async function status(ctl: Context): Promise<number> {
   ctl.show({
     simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
     fields: () => found.map((each) => statusFields(...each, ctl.isHex)).join(""),
-    table: () => drawTable(STATUS_HEADER, rows),
+    table: [STATUS_HEADER, rows],
     json: () => listJson(found, "Status", "StatusResponse"),
   });
   return error === null ? Exit.success : Exit.error;
@@ -228,7 +229,7 @@ async function hashKv(ctl: Context): Promise<void> {
   ctl.show({
     simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
     fields: () => found.map((each) => hashFields(...each, ctl.isHex)).join(""),
-    table: () => drawTable(["endpoint", "hash", "hash_revision"], rows),
+    table: [["endpoint", "hash", "hash_revision"], rows],
     json: () => listJson(found, "HashKV", "HashKVResponse"),
   });
   if (error !== null) throw new CtlError(Exit.error, error);
@@ -244,12 +245,14 @@ export const ENDPOINT_COMMANDS: Readonly<Record<string, CtlCommand>> = {
     usage: "",
     help: "checks that each endpoint answers reads and that no alarm is raised",
     flags: [CLUSTER_FLAG],
+    formats: ENDPOINT_FORMATS,
     run: health,
   },
   status: {
     usage: "",
     help: "prints version, database size, leader and log position of each endpoint",
     flags: [CLUSTER_FLAG],
+    formats: ENDPOINT_FORMATS,
     run: status,
   },
   hashkv: {
@@ -264,6 +267,7 @@ export const ENDPOINT_COMMANDS: Readonly<Record<string, CtlCommand>> = {
         help: "hash the history up to this revision; 0 is the newest",
       },
     ],
+    formats: ENDPOINT_FORMATS,
     run: hashKv,
   },
 };

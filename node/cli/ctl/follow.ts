@@ -8,6 +8,7 @@ import { ClientError } from "../../../src/client/client.ts";
 import type { Context, CtlCommand } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
 import { check } from "./follow-check.ts";
+import { MESSAGE_FORMATS } from "./globals.ts";
 import { durationText } from "./go-text.ts";
 
 /** After a lost connection, the next leader decides about a switch within this time. */
@@ -147,12 +148,14 @@ export const FOLLOW_COMMANDS: Readonly<Record<string, CtlCommand>> = {
     usage: "",
     help: "checks whether another cluster can follow the one at --endpoints",
     flags: [],
+    formats: ["simple", "json"],
     run: check,
   },
   status: {
     usage: "",
     help: "prints which cluster this one follows, and how far it is behind",
     flags: [],
+    formats: MESSAGE_FORMATS,
     run: status,
   },
   switch: {
@@ -166,6 +169,7 @@ export const FOLLOW_COMMANDS: Readonly<Record<string, CtlCommand>> = {
         help: "give the switch up if both clusters have refused writes for so long",
       },
     ],
+    formats: MESSAGE_FORMATS,
     run: switchOver,
   },
   promote: {
@@ -178,12 +182,14 @@ export const FOLLOW_COMMANDS: Readonly<Record<string, CtlCommand>> = {
         help: "the last writes of the other cluster may be lost",
       },
     ],
+    formats: MESSAGE_FORMATS,
     run: promote,
   },
   begin: {
     usage: "",
     help: "makes this cluster follow the one that has taken over from it by a switch",
     flags: [],
+    formats: MESSAGE_FORMATS,
     run: begin,
   },
 };

@@ -3,6 +3,8 @@ import { Client, type ClientOptions, type TlsOptions } from "../../../src/client
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import { type Flag, type Flags } from "./flags.ts";
 
+export const HELP_FLAG: Flag = { name: "help", short: "h", kind: "bool", help: "print this" };
+
 export const GLOBAL_FLAGS: readonly Flag[] = [
   {
     name: "endpoints",
@@ -85,6 +87,10 @@ export function readEnvironment(
 export const FORMATS = ["simple", "fields", "json", "protobuf", "table"] as const;
 export type Format = (typeof FORMATS)[number];
 
+/** The formats of most commands: those of a response, and with `fields`. */
+export const MESSAGE_FORMATS: readonly Format[] = ["simple", "json", "protobuf"];
+export const FIELD_FORMATS: readonly Format[] = [...MESSAGE_FORMATS, "fields"];
+
 export function formatOf(flags: Flags): Format {
   const wanted = flags.string("write-out");
   const format = FORMATS.find((each) => each === wanted);
@@ -96,7 +102,7 @@ export function formatOf(flags: Flags): Format {
 export async function openClient(
   flags: Flags,
   endpoints: readonly string[],
-  askPassword: (prompt: string) => Promise<string>,
+  askPassword: (user: string) => Promise<string>,
 ): Promise<Client> {
   for (const name of ["discovery-srv", "discovery-srv-name"]) {
     if (flags.string(name) !== "")
@@ -135,7 +141,7 @@ function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | undefin
 
 async function userOf(
   flags: Flags,
-  askPassword: (prompt: string) => Promise<string>,
+  askPassword: (user: string) => Promise<string>,
 ): Promise<{ readonly name: string; readonly password: string } | undefined> {
   const user = flags.string("user");
   if (user === "") return undefined;
@@ -143,5 +149,5 @@ async function userOf(
   if (password !== "") return { name: user, password };
   const colon = user.indexOf(":");
   if (colon >= 0) return { name: user.slice(0, colon), password: user.slice(colon + 1) };
-  return { name: user, password: await askPassword("Password: ") };
+  return { name: user, password: await askPassword(user) };
 }

@@ -13,6 +13,7 @@ import { hex16, quote } from "./go-text.ts";
 export interface KvStyle {
   readonly isHex: boolean;
   readonly isValueOnly: boolean;
+  readonly isKeyOnly?: boolean;
 }
 
 function raw(bytes: Uint8Array): string {
@@ -36,7 +37,7 @@ function hexText(bytes: Uint8Array): string {
 export function simpleRow(row: KeyValue, style: KvStyle): string {
   const text = style.isHex ? hexText : raw;
   const key = style.isValueOnly ? "" : `${text(row.key)}\n`;
-  return `${key}${text(row.value)}\n`;
+  return style.isKeyOnly === true ? key : `${key}${text(row.value)}\n`;
 }
 
 function simpleRows(rows: readonly KeyValue[], style: KvStyle): string {

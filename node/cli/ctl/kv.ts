@@ -1,8 +1,15 @@
 /** The commands get, put, del and compaction. */
 import { KV } from "../../../src/api/gen/methods.ts";
-import type { RangeResponse } from "../../../src/api/gen/kv.ts";
+import {
+  type DeleteRangeRequest,
+  type DeleteRangeResponse,
+  type RangeResponse,
+  rangeRequest,
+} from "../../../src/api/gen/kv.ts";
 import type { Context, CtlCommand } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
+import type { Flag, Flags } from "./flags.ts";
+import { FIELD_FORMATS, type Format, formatOf } from "./globals.ts";
 import { parseInt64, quote } from "./go-text.ts";
 import {
   DEL_FLAGS,
@@ -23,6 +30,12 @@ import {
 } from "./kv-text.ts";
 
 const PAUSE_MS = 2_000;
+/** Not among DEL_FLAGS: a transaction must reject it, and not delete the keys. */
+const DRY_RUN: Flag = {
+  name: "dry-run",
+  kind: "bool",
+  help: "print the number of keys and their names, and delete nothing",
+};
 
 export function showRange(ctl: Context, answer: RangeResponse, isValueOnly = false): void {
   ctl.show({
@@ -32,22 +45,30 @@ export function showRange(ctl: Context, answer: RangeResponse, isValueOnly = fal
   });
 }
 
+/** Two flags allow only one format each. */
+function getFormats(flags: Flags): readonly Format[] {
+  const format = formatOf(flags);
+  if (getRequest(flags).countOnly && format !== "fields")
+    throw badArgs("--count-only is only for `--write-out=fields`");
+  if (flags.bool("print-value-only") && format !== "simple")
+    throw badArgs("print-value-only is only for `--write-out=simple`");
+  return FIELD_FORMATS;
+}
+
 async function get(ctl: Context): Promise<void> {
   const request = getRequest(ctl.flags);
   const { kv } = await ctl.client();
   const answer = ctl.flags.bool("stream")
     ? await kv.streamedAnswer(request)
     : await kv.answer(request);
-  if (request.countOnly && ctl.format !== "fields")
-    throw badArgs("--count-only is only for `--write-out=fields`");
-  const isValueOnly = ctl.flags.bool("print-value-only");
-  if (isValueOnly && ctl.format !== "simple")
-    throw badArgs("print-value-only is only for `--write-out=simple`");
-  showRange(ctl, answer, isValueOnly);
+  showRange(ctl, answer, ctl.flags.bool("print-value-only"));
 }
 
 async function put(ctl: Context): Promise<void> {
   const request = await putRequestOf(ctl.flags, () => ctl.input.all());
+  // Like etcdctl, which says nothing about them.
+  if (ctl.args.length > 2 && ctl.io.isTerminal)
+    ctl.warn("Warning: arguments after the value are ignored. Quote a value that has spaces.");
   const answer = await (await ctl.client()).call(KV.put, request, "write");
   ctl.show({
     message: ["PutResponse", answer],
@@ -59,6 +80,10 @@ async function put(ctl: Context): Promise<void> {
 async function del(ctl: Context): Promise<void> {
   const request = delRequest(ctl.flags);
   const [key = "", end] = ctl.args;
+  if (ctl.flags.bool("dry-run")) {
+    await previewDelete(ctl, request);
+    return;
+  }
   if (end !== undefined && !ctl.flags.bool("range")) {
     ctl.warn(
       `Warning: Keys between ${quote(key)} and ${quote(end)} will be deleted. Please interrupt the command within ` +
@@ -66,10 +91,25 @@ async function del(ctl: Context): Promise<void> {
     );
     await pause(ctl);
   }
-  const answer = await (await ctl.client()).call(KV.deleteRange, request, "write");
+  showDelete(ctl, await (await ctl.client()).call(KV.deleteRange, request, "write"));
+}
+
+/** Prints what the deletion would print with --prev-kv, but the values only if that is set. */
+async function previewDelete(ctl: Context, request: DeleteRangeRequest): Promise<void> {
+  const { key, rangeEnd, prevKv } = request;
+  const { kv } = await ctl.client();
+  const { header, count, kvs } = await kv.answer(
+    rangeRequest({ key, rangeEnd, keysOnly: !prevKv }),
+  );
+  showDelete(ctl, { header, deleted: count, prevKvs: kvs }, !prevKv);
+  ctl.warn(`Dry run: ${count} ${count === 1 ? "key" : "keys"} would be deleted.`);
+}
+
+function showDelete(ctl: Context, answer: DeleteRangeResponse, isKeyOnly = false): void {
   ctl.show({
     message: ["DeleteRangeResponse", answer],
-    simple: () => bytesOf(simpleDelete(answer, { isHex: ctl.isHex, isValueOnly: false })),
+    simple: () =>
+      bytesOf(simpleDelete(answer, { isHex: ctl.isHex, isValueOnly: false, isKeyOnly })),
     fields: () => fieldsDelete(answer, ctl.isHex),
   });
 }
@@ -93,14 +133,27 @@ async function compaction(ctl: Context): Promise<void> {
 }
 
 export const KV_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  get: { usage: "KEY [RANGE_END]", help: "reads a key or a range", flags: GET_FLAGS, run: get },
+  get: {
+    usage: "KEY [RANGE_END]",
+    help: "reads a key or a range",
+    flags: GET_FLAGS,
+    formats: getFormats,
+    run: get,
+  },
   put: {
     usage: "KEY [VALUE]",
     help: "writes a key; the value may come from standard input",
     flags: PUT_FLAGS,
+    formats: FIELD_FORMATS,
     run: put,
   },
-  del: { usage: "KEY [RANGE_END]", help: "deletes a key or a range", flags: DEL_FLAGS, run: del },
+  del: {
+    usage: "KEY [RANGE_END]",
+    help: "deletes a key or a range",
+    flags: [...DEL_FLAGS, DRY_RUN],
+    formats: FIELD_FORMATS,
+    run: del,
+  },
   compaction: {
     usage: "REVISION",
     help: "removes the history before a revision",

@@ -5,6 +5,7 @@ import { encodeResponseHeader } from "../../../src/api/gen/header.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Context, type CtlCommand, headerFields, headerJson } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
+import { FIELD_FORMATS } from "./globals.ts";
 import { bytesJson, stringJson } from "./go-json.ts";
 import { hex16, parseInt64, quote } from "./go-text.ts";
 import { leaseOf } from "./kv-requests.ts";
@@ -164,19 +165,33 @@ async function connectionErrors<T>(answer: Promise<T>): Promise<T> {
 }
 
 export const LEASE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  grant: { usage: "TTL", help: "creates a lease of TTL seconds", ...NO_FLAGS, run: grant },
-  revoke: { usage: "LEASE", help: "ends a lease and deletes its keys", ...NO_FLAGS, run: revoke },
+  grant: {
+    usage: "TTL",
+    help: "creates a lease of TTL seconds",
+    ...NO_FLAGS,
+    formats: FIELD_FORMATS,
+    run: grant,
+  },
+  revoke: {
+    usage: "LEASE",
+    help: "ends a lease and deletes its keys",
+    ...NO_FLAGS,
+    formats: FIELD_FORMATS,
+    run: revoke,
+  },
   timetolive: {
     usage: "LEASE",
     help: "prints the remaining time of a lease",
     flags: [{ name: "keys", kind: "bool", help: "print the attached keys too" }],
+    formats: FIELD_FORMATS,
     run: timeToLive,
   },
-  list: { usage: "", help: "lists all leases", ...NO_FLAGS, run: list },
+  list: { usage: "", help: "lists all leases", ...NO_FLAGS, formats: FIELD_FORMATS, run: list },
   "keep-alive": {
     usage: "LEASE",
     help: "renews a lease until the command is stopped",
     flags: [{ name: "once", kind: "bool", help: "renew it once" }],
+    formats: FIELD_FORMATS,
     run: keepAlive,
   },
 };

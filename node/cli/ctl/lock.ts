@@ -6,6 +6,7 @@ import type { Client } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
 import type { Context, CtlCommand } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
+import { FIELD_FORMATS } from "./globals.ts";
 import { showRange } from "./kv.ts";
 
 /** As in etcdctl. */
@@ -150,6 +151,7 @@ export const LOCK_COMMANDS: Readonly<Record<string, CtlCommand>> = {
       },
     ],
     atSignal: "completes",
+    formats: ({ args }) => (args.length > 1 ? undefined : FIELD_FORMATS),
     run: lock,
   },
   elect: {
@@ -159,6 +161,7 @@ export const LOCK_COMMANDS: Readonly<Record<string, CtlCommand>> = {
       { name: "listen", short: "l", kind: "bool", help: "print the leaders without taking part" },
     ],
     atSignal: "completes",
+    formats: FIELD_FORMATS,
     run: elect,
   },
 };

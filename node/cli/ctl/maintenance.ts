@@ -11,6 +11,7 @@ import { QUORATE_VERSION } from "../../runtime/version.ts";
 import { type Context, type CtlCommand, headerFields } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
 import { badArgs, Exit, messageOf } from "./exit.ts";
+import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { durationText, parseUint64 } from "./go-text.ts";
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
@@ -131,8 +132,14 @@ function version(ctl: Context): Promise<void> {
 }
 
 export const ALARM_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  list: { usage: "", help: "lists the alarms", flags: [], run: alarmList },
-  disarm: { usage: "", help: "disarms all alarms", flags: [], run: alarmDisarm },
+  list: { usage: "", help: "lists the alarms", flags: [], formats: FIELD_FORMATS, run: alarmList },
+  disarm: {
+    usage: "",
+    help: "disarms all alarms",
+    flags: [],
+    formats: FIELD_FORMATS,
+    run: alarmDisarm,
+  },
 };
 
 export const DOWNGRADE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
@@ -140,15 +147,23 @@ export const DOWNGRADE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
     usage: "VERSION",
     help: "checks whether the cluster can be downgraded to a version",
     flags: [],
+    formats: MESSAGE_FORMATS,
     run: downgrade("validate"),
   },
   enable: {
     usage: "VERSION",
     help: "starts a downgrade to a version",
     flags: [],
+    formats: MESSAGE_FORMATS,
     run: downgrade("enable"),
   },
-  cancel: { usage: "", help: "cancels a downgrade", flags: [], run: downgrade("cancel") },
+  cancel: {
+    usage: "",
+    help: "cancels a downgrade",
+    flags: [],
+    formats: MESSAGE_FORMATS,
+    run: downgrade("cancel"),
+  },
 };
 
 export const MAINTENANCE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
@@ -162,6 +177,7 @@ export const MAINTENANCE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
     usage: "MEMBER",
     help: "transfers leadership to a member",
     flags: [],
+    formats: MESSAGE_FORMATS,
     run: moveLeader,
   },
   version: { usage: "", help: "prints the version of this tool", flags: [], run: version },

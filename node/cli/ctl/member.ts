@@ -6,10 +6,10 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import { type Context, type CtlCommand, headerFields, headerJson } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import type { Flag } from "./flags.ts";
+import { FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { stringJson } from "./go-json.ts";
 import { parseUint64, quote } from "./go-text.ts";
 import { isSerializable } from "./kv-requests.ts";
-import { drawTable } from "./table.ts";
 
 const PEER_URLS: Flag = {
   name: "peer-urls",
@@ -120,7 +120,7 @@ async function list(ctl: Context): Promise<void> {
     message: ["MemberListResponse", answer],
     simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
     fields: () => listFields(answer, ctl.isHex),
-    table: () => drawTable(HEADER, rows),
+    table: [HEADER, rows],
     ...(ctl.isHex ? { json: () => hexJson(answer) } : {}),
   });
 }
@@ -173,16 +173,30 @@ export const MEMBER_COMMANDS: Readonly<Record<string, CtlCommand>> = {
       PEER_URLS,
       { name: "learner", kind: "bool", help: "add it as a learner, which has no vote" },
     ],
+    formats: MESSAGE_FORMATS,
     run: add,
   },
-  remove: { usage: "MEMBER", help: "removes a member", flags: [], run: remove },
+  remove: {
+    usage: "MEMBER",
+    help: "removes a member",
+    flags: [],
+    formats: MESSAGE_FORMATS,
+    run: remove,
+  },
   update: {
     usage: "MEMBER --peer-urls=URLS",
     help: "changes the peer URLs of a member",
     flags: [PEER_URLS],
+    formats: MESSAGE_FORMATS,
     run: update,
   },
-  promote: { usage: "MEMBER", help: "makes a learner a voting member", flags: [], run: promote },
+  promote: {
+    usage: "MEMBER",
+    help: "makes a learner a voting member",
+    flags: [],
+    formats: MESSAGE_FORMATS,
+    run: promote,
+  },
   list: {
     usage: "",
     help: "lists the members",
@@ -194,6 +208,7 @@ export const MEMBER_COMMANDS: Readonly<Record<string, CtlCommand>> = {
         help: "l: linearizable; s: serializable, from this member alone",
       },
     ],
+    formats: FORMATS,
     run: list,
   },
 };

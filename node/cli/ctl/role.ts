@@ -6,6 +6,7 @@ import { toWireRange, type WireRange } from "../../../src/client/bytes.ts";
 import { type Context, type CtlCommand, headerFields, type Shown } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import type { Flag } from "./flags.ts";
+import { FIELD_FORMATS } from "./globals.ts";
 import { quote } from "./go-text.ts";
 import { bytesOf, latin } from "./kv-text.ts";
 
@@ -155,20 +156,28 @@ function revokedText(role: string, key: string, { rangeEnd }: WireRange): string
 }
 
 export const ROLE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  add: { usage: "ROLE", help: "adds a role", flags: [], run: add },
-  delete: { usage: "ROLE", help: "deletes a role", flags: [], run: remove },
-  get: { usage: "ROLE", help: "prints the permissions of a role", flags: [], run: get },
-  list: { usage: "", help: "lists the roles", flags: [], run: list },
+  add: { usage: "ROLE", help: "adds a role", flags: [], formats: FIELD_FORMATS, run: add },
+  delete: { usage: "ROLE", help: "deletes a role", flags: [], formats: FIELD_FORMATS, run: remove },
+  get: {
+    usage: "ROLE",
+    help: "prints the permissions of a role",
+    flags: [],
+    formats: FIELD_FORMATS,
+    run: get,
+  },
+  list: { usage: "", help: "lists the roles", flags: [], formats: FIELD_FORMATS, run: list },
   "grant-permission": {
     usage: "ROLE read|write|readwrite KEY [END]",
     help: "grants a role a permission on a key or a range",
     flags: RANGE_FLAGS,
+    formats: FIELD_FORMATS,
     run: grant,
   },
   "revoke-permission": {
     usage: "ROLE KEY [END]",
     help: "revokes a permission from a role",
     flags: RANGE_FLAGS,
+    formats: FIELD_FORMATS,
     run: revoke,
   },
 };

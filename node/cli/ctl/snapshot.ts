@@ -1,6 +1,7 @@
 /** The command snapshot save. The file appears once it is complete. */
 import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import type { Client } from "../../../src/client/client.ts";
 import type { Context, CtlCommand } from "./context.ts";
 import { CtlError, Exit, fileMessage, messageOf } from "./exit.ts";
 
@@ -25,12 +26,14 @@ async function save(ctl: Context): Promise<void> {
 
 /** Resolves with the storage version of the snapshot. */
 async function download(ctl: Context, path: string): Promise<string> {
+  // Wrong flags are found before a file is touched.
+  const client = await ctl.client();
   const part = `${path}.part`;
   const file = await open(part, "w", OWNER_ONLY).catch((thrown: unknown) => {
     throw new Error(`could not open ${part} (${fileMessage(thrown)})`);
   });
   try {
-    const version = await copy(ctl, file);
+    const version = await copy(ctl, client, file);
     await file.sync();
     await file.close();
     await rename(part, path);
@@ -42,14 +45,13 @@ async function download(ctl: Context, path: string): Promise<string> {
   }
 }
 
-async function copy(ctl: Context, file: FileHandle): Promise<string> {
+async function copy(ctl: Context, client: Client, file: FileHandle): Promise<string> {
   const limited = ctl.flags.isSet("command-timeout");
   const deadline = limited ? [AbortSignal.timeout(ctl.flags.duration("command-timeout"))] : [];
   const signal = AbortSignal.any([ctl.io.signal, ...deadline]);
   const hash = createHash("sha256");
   let tail = Buffer.alloc(0);
   let version = "";
-  const client = await ctl.client();
   for await (const piece of client.maintenance.snapshot({ signal })) {
     await file.writeFile(piece.bytes);
     version = piece.version;

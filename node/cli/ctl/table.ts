@@ -1,16 +1,33 @@
-/** A table as the tools of etcd 3.7 print it. */
-export function drawTable(header: readonly string[], rows: readonly (readonly string[])[]): string {
+import { fitTable, type Table } from "../../../src/base/terminal-text.ts";
+
+const GAP = " │ ".length;
+const FRAME = "│  │".length;
+
+/** A table as the tools of etcd 3.7 print it, rearranged if it is wider than the `columns` of a terminal. */
+export function drawTable(
+  header: readonly string[],
+  rows: readonly (readonly string[])[],
+  columns: number | null = null,
+): string {
   const titles = header.map((title) => title.toUpperCase().replaceAll("_", " "));
-  const widths = titles.map((title, at) =>
-    Math.max(title.length, ...rows.map((row) => row[at]?.length ?? 0)),
+  return fitTable(titles, rows, columns === null ? null : columns - FRAME, GAP)
+    .map(draw)
+    .join("");
+}
+
+function draw({ head, body }: Table): string {
+  const widths = (head[0] ?? []).map((_, at) =>
+    Math.max(...[...head, ...body].map((row) => row[at]?.length ?? 0)),
   );
   const rule = ([left, between, right]: Ends): string =>
     `${left}${widths.map((width) => "─".repeat(width + 2)).join(between)}${right}\n`;
-  const line = (cells: readonly string[]): string => `│ ${cells.join(" │ ")} │\n`;
-  const heading = line(titles.map((title, at) => centre(title, widths[at] ?? 0)));
-  const body = rows.map((row) => line(row.map((cell, at) => cell.padStart(widths[at] ?? 0))));
-  const content = body.length === 0 ? "" : rule(["├", "┼", "┤"]) + body.join("");
-  return `${rule(["┌", "┬", "┐"])}${heading}${content}${rule(["└", "┴", "┘"])}`;
+  const lines = (rows: Table["body"], align: (cell: string, width: number) => string): string =>
+    rows
+      .map((row) => `│ ${row.map((cell, at) => align(cell, widths[at] ?? 0)).join(" │ ")} │\n`)
+      .join("");
+  const rows = lines(body, (cell, width) => cell.padStart(width));
+  const content = body.length === 0 ? "" : rule(["├", "┼", "┤"]) + rows;
+  return `${rule(["┌", "┬", "┐"])}${lines(head, centre)}${content}${rule(["└", "┴", "┘"])}`;
 }
 
 type Ends = readonly [left: string, between: string, right: string];

@@ -11,6 +11,7 @@ import { EMPTY } from "../../../src/base/bytes.ts";
 import type { Context, CtlCommand } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import { parseFlags } from "./flags.ts";
+import { FIELD_FORMATS } from "./globals.ts";
 import { parseInt64, quote, splitLine, unquote } from "./go-text.ts";
 import {
   DEL_FLAGS,
@@ -156,5 +157,6 @@ export const TXN_COMMAND: CtlCommand = {
   usage: "",
   help: "runs one transaction, read from standard input",
   flags: [{ name: "interactive", short: "i", kind: "bool", help: "print a prompt for each part" }],
+  formats: FIELD_FORMATS,
   run: txn,
 };

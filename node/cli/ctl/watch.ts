@@ -7,6 +7,7 @@ import type { Client, KeyRange, Watch, WatchBatch } from "../../../src/client/cl
 import { type Context, type CtlCommand, headerFields } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { type Flag, type Flags, parseFlags } from "./flags.ts";
+import { FIELD_FORMATS } from "./globals.ts";
 import { messageJson } from "./go-json.ts";
 import { quote, splitLine } from "./go-text.ts";
 import { bytesOf, fieldsRow, simpleRow } from "./kv-text.ts";
@@ -195,5 +196,6 @@ export const WATCH_COMMAND: CtlCommand = {
   usage: "KEY [RANGE_END] [-- PROGRAM ARGUMENTS]",
   help: "prints changes as they happen",
   flags: WATCH_FLAGS,
+  formats: FIELD_FORMATS,
   run: watch,
 };

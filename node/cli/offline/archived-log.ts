@@ -1,6 +1,6 @@
 /** The log after a snapshot, from a folder with archived parts. It is checked as far as it is needed before it is used. */
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type Continuation, SegmentChain } from "../../../src/archive/chain.ts";
@@ -26,6 +26,7 @@ import { Progress } from "./output.ts";
 
 interface SegmentFile extends IndexRange {
   readonly path: string;
+  readonly bytes: number;
 }
 
 type Base = Pick<EtcdFacts, "index" | "term" | "revision">;
@@ -58,7 +59,7 @@ export class ArchivedLog {
     const files = all.length === 0 ? [] : filesAfter(all, base, folder);
     const chain = new SegmentChain(base.index, base.term);
     const point = new RestorePoint(target, base.index, base.revision);
-    const progress = new Progress(io, "checking the log", files.length);
+    using progress = new Progress(io, "checking the log", bytesOf(files));
     const used: SegmentFile[] = [];
     for (const file of files) {
       if (point.isSettled) break;
@@ -70,9 +71,8 @@ export class ArchivedLog {
         break;
       }
       if (isNeeded) used.push(file);
-      progress.add(1);
+      progress.add(file.bytes);
     }
-    progress.end();
     const tail = point.isPassed ? null : await readTail(join(folder, TAIL_NAME), chain);
     if (tail !== null) point.add(tail);
     const { index } = chain.position;
@@ -102,14 +102,17 @@ export class ArchivedLog {
   /** The entries after the snapshot, in order. The last part may have more than are needed. */
   async *parts(): AsyncGenerator<Continuation, void, undefined> {
     const chain = new SegmentChain(this.#base.index, this.#base.term);
-    const progress = new Progress(this.#io, "applying the log", this.#files.length);
+    using progress = new Progress(this.#io, "applying the log", bytesOf(this.#files));
     for (const file of this.#files) {
       yield chain.add(await readSegment(file.path));
-      progress.add(1);
+      progress.add(file.bytes);
     }
-    progress.end();
     if (this.#tail !== null) yield this.#tail;
   }
+}
+
+function bytesOf(files: readonly SegmentFile[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 function filesIn(folder: string): SegmentFile[] {
@@ -123,7 +126,9 @@ function filesIn(folder: string): SegmentFile[] {
   }
   const files = names.flatMap((name) => {
     const range = parseSegmentName(name);
-    return range === null ? [] : [{ ...range, path: join(folder, name) }];
+    if (range === null) return [];
+    const path = join(folder, name);
+    return [{ ...range, path, bytes: statSync(path, { throwIfNoEntry: false })?.size ?? 0 }];
   });
   if (files.length === 0 && !names.includes(TAIL_NAME))
     throw usageError(

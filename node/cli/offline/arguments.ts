@@ -1,8 +1,9 @@
 /** Arguments of the commands that work on files and on a single member, and their --help. */
 import { parseArgs } from "node:util";
 import { QuorateError } from "../../../src/base/errors.ts";
-import { nearest } from "../../config/nearest.ts";
-import type { CommandIo } from "../command-io.ts";
+import { helpLine } from "../../../src/base/terminal-text.ts";
+import { type CommandIo, printHelp } from "../command-io.ts";
+import { similar } from "../hints.ts";
 
 export interface Option {
   readonly type: "string" | "boolean";
@@ -79,13 +80,14 @@ export function readArguments(
     if (token.kind !== "option") continue;
     const { name, rawName } = token;
     if (name === "help") {
-      io.stdout.write(usageText(usage));
+      printHelp(io, usageText(usage));
       return null;
     }
     const option = Object.hasOwn(usage.options, name) ? usage.options[name] : undefined;
     if (option === undefined) {
-      const hint = nearest(name, Object.keys(usage.options));
-      throw usageError(`unknown flag ${rawName}: did you mean --${hint}?`);
+      const guess = similar(name, Object.keys(usage.options));
+      const hint = guess === null ? "see --help" : `did you mean --${guess}?`;
+      throw usageError(`unknown flag ${rawName}: ${hint}`);
     }
     const value = token.value ?? (option.type === "boolean" ? "true" : undefined);
     if (value === undefined) throw usageError(`--${name} needs a value: write --${name}=VALUE`);
@@ -109,7 +111,7 @@ function usageText({ line, about, options }: Usage): string {
   const flags = Object.entries(options).map(([name, option]) => {
     const short = option.short === undefined ? "" : `-${option.short}, `;
     const value = option.type === "boolean" ? "" : ` ${option.value ?? "VALUE"}`;
-    return `  ${`${short}--${name}${value}`.padEnd(NAME_COLUMNS)}${option.help}\n`;
+    return `${helpLine(`${short}--${name}${value}`, NAME_COLUMNS, option.help)}\n`;
   });
   return `Usage: quorate ${line}\n\n${about}\n\n${flags.join("")}`;
 }

@@ -96,7 +96,7 @@ export async function copyRecords(
   prepare: (reading: EtcdReading) => AsyncIterable<readonly ImportedRecord[]> = (reading) =>
     reading.records(),
 ): Promise<void> {
-  const progress = new Progress(io, "writing", file.database.bytes);
+  using progress = new Progress(io, "writing", file.database.bytes);
   await file.use(async (database) => {
     for await (const records of prepare(await database.read())) {
       for (const { recordKey, payload } of records) {
@@ -106,17 +106,15 @@ export async function copyRecords(
       await store.drain();
     }
   });
-  progress.end();
 }
 
 async function verify(file: SnapshotFile, io: CommandIo): Promise<EtcdFacts> {
   return await file.use(async (database) => {
-    const progress = new Progress(io, "checking", database.bytes);
+    using progress = new Progress(io, "checking", database.bytes);
     const reading = await database.read();
     for await (const records of reading.records()) {
       progress.add(records.reduce((sum, { payload }) => sum + payload.length, 0));
     }
-    progress.end();
     return reading.facts();
   });
 }

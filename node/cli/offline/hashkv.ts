@@ -74,7 +74,7 @@ async function hashOfDatabase(
   compactedAt: number,
   io: CommandIo,
 ): Promise<HistoryHash> {
-  const progress = new Progress(io, "hashing", 2 * database.bytes);
+  using progress = new Progress(io, "hashing", 2 * database.bytes);
   const counting = { onBucket() {}, onRow: onRowOf(progress) };
   const first = await database.read(counting);
   const index = await indexOf(first);
@@ -97,7 +97,6 @@ async function hashOfDatabase(
       if (recordKey[0] === Bucket.keys) hasher.add(recordKey.subarray(1), payload);
     }
   }
-  progress.end();
   return hasher.finish();
 }
 

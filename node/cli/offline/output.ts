@@ -1,6 +1,6 @@
 /** Results on standard output in one of three formats, and progress on standard error. */
-import type { Writable } from "node:stream";
-import type { CommandIo } from "../command-io.ts";
+import { columnsOf } from "../../../src/base/terminal-text.ts";
+import { CLEAR_LINE, type CommandIo } from "../command-io.ts";
 import { drawTable } from "../ctl/table.ts";
 import { sizeText } from "../size-text.ts";
 import { type Arguments, type Option, usageError } from "./arguments.ts";
@@ -38,22 +38,18 @@ export function printResult(io: CommandIo, format: Format, { header, rows, json 
       io.stdout.write(`${JSON.stringify(json)}\n`);
       return;
     case "table":
-      io.stdout.write(drawTable(header, rows));
+      io.stdout.write(drawTable(header, rows, columnsOf(io.stdout)));
       return;
     default:
       for (const row of rows) io.stdout.write(`${row.join(", ")}\n`);
   }
 }
 
-export function isTerminal(stream: Writable): boolean {
-  return "isTTY" in stream && stream.isTTY === true;
-}
-
-/** Shows the progress of a long operation, if standard error is a terminal. */
-export class Progress {
+/** Shows the progress of a long operation, if standard error is a terminal. Declare it with `using`: that clears the line. */
+export class Progress implements Disposable {
   readonly #io: CommandIo;
   readonly #label: string;
-  readonly #total: number;
+  #total: number;
   #done = 0;
   #shownAt = 0;
   #shown = false;
@@ -62,6 +58,11 @@ export class Progress {
   constructor(io: CommandIo, label: string, total: number) {
     this.#io = io;
     this.#label = label;
+    this.#total = total;
+  }
+
+  /** For an operation that learns its size after it has begun. */
+  expect(total: number): void {
     this.#total = total;
   }
 
@@ -75,15 +76,15 @@ export class Progress {
     this.#shown = true;
     const percent = Math.min(100, Math.floor((this.#done / Math.max(1, this.#total)) * 100));
     const text = `${this.#label}: ${sizeText(this.#done)} of ${sizeText(this.#total)}, ${percent} %`;
-    this.#io.stderr.write(`\r${text.padEnd(LINE_COLUMNS)}`);
+    // Only the last line of a text that wraps could be cleared.
+    const columns = columnsOf(this.#io.stderr) ?? Number.POSITIVE_INFINITY;
+    this.#io.stderr.write(CLEAR_LINE + text.slice(0, columns - 1));
   }
 
-  /** Clears the line. */
-  end(): void {
-    if (this.#shown) this.#io.stderr.write(`\r${" ".repeat(LINE_COLUMNS)}\r`);
+  [Symbol.dispose](): void {
+    if (this.#shown) this.#io.stderr.write(CLEAR_LINE);
     this.#shown = false;
   }
 }
 
 const SHOWN_EVERY_MS = 200;
-const LINE_COLUMNS = 70;

@@ -68,6 +68,7 @@ async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
     io.signal.throwIfAborted();
     const found = await store.range(plainQuery(from, end, 0, ROWS));
     if (found.kind !== "rows") throw new QuorateError("internal", "the newest revision is there");
+    if (from === prefix && found.rows.length === 0) io.stderr.write("no keys found\n");
     const lines = found.rows.map((row) =>
       toKeyLine(Buffer.from(keyOf(row), "latin1"), valueOf(row)),
     );

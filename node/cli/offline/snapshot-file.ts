@@ -65,13 +65,12 @@ export class SnapshotFile {
       );
     }
     const hash = createHash("sha256");
-    const progress = new Progress(io, "comparing the checksum", this.#databaseBytes);
+    using progress = new Progress(io, "comparing the checksum", this.#databaseBytes);
     for (let at = 0; at < this.#databaseBytes; at += READ_BYTES) {
       const length = Math.min(READ_BYTES, this.#databaseBytes - at);
       hash.update(await readAt(this.#handle, at, length));
       progress.add(length);
     }
-    progress.end();
     const digest = hash.digest();
     if (!this.#hasDigest || stored === "ignored") return digest;
     if (digest.equals(await readAt(this.#handle, this.#databaseBytes, DIGEST_BYTES))) return digest;

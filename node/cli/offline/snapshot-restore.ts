@@ -1,11 +1,12 @@
 /** `quorate snapshot restore FILE`: creates the data directory of one member of a new cluster from a snapshot. */
 import { createHash } from "node:crypto";
+import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { CommandIo } from "../command-io.ts";
 import { loadConfig } from "../../config/config.ts";
 import type { Config } from "../../config/config.ts";
 import { type Bootstrap, bootstrapNew } from "../../boot/bootstrap.ts";
 import { type Arguments, readArguments, usageError, type Usage } from "./arguments.ts";
-import { FORMAT_OPTIONS, formatOf, isTerminal, printResult } from "./output.ts";
+import { FORMAT_OPTIONS, formatOf, printResult } from "./output.ts";
 import { restoreReport } from "./restore-report.ts";
 import { buildMember } from "./build-member.ts";
 import { openRestoreSource, SOURCE_OPTIONS } from "./restore-source.ts";
@@ -74,11 +75,11 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
   const format = formatOf(parsed);
   const path = parsed.only("FILE");
   const bump = bumpOf(parsed);
+  const fence = Math.max(1, parsed.count("incarnation"));
   const config = configOf(parsed);
   bootstrapNew(config); // validates the flags before the source is read
   const source = await openRestoreSource(path, parsed, config, io);
   try {
-    const fence = Math.max(1, parsed.count("incarnation"));
     const incarnation = incarnationOf(source.digest, bump, fence);
     const bootstrap = withEpoch(bootstrapNew(config, incarnation), fence);
     const revision = await buildMember({ source, config, bootstrap, bump });
@@ -87,7 +88,7 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
     const restored = { config, revision, clusterId: cluster, memberId: member };
     if (format === "simple") io.stderr.write(restoreReport(parsed, restored));
     // On a terminal the report is enough. Scripts read the line on standard output.
-    if (format === "simple" && isTerminal(io.stdout)) return 0;
+    if (format === "simple" && columnsOf(io.stdout) !== null) return 0;
     printResult(io, format, {
       header: ["data directory", "cluster", "member", "revision"],
       rows: [[config.dataDir, cluster, member, `${revision}`]],

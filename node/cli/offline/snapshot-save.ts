@@ -63,14 +63,14 @@ async function save(remote: Remote, path: string, io: CommandIo): Promise<Saved>
 
 async function receive(remote: Remote, handle: FileHandle, io: CommandIo): Promise<Saved> {
   const hash = createHash("sha256");
-  let progress: Progress | null = null;
+  using progress = new Progress(io, "receiving", 0);
   let bytes = 0;
   let version = "";
   let digest: Uint8Array | null = null;
   let remaining = Number.POSITIVE_INFINITY;
   for await (const message of remote.snapshot(io.signal)) {
     const { blob } = message;
-    progress ??= new Progress(io, "receiving", message.remainingBytes + blob.length);
+    if (bytes === 0) progress.expect(message.remainingBytes + blob.length);
     version = message.version;
     if (remaining === 0) {
       digest = blob;
@@ -82,7 +82,6 @@ async function receive(remote: Remote, handle: FileHandle, io: CommandIo): Promi
     }
     await handle.appendFile(blob);
   }
-  progress?.end();
   io.signal.throwIfAborted();
   if (digest?.length !== DIGEST_BYTES || !hash.digest().equals(digest)) {
     throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");

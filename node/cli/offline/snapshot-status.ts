@@ -45,7 +45,7 @@ interface Summary {
 async function examine(file: SnapshotFile, io: CommandIo): Promise<Summary> {
   return await file.use(async (database) => {
     let hash = 0;
-    const progress = new Progress(io, "reading", database.bytes);
+    using progress = new Progress(io, "reading", database.bytes);
     const reading = await database.read({
       onBucket: (name) => (hash = crc32c(Buffer.from(name), hash)),
       onRow: (key, value) => {
@@ -54,7 +54,6 @@ async function examine(file: SnapshotFile, io: CommandIo): Promise<Summary> {
       },
     });
     const index = await indexOf(reading);
-    progress.end();
     const { revision, storageVersion } = reading.facts();
     return { hash, keys: index.liveCount, revision, version: storageVersion };
   });

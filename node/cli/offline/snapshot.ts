@@ -1,6 +1,6 @@
 /** `quorate snapshot save|status|restore|extract`. */
-import type { CommandIo, RunCommand } from "../command-io.ts";
-import { nearest } from "../../config/nearest.ts";
+import { type CommandIo, printHelp, type RunCommand } from "../command-io.ts";
+import { hint, similar } from "../hints.ts";
 import { usageError } from "./arguments.ts";
 
 /** Loaded on demand: only `save` needs the gRPC client. */
@@ -22,14 +22,14 @@ Each has a --help of its own.
 
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
   const [name, ...rest] = args;
-  if (name === undefined || name === "--help" || name === "-h") {
-    io.stdout.write(HELP);
+  if (name === undefined || ["help", "--help", "-h"].includes(name)) {
+    printHelp(io, HELP);
     return 0;
   }
   const load = Object.hasOwn(SUBCOMMANDS, name) ? SUBCOMMANDS[name] : undefined;
   if (load === undefined) {
-    const known = nearest(name, Object.keys(SUBCOMMANDS));
-    throw usageError(`unknown command '${name}': did you mean '${known}'?`);
+    const guess = similar(name, Object.keys(SUBCOMMANDS));
+    throw usageError(`unknown command '${name}': ${hint(guess, "quorate snapshot")}`);
   }
   const { run: runSubcommand } = await load();
   return await runSubcommand(rest, io);

@@ -1,5 +1,5 @@
 /** docs/reference/commands.md: every command beside the member, with its flags. */
-import { ctlCommands } from "../../cli/ctl/ctl.ts";
+import { ctlCommands } from "../../cli/ctl/commands.ts";
 import type { Flag } from "../../cli/ctl/flags.ts";
 import { GLOBAL_FLAGS } from "../../cli/ctl/globals.ts";
 import { USAGES } from "../../cli/completion.ts";

@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
 import { encodeSegment, UNKNOWN_HASH } from "../../../../../src/archive/segment.ts";
 import { SegmentBuilder } from "../../../../../src/archive/segment-builder.ts";
 import { segmentName, TAIL_NAME } from "../../../../../src/archive/segment-names.ts";
 import { timeText } from "../../../../../src/base/time-text.ts";
+import { Terminal } from "../../../../support/terminal.ts";
 import { command } from "../../../../unit/node/cli/command-io.ts";
 import {
   databaseOf,
@@ -119,6 +121,17 @@ describe("a restore with the archived log", () => {
     await restores(25, `--to-time=${timeAt(25)}`);
     await restores(25, `--to-time=${timeAt(29)}`);
     await restores(ENTRIES, `--to-time=${timeAt(95)}`);
+  });
+
+  it("leaves no progress on a terminal if it ends in the middle of the log", async () => {
+    const main = fileURLToPath(new URL("../../../../../node/main.ts", import.meta.url));
+    const flags = `--log=${log} --to-revision=${moments[33]?.revision} --prefix=after1`;
+    const terminal = new Terminal(
+      `"${process.execPath}" "${main}" snapshot extract ${file} ${flags}`,
+    );
+    assert.equal((await terminal.end()).code, 0);
+    assert.match(terminal.output, /applying the log: \d{2,} B of /);
+    assert.equal(terminal.screen.join("\n").trim(), '{"key":"after1","value":"29"}');
   });
 
   it("ends with a revision", async () => {

@@ -1,0 +1,52 @@
+/** What to try instead of an unknown command. */
+import { editDistance, nearest } from "../config/nearest.ts";
+
+/** The commands that users mean by the words of other tools, and of etcdctl's API version 2. */
+const MEANT: readonly (readonly [words: readonly string[], command: string])[] = [
+  [["set", "mk", "update", "write"], "quorate ctl put"],
+  [["read", "cat"], "quorate ctl get"],
+  [["ls", "list", "keys"], 'quorate ctl get --prefix "" --keys-only'],
+  [["rm", "delete", "remove"], "quorate ctl del"],
+  [["status", "info"], "quorate ctl endpoint status"],
+  [["health", "cluster-health", "ping"], "quorate ctl endpoint health"],
+  [["members"], "quorate ctl member list"],
+  [["backup", "save"], "quorate snapshot save"],
+  [["restore", "snapshot restore"], "quorate snapshot restore"],
+  [["snapshot status"], "quorate snapshot status"],
+  [["snapshot extract"], "quorate snapshot extract"],
+  [["hashkv"], "quorate ctl endpoint hashkv"],
+  [["archive"], "quorate-operator archive"],
+  [["start", "run", "serve", "server"], "quorate"],
+  [["check"], "etcdctl check"],
+  [["make-mirror"], "etcdctl make-mirror"],
+];
+
+/** Each group of commands has its own verb for the same thing. */
+const SYNONYMS: readonly (readonly string[])[] = [
+  ["list", "ls"],
+  ["add", "grant", "create", "new"],
+  ["delete", "remove", "revoke", "rm", "del"],
+  ["get", "status", "timetolive", "show", "info", "ttl"],
+  ["keep-alive", "renew"],
+];
+
+/** The whole command that is usually meant by these words; null if there is none. */
+export function meantBy(words: string): string | null {
+  return MEANT.find(([known]) => known.includes(words))?.[1] ?? null;
+}
+
+/** The name of which `word` is a synonym or a typo; null if none is close. */
+export function similar(word: string, names: readonly string[]): string | null {
+  const synonym = SYNONYMS.find((all) => all.includes(word))?.find((one) => names.includes(one));
+  if (synonym !== undefined) return synonym;
+  const letters = (text: string): string => text.split("").toSorted().join("");
+  const swapped = names.find((name) => letters(name) === letters(word));
+  const name = swapped ?? nearest(word, names);
+  const isClose = editDistance(word, name) <= Math.max(1, Math.floor(name.length / 3));
+  return name !== "" && (swapped !== undefined || isClose) ? name : null;
+}
+
+/** The end of an error message. `parent`: the command whose --help lists the right words. */
+export function hint(guess: string | null, parent: string): string {
+  return guess === null ? `see '${parent} --help'` : `did you mean '${guess}'?`;
+}

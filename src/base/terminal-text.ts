@@ -1,0 +1,137 @@
+/** Fits help texts and tables to the width of a terminal. `columns` is null for a pipe or a file, which gets them unchanged. */
+
+/** For a terminal that does not tell its size. */
+const COLUMNS_DEFAULT = 80;
+/** An explanation that would have less room beside its name goes below it. */
+const EXPLANATION_COLUMNS_MIN = 30;
+const EXPLANATION_INDENT = "      ";
+/** A longer line of prose was broken by its author, and continues in the next line. */
+const PROSE_COLUMNS = 100;
+
+/** The width of the terminal that the stream writes to; null if it is not a terminal. */
+export function columnsOf(stream: object): number | null {
+  if (!("isTTY" in stream) || stream.isTTY !== true) return null;
+  const columns = "columns" in stream ? stream.columns : 0;
+  return typeof columns === "number" && columns > 0 ? columns : COLUMNS_DEFAULT;
+}
+
+/** A line of a help text, without the newline: the explanation follows `nameColumns` columns, and at least two spaces. */
+export function helpLine(name: string, nameColumns: number, explanation: string): string {
+  return `  ${`${name}  `.padEnd(nameColumns)}${explanation}`;
+}
+
+/** Breaks long lines between words. What follows two spaces is an explanation, and keeps its column. */
+export function fitText(text: string, columns: number | null): string {
+  if (columns === null) return text;
+  const lines: string[] = [];
+  let continues = false;
+  for (const line of text.split("\n")) {
+    const isProse = /^\S/.test(line) && !line.includes("  ");
+    lines.push(continues && isProse ? `${lines.pop() ?? ""} ${line}` : line);
+    continues = isProse && line.length > PROSE_COLUMNS;
+  }
+  return lines.flatMap((line) => fitLine(line, columns)).join("\n");
+}
+
+function fitLine(line: string, columns: number): string[] {
+  if (line.length <= columns) return [line];
+  const [lead = ""] = /^ *\S.*? {2,}/.exec(line) ?? /^ */.exec(line) ?? [];
+  const rest = line.slice(lead.length);
+  const indented = (indent: string): string[] =>
+    breakLines(rest, columns - indent.length).map((part) => indent + part);
+  if (
+    lead.length <= EXPLANATION_INDENT.length ||
+    columns - lead.length >= EXPLANATION_COLUMNS_MIN
+  ) {
+    const [first = "", ...more] = indented(" ".repeat(lead.length));
+    return [lead + first.slice(lead.length), ...more];
+  }
+  const name = lead.trim() === "" ? [] : fitLine(lead.trimEnd(), columns);
+  return [...name, ...indented(EXPLANATION_INDENT)];
+}
+
+/** Each with the spaces after it. A list such as `a,b` has several. */
+function wordsOf(text: string): string[] {
+  return text.split(/(?<=[ ,])(?=[^ ])/);
+}
+
+/** Breaks a word only if it is longer than a whole line. */
+function breakLines(text: string, columns: number): string[] {
+  const width = Math.max(1, columns);
+  const lines: string[] = [];
+  let line = "";
+  for (const word of wordsOf(text)) {
+    if (line !== "" && (line + word).trimEnd().length > width) {
+      lines.push(line.trimEnd());
+      line = "";
+    }
+    for (line += word; line.trimEnd().length > width; line = line.slice(width))
+      lines.push(line.slice(0, width));
+  }
+  return [...lines, line.trimEnd()];
+}
+
+type Row = readonly string[];
+
+/** A row is one line here. */
+export interface Table {
+  readonly head: readonly Row[];
+  readonly body: readonly Row[];
+}
+
+/**
+ * Lays a table out without losing a cell. If it is too wide even with cells of several lines, its rows become columns, in as
+ * many tables as that takes. `gap`: the width between two columns. `columns` excludes the frame around the table.
+ */
+export function fitTable(
+  titles: Row,
+  rows: readonly Row[],
+  columns: number | null,
+  gap: number,
+): readonly Table[] {
+  if (columns === null) return [{ head: [titles], body: rows }];
+  const upright = narrowed([titles, ...rows], columns, gap, longestWord);
+  if (upright !== null) return [upright];
+  const turned = (some: readonly Row[]): Row[] =>
+    titles.map((title, at) => [title, ...some.map((row) => row[at] ?? "")]);
+  const tables: Table[] = [];
+  for (let from = 0, count = 1; from < rows.length; from += count) {
+    const of = (length: number): Table | null =>
+      narrowed(turned(rows.slice(from, from + length)), columns, gap, longestWord);
+    count = 1;
+    while (from + count < rows.length && of(count + 1) !== null) count++;
+    const single = turned(rows.slice(from, from + 1));
+    const table = of(count) ?? narrowed(single, columns, gap, () => 1);
+    tables.push(table ?? { head: single.slice(0, 1), body: single.slice(1) });
+  }
+  return tables;
+}
+
+function longestWord(cell: string): number {
+  return Math.max(...wordsOf(cell).map((word) => word.trimEnd().length));
+}
+
+/** Narrows the widest columns first, each at most to `widthMin` of its cells. Null if that is not enough. */
+function narrowed(
+  rows: readonly Row[],
+  columns: number,
+  gap: number,
+  widthMin: (cell: string) => number,
+): Table | null {
+  const [titles = [], ...others] = rows;
+  const widthsBy = (width: (cell: string) => number): number[] =>
+    titles.map((_, at) => Math.max(...rows.map((row) => width(row[at] ?? ""))));
+  const [widths, least] = [widthsBy((cell) => cell.length), widthsBy(widthMin)];
+  for (let over = widths.reduce((sum, width) => sum + gap + width) - columns; over > 0; over--) {
+    const spare = widths.map((width, at) => (width > (least[at] ?? 0) ? width : 0));
+    const widest = Math.max(...spare);
+    if (widest === 0) return null;
+    widths[spare.indexOf(widest)] = widest - 1;
+  }
+  const linesOf = (row: Row): Row[] => {
+    const cells = row.map((cell, at) => breakLines(cell, widths[at] ?? 0));
+    const length = Math.max(...cells.map((cell) => cell.length));
+    return Array.from({ length }, (_, line) => cells.map((cell) => cell[line] ?? ""));
+  };
+  return { head: linesOf(titles), body: others.flatMap(linesOf) };
+}

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { helpText } from "../../../../node/cli/help.ts";
+import { command } from "./command-io.ts";
+
+describe("a natural first try", () => {
+  it("fails with the command that was meant, or without a guess", async () => {
+    for (const [line, hint] of [
+      ["put a b", "did you mean 'quorate ctl put'?"],
+      ["member list", "did you mean 'quorate ctl member'?"],
+      ["wacth a", "did you mean 'quorate ctl watch'?"],
+      ["status", "did you mean 'quorate ctl endpoint status'?"],
+      ["restore a.db", "did you mean 'quorate snapshot restore'?"],
+      ["start", "did you mean 'quorate'?"],
+      ["frobnicate", "see 'quorate --help'"],
+      ["help frobnicate", "see 'quorate --help'"],
+      ["snapshot frobnicate", "see 'quorate snapshot --help'"],
+      ["version --frobnicate", "see --help"],
+      ["ctl set a b", "did you mean 'quorate ctl put'?"],
+      ["ctl ls", `did you mean 'quorate ctl get --prefix "" --keys-only'?`],
+      ["ctl status", "did you mean 'quorate ctl endpoint status'?"],
+      ["ctl delete a", "did you mean 'quorate ctl del'?"],
+      ["ctl gte a", "did you mean 'get'?"],
+      ["ctl frobnicate", "see 'quorate ctl --help'"],
+      ["ctl member delete 1", "did you mean 'remove'?"],
+      ["ctl user ls", "did you mean 'list'?"],
+      ["ctl auth enabel", "did you mean 'enable'?"],
+      ["ctl snapshot restore a.db", "did you mean 'quorate snapshot restore'?"],
+      ["ctl lease frobnicate", "see 'quorate ctl lease --help'"],
+    ] as const) {
+      const { code, stdout, stderr } = await command(line.split(" "));
+      assert.deepEqual([code > 0, stdout], [true, ""], line);
+      assert.ok(stderr.endsWith(`: ${hint}\n`), `${line}: ${stderr}`);
+    }
+  });
+
+  it("help prints the same as --help", async () => {
+    assert.deepEqual(await command(["help"]), { code: 0, stdout: helpText(), stderr: "" });
+    for (const [line, same] of [
+      ["help snapshot restore", "snapshot restore --help"],
+      ["help ctl get", "ctl get --help"],
+      ["ctl help lease grant", "ctl lease grant --help"],
+      ["ctl lease help", "ctl lease"],
+    ] as const)
+      assert.deepEqual(await command(line.split(" ")), await command(same.split(" ")), line);
+  });
+
+  it("--help separates each flag from its explanation", () => {
+    const flags = helpText().match(/^ {2}--.*/gm) ?? [];
+    assert.ok(flags.length > 50);
+    for (const line of flags) assert.match(line, /^ {2}--[a-z0-9-]+ {2}/);
+  });
+});
