@@ -14,8 +14,8 @@ export function toKeyLine(key: Uint8Array, value: Uint8Array): string {
   return `${JSON.stringify({ ...field("key", key), ...field("value", value) })}\n`;
 }
 
-/** Throws "configuration" with the number of the line. */
-export function parseKeyLine(text: string, number: number): KeyLine {
+/** Throws "configuration", naming `where` and the number of the line. */
+export function parseKeyLine(text: string, where: string, number: number): KeyLine {
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
@@ -28,7 +28,7 @@ export function parseKeyLine(text: string, number: number): KeyLine {
   if (key !== null && key.length > 0 && value !== null) return { key, value };
   throw new QuorateError(
     "configuration",
-    `line ${number} is not a key with its value, such as {"key":"/a","value":"x"}`,
+    `${where}: line ${number} is not a key with its value, such as {"key":"/a","value":"x"}`,
   );
 }
 
@@ -42,7 +42,12 @@ function field(name: string, bytes: Uint8Array): Readonly<Record<string, string>
 
 function bytesOf(name: string, fields: Readonly<Record<string, unknown>>): Buffer | null {
   const [text, base64] = [fields[name], fields[`${name}Base64`]];
-  if (typeof text === "string" && base64 === undefined) return Buffer.from(text);
-  const isBase64 = typeof base64 === "string" && /^[A-Za-z0-9+/]*={0,2}$/.test(base64);
+  // Buffer.from would replace half of a surrogate pair, and drop a letter of base64 that is no whole byte.
+  if (typeof text === "string" && base64 === undefined)
+    return text.isWellFormed() ? Buffer.from(text) : null;
+  const isBase64 =
+    typeof base64 === "string" &&
+    /^[A-Za-z0-9+/]*={0,2}$/.test(base64) &&
+    base64.replaceAll("=", "").length % 4 !== 1;
   return isBase64 && text === undefined ? Buffer.from(base64, "base64") : null;
 }

@@ -11,12 +11,12 @@ import {
   storedFollow,
 } from "../../src/api/gen/command.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { Client, LogGoneError } from "../../src/client/client.ts";
+import { type Client, LogGoneError } from "../../src/client/client.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { followerName } from "../consensus/log-readers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize, toQuorateError } from "../consensus/propose.ts";
-import { clientOptions } from "./connection.ts";
+import { openOther } from "./connection.ts";
 import { proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
 
@@ -33,7 +33,7 @@ export async function beginFollowing(context: MemberContext): Promise<void> {
   const lacking = membersWithout(context, ENTRY_RULES.follow, true);
   if (lacking.length > 0)
     throw refusal(`upgrade ${lacking.join(", ")} first, or start what does not run`);
-  const client = new Client(clientOptions(context.config.follow));
+  const client = await openOther(context.config.follow);
   try {
     const status = await statusOfOther(client);
     if (status === null)

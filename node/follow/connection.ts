@@ -1,9 +1,9 @@
 /** One connection to the source: reads it, measures how far this cluster is behind, and compares the data. */
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FollowAction, storedFollow } from "../../src/api/gen/command.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { Client, type ClientOptions } from "../../src/client/client.ts";
+import { Client } from "../../src/client/client.ts";
+import { openWithPasswordFile } from "../../src/client/passwords.ts";
 import type { FollowConfig } from "../config/follow.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
@@ -51,7 +51,7 @@ export class Connection {
   static async open(options: ConnectionOptions, signal: AbortSignal): Promise<Connection> {
     const { context } = options;
     await unlessAborted(signal, linearize(context)); // an earlier leader may have proposed what is not applied here yet
-    const client = new Client(clientOptions(context.config.follow));
+    const client = await openOther(context.config.follow, signal);
     try {
       await identify(context, client, signal);
       await clearAbandonedFreeze(context, client, signal);
@@ -195,8 +195,11 @@ async function identify(
   }
 }
 
-/** Throws "configuration" if the flags do not name the other cluster. */
-export function clientOptions({ endpoints, tls, user }: FollowConfig): ClientOptions {
+/** A client of the other cluster. Rejects with "configuration" if the flags do not name it. */
+export async function openOther(
+  { endpoints, tls, user }: FollowConfig,
+  signal?: AbortSignal,
+): Promise<Client> {
   if (endpoints.length === 0) {
     throw new QuorateError(
       "configuration",
@@ -204,15 +207,9 @@ export function clientOptions({ endpoints, tls, user }: FollowConfig): ClientOpt
     );
   }
   const options = { endpoints, tls: tls ?? undefined, timeoutMs: TIMEOUT_MS };
-  if (user === null) return options;
+  if (user === null) return new Client(options);
   const { name, passwordFile } = user;
-  return { ...options, user: { name, password: readPassword(passwordFile) } };
-}
-
-function readPassword(path: string): string {
-  try {
-    return readFileSync(path, "utf8").replace(/\r?\n$/, "");
-  } catch (error) {
-    throw new QuorateError("configuration", `--follow-password-file=${path} cannot be read`, error);
-  }
+  const build = (password: string): Client => new Client({ ...options, user: { name, password } });
+  const where = `--follow-password-file=${passwordFile}`;
+  return await openWithPasswordFile(passwordFile, where, build, signal);
 }

@@ -5,9 +5,9 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../src/api/gen/methods.ts";
-import { Client } from "../../src/client/client.ts";
+import type { Client } from "../../src/client/client.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { clientOptions } from "./connection.ts";
+import { openOther } from "./connection.ts";
 
 const LOOK_EVERY_MS = 250;
 const RETRY_MS = 1_000;
@@ -23,7 +23,7 @@ export async function keepInheritedLeases(
 ): Promise<void> {
   for (let waitMs = RETRY_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, 8 * RETRY_MS)) {
     try {
-      await using client = new Client(clientOptions(context.config.follow));
+      await using client = await openOther(context.config.follow, signal);
       await keep(context, client, signal);
       return;
     } catch {

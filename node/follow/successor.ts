@@ -3,10 +3,10 @@ import { storedFollow } from "../../src/api/gen/command.ts";
 import type { FollowRoleResponse, FollowStatusResponse } from "../../src/api/gen/follow.ts";
 import { alarmRequest } from "../../src/api/gen/maintenance.ts";
 import { Follow, Maintenance } from "../../src/api/gen/methods.ts";
-import { Client, ClientError } from "../../src/client/client.ts";
+import { type Client, ClientError } from "../../src/client/client.ts";
 import { isFreeze } from "../../src/state-machine/alarms.ts";
 import type { FollowConfig } from "../config/follow.ts";
-import { clientOptions } from "./connection.ts";
+import { openOther } from "./connection.ts";
 import { roleOf } from "./role.ts";
 
 /** Rejects if the other cluster does not answer, or rejects the question. */
@@ -14,11 +14,11 @@ export async function askRole(
   config: FollowConfig,
   signal: AbortSignal,
 ): Promise<FollowRoleResponse> {
-  await using anonymous = new Client(clientOptions({ ...config, user: null }));
+  await using anonymous = await openOther({ ...config, user: null });
   const role = await anonymous.call(Follow.role, {}, "read", { signal }).catch(nullIfUnimplemented);
   if (role !== null) return role;
   // An etcd or an older release tells the same in other calls, and only to a user.
-  await using client = new Client(clientOptions(config));
+  await using client = await openOther(config, signal);
   const { alarms, header } = await client.call(Maintenance.alarm, alarmRequest(), "read", {
     signal,
   });

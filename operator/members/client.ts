@@ -3,6 +3,7 @@ import type { BootReport } from "../../src/api/boot.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { AlarmType, Client, ClientError } from "../../src/client/client.ts";
+import { firstAccepted } from "../../src/client/passwords.ts";
 import type {
   Admin,
   AdminAccess,
@@ -284,17 +285,7 @@ export async function openAsRoot(
   passwords: readonly string[],
   build: (password: string | null) => Client,
 ): Promise<Client> {
-  for (const password of passwords.slice(0, -1)) {
-    const client = build(password);
-    try {
-      await client.auth.status();
-      return client;
-    } catch (thrown) {
-      client.close();
-      if (!(thrown instanceof ClientError && thrown.is("authFailed"))) throw thrown;
-    }
-  }
-  return build(passwords.at(-1) ?? null);
+  return (await firstAccepted(passwords.slice(0, -1), build)) ?? build(passwords.at(-1) ?? null);
 }
 
 async function enableAuth(auth: Client["auth"], password: string): Promise<void> {

@@ -57,6 +57,19 @@ export function possiblePasswords(bytes: Uint8Array): readonly string[] {
   }
 }
 
+/** Like `decodeText`, for input of any size. */
+export async function* decodeLines(
+  where: string,
+  pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): AsyncGenerator<string, void, undefined> {
+  const lines = new LineDecoder(where);
+  for await (const piece of pieces) {
+    lines.add(piece);
+    for (let line = lines.next(); line !== null; line = lines.next()) yield line;
+  }
+  yield* lines.last().split("\n");
+}
+
 /** Decodes input that arrives in pieces, line by line. It decodes no further than the line that is asked for. */
 export class LineDecoder {
   readonly #where: string;

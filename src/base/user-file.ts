@@ -2,7 +2,7 @@
  * Reads the files that users bring. Each may also be a pipe, or standard input under the name `-`. Errors have the code
  * "configuration" and begin with `where`, such as `--cert-file=server.pem`.
  */
-import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
+import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { QuorateError } from "./errors.ts";
 import { decodePemFile, decodeText } from "./text.ts";
@@ -57,6 +57,15 @@ export async function rereadUserBytes(path: string, where: string = path): Promi
   }
 }
 
+/** The bytes of a file or pipe of any size. Nothing is kept, so a pipe gives them once. Not for standard input. */
+export async function* streamUserBytes(path: string): AsyncGenerator<Buffer, void, undefined> {
+  try {
+    yield* createReadStream(path) as AsyncIterable<Buffer>;
+  } catch (error) {
+    throw unreadable(path, error);
+  }
+}
+
 /** Whether the path names something that can be read only once, and only from its start. False if there is nothing. */
 export function isPipe(path: string): boolean {
   const descriptor = descriptorOf(path);
@@ -77,7 +86,7 @@ export function descriptorOf(path: string): number | null {
 }
 
 /** Converts an error of the file system, which becomes the cause. Returns other errors as they are. */
-export function unreadable(where: string, error: unknown): unknown {
+function unreadable(where: string, error: unknown): unknown {
   const code = codeOf(error);
   if (error instanceof QuorateError || code === null) return error;
   return new QuorateError("configuration", `${where} cannot be read (${code})`, error);

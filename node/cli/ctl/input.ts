@@ -4,28 +4,26 @@
  */
 import type { Readable } from "node:stream";
 import { ReadStream } from "node:tty";
-import { EMPTY } from "../../../src/base/bytes.ts";
+import { LineDecoder } from "../../../src/base/text.ts";
 import type { CommandIo } from "../command-io.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { PasswordEntry } from "./password-entry.ts";
-
-const NEWLINE = 0x0a;
 
 export class Input {
   readonly #io: CommandIo;
   #stdin: Readable;
   /** Received but not consumed yet. */
-  #rest: Buffer = Buffer.from(EMPTY);
+  readonly #rest = new LineDecoder("standard input");
 
   constructor(io: CommandIo) {
     this.#io = io;
     this.#stdin = io.stdin;
   }
 
-  /** Reads until the end of the input, which is Ctrl-D on a terminal. */
+  /** The bytes as they are, until the end of the input, which is Ctrl-D on a terminal. */
   async all(): Promise<Buffer> {
-    const parts = [this.#take(this.#rest.length)];
-    while (await this.#receive()) parts.push(this.#take(this.#rest.length));
+    const parts = [this.#rest.take()];
+    while (await this.#receive()) parts.push(this.#rest.take());
     return Buffer.concat(parts);
   }
 
@@ -41,15 +39,19 @@ export class Input {
     return /^\s*(\S*)/.exec(text)?.[1] ?? "";
   }
 
-  /** A line without blanks around it, not echoed on a terminal. */
-  async password(prompt: string): Promise<string> {
+  /**
+   * A line without blanks around it, not echoed on a terminal. A new password must be text. One for a login may have been set
+   * from other bytes, by an earlier release.
+   */
+  async password(prompt: string, use: "new" | "login" = "login"): Promise<string> {
     const { stderr } = this.#io;
     const terminal = this.#terminal();
     // Raw mode turns the echo off, which must happen before the user can type.
     terminal?.setRawMode(true);
     stderr.write(prompt);
     try {
-      const text = terminal === null ? (await this.#lineOrRest()).text : await this.#typed();
+      const text =
+        terminal === null ? (await this.#lineOrRest(use === "login")).text : await this.#typed();
       return text.trim();
     } finally {
       terminal?.setRawMode(false);
@@ -67,8 +69,8 @@ export class Input {
   async #typed(): Promise<string> {
     const entry = new PasswordEntry();
     for (;;) {
-      while (this.#rest.length > 0) {
-        const state = entry.type(this.#take(1)[0] ?? 0);
+      for (let [byte] = this.#rest.take(1); byte !== undefined; [byte] = this.#rest.take(1)) {
+        const state = entry.type(byte);
         if (state === "done") return entry.text;
         if (state === "interrupted") throw new CtlError(Exit.signal, "");
       }
@@ -76,22 +78,14 @@ export class Input {
     }
   }
 
-  async #lineOrRest(): Promise<{ readonly text: string; readonly isWhole: boolean }> {
-    let end = this.#rest.indexOf(NEWLINE);
-    while (end < 0) {
-      const seen = this.#rest.length;
-      if (!(await this.#receive())) {
-        return { text: this.#take(this.#rest.length).toString(), isWhole: false };
-      }
-      end = this.#rest.indexOf(NEWLINE, seen);
+  async #lineOrRest(
+    isLoose = false,
+  ): Promise<{ readonly text: string; readonly isWhole: boolean }> {
+    for (;;) {
+      const text = this.#rest.next(isLoose);
+      if (text !== null) return { text, isWhole: true };
+      if (!(await this.#receive())) return { text: this.#rest.last(isLoose), isWhole: false };
     }
-    return { text: this.#take(end + 1).toString("utf8", 0, end), isWhole: true };
-  }
-
-  #take(bytes: number): Buffer {
-    const taken = this.#rest.subarray(0, bytes);
-    this.#rest = this.#rest.subarray(bytes);
-    return taken;
   }
 
   #terminal(): ReadStream | null {
@@ -105,7 +99,7 @@ export class Input {
     const stdin = this.#stdin;
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const onData = (chunk: Buffer | string): void => {
-      this.#rest = Buffer.concat([this.#rest, Buffer.from(chunk as Buffer)]);
+      this.#rest.add(typeof chunk === "string" ? Buffer.from(chunk) : chunk);
       resolve(true);
     };
     const onEnd = (): void => {

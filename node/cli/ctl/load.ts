@@ -1,19 +1,26 @@
 /** The command load: writes keys that `quorate snapshot extract` has printed. */
-import { createReadStream } from "node:fs";
-import { createInterface } from "node:readline";
+import { QuorateError } from "../../../src/base/errors.ts";
+import { decodeLines } from "../../../src/base/text.ts";
+import { descriptorOf, isPipe, streamUserBytes } from "../../../src/base/user-file.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { type KeyLine, parseKeyLine } from "../key-lines.ts";
 import type { Context, CtlCommand } from "./context.ts";
-import { CtlError, Exit, fileMessage } from "./exit.ts";
+import { badArgs } from "./exit.ts";
 
 /** Puts at the same time. */
 const PARALLEL = 32;
 
 async function load(ctl: Context): Promise<void> {
-  const path = ctl.onlyArgument("load needs one argument, the file with the keys");
+  const path = ctl.onlyArgument(
+    "load needs one argument, the file with the keys, or - for standard input",
+  );
+  const where = descriptorOf(path) === 0 ? "standard input" : path;
+  const kept = await keepPiped(ctl, path);
+  const keys = (): AsyncIterable<KeyLine> => keysOf(where, kept ?? streamUserBytes(path));
   // A mistake in the file is found before anything is written.
   let total = 0;
-  for await (const _ of linesOf(path)) total++;
+  for await (const _ of keys()) total++;
+  if (total === 0) throw new QuorateError("configuration", `${where} has no keys`);
   const client = await ctl.client();
   let written = 0;
   let batch: KeyLine[] = [];
@@ -23,10 +30,11 @@ async function load(ctl: Context): Promise<void> {
     batch = [];
   };
   try {
-    for await (const line of linesOf(path)) {
+    for await (const line of keys()) {
       if (batch.push(line) === PARALLEL) await write();
     }
     await write();
+    if (written !== total) throw new QuorateError("aborted", `${where} changed while it was read`);
   } catch (thrown) {
     ctl.warn(`${written} of ${total} keys were written. The command can be repeated.`);
     throw thrown;
@@ -38,25 +46,34 @@ async function put(client: Client, { key, value }: KeyLine): Promise<void> {
   await client.kv.put(key, value);
 }
 
-async function* linesOf(path: string): AsyncGenerator<KeyLine, void, undefined> {
+/** The content of what can be read only once; null for a file. It stays in memory, since values may be secrets. */
+async function keepPiped(ctl: Context, path: string): Promise<readonly Buffer[] | null> {
+  if (descriptorOf(path) === 0) return [await ctl.input.all()];
+  if (!isPipe(path)) return null;
+  const pieces: Buffer[] = [];
+  for await (const piece of streamUserBytes(path)) pieces.push(Buffer.from(piece));
+  return pieces;
+}
+
+async function* keysOf(
+  where: string,
+  pieces: AsyncIterable<Buffer> | Iterable<Buffer>,
+): AsyncGenerator<KeyLine, void, undefined> {
   let number = 0;
   try {
-    for await (const text of createInterface({
-      input: createReadStream(path),
-      crlfDelay: Infinity,
-    })) {
+    for await (const text of decodeLines(where, pieces)) {
       number++;
-      if (text.trim() !== "") yield parseKeyLine(text, number);
+      if (text.trim() !== "") yield parseKeyLine(text, where, number);
     }
   } catch (thrown) {
-    const isFile = thrown instanceof Error && "syscall" in thrown;
-    throw isFile ? new CtlError(Exit.badArgs, fileMessage(thrown)) : thrown;
+    const isUnreadable = thrown instanceof QuorateError && thrown.cause !== undefined;
+    throw isUnreadable ? badArgs(thrown.message) : thrown;
   }
 }
 
 export const LOAD_COMMAND: CtlCommand = {
   usage: "FILE",
-  help: "writes the keys that 'quorate snapshot extract' has printed",
+  help: "writes the keys that 'quorate snapshot extract' has printed; - is standard input",
   flags: [],
   run: load,
 };

@@ -13,7 +13,7 @@ export interface CommandOutcome {
 export async function command(
   args: readonly string[],
   options: Partial<Pick<CommandIo, "environment" | "signal" | "isTerminal">> & {
-    readonly stdin?: string;
+    readonly stdin?: string | Buffer;
   } = {},
 ): Promise<CommandOutcome> {
   const stdout = new PassThrough();

@@ -9,7 +9,7 @@ describe("a key in a line of JSON", () => {
     assert.equal(toKeyLine(Buffer.from("k"), bytes), '{"key":"k","valueBase64":"AP8K"}\n');
     for (const key of [text, bytes])
       for (const value of [text, bytes, Buffer.alloc(0)])
-        assert.deepEqual(parseKeyLine(toKeyLine(key, value), 1), { key, value });
+        assert.deepEqual(parseKeyLine(toKeyLine(key, value), "f", 1), { key, value });
   });
 
   it("is rejected with its line if something is missing or ambiguous", () => {
@@ -25,6 +25,10 @@ describe("a key in a line of JSON", () => {
       '{"key":1,"value":"a"}',
     ];
     for (const line of lines)
-      assert.throws(() => parseKeyLine(line, 7), /^QuorateError: line 7 is not a key/, line);
+      assert.throws(
+        () => parseKeyLine(line, "f", 7),
+        /^QuorateError: f: line 7 is not a key/,
+        line,
+      );
   });
 });

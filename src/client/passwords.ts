@@ -1,0 +1,40 @@
+/** Logs in where it is not certain which of several passwords a user has. */
+import { decodePassword, possiblePasswords } from "../base/text.ts";
+import { readUserBytes } from "../base/user-file.ts";
+import type { Client } from "./client.ts";
+import { ClientError } from "./error.ts";
+
+/** Errors that only a call gets whose password was accepted. */
+const AFTER_LOGIN: ReadonlySet<string> = new Set(["permissionDenied", "unimplemented"]);
+
+/** A client with the first of these passwords that the members accept; null if they accept none. */
+export async function firstAccepted(
+  passwords: readonly string[],
+  build: (password: string) => Client,
+  signal?: AbortSignal,
+): Promise<Client | null> {
+  for (const password of passwords) {
+    const client = build(password);
+    try {
+      await client.auth.status({ signal });
+      return client;
+    } catch (thrown) {
+      if (thrown instanceof ClientError && AFTER_LOGIN.has(thrown.code)) return client;
+      client.close();
+      if (!(thrown instanceof ClientError && thrown.is("authFailed"))) throw thrown;
+    }
+  }
+  return null;
+}
+
+/** A client with the password in a file: see `possiblePasswords`. If the password is wrong, its first call says so. */
+export async function openWithPasswordFile(
+  path: string,
+  where: string,
+  build: (password: string) => Client,
+  signal?: AbortSignal,
+): Promise<Client> {
+  const bytes = readUserBytes(path, where);
+  const accepted = await firstAccepted(possiblePasswords(bytes), build, signal);
+  return accepted ?? build(decodePassword(where, bytes));
+}
