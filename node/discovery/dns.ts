@@ -1,20 +1,20 @@
 /** Discovery by SRV records: `_etcd-server._tcp.DOMAIN` and, for members with TLS, `_etcd-server-ssl._tcp.DOMAIN`. */
-import { resolveSrv } from "node:dns/promises";
 import { QuorateError } from "../../src/base/errors.ts";
 import { dialHost, hostUrl } from "../../src/base/urls.ts";
 import type { Config } from "../config/config.ts";
 import { portOf } from "../config/flag-reader.ts";
 import type { Discovery } from "../config/discovery.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
+import { type ResolveSrv, searchSrv, urlsByDns } from "./srv.ts";
 
 export interface Dns {
-  resolveSrv(name: string): Promise<readonly { readonly name: string; readonly port: number }[]>;
+  readonly resolveSrv: ResolveSrv;
   /** Addresses of a host; empty if it has none. */
   addressesOf(host: string): Promise<readonly string[]>;
 }
 
 export const systemDns: Dns = {
-  resolveSrv: (name) => resolveSrv(name),
+  resolveSrv: searchSrv,
   addressesOf: async (host) => {
     try {
       return (await addressesOf(host)).map(({ address }) => address);
@@ -39,21 +39,7 @@ export async function findByDns(
   { domain, service }: Extract<Discovery, { kind: "dns" }>,
   dns: Dns,
 ): Promise<FoundMembers> {
-  const suffix = service === "" ? "" : `-${service}`;
-  const records = [
-    `_etcd-server-ssl${suffix}._tcp.${domain}`,
-    `_etcd-server${suffix}._tcp.${domain}`,
-  ];
-  const [secure = [], plain = []] = await Promise.all(
-    records.map((each) => resolveRecord(dns, each)),
-  );
-  const urls = [...secure.map((to) => `https://${to}`), ...plain.map((to) => `http://${to}`)];
-  if (urls.length === 0) {
-    throw new QuorateError(
-      "configuration",
-      `--discovery-srv: found no record ${records.join(" or ")}`,
-    );
-  }
+  const urls = await urlsByDns({ service: "etcd-server", suffix: service, domain }, dns.resolveSrv);
   const here = new Set(
     (await Promise.all(advertisePeerUrls.map((url) => endpointsOf(url, dns)))).flat(),
   );
@@ -71,18 +57,6 @@ export async function findByDns(
     );
   }
   return { members: new Map([[name, own], ...members]), own };
-}
-
-/** Returns `host:port` for each target. */
-async function resolveRecord(dns: Dns, record: string): Promise<string[]> {
-  try {
-    const found = await dns.resolveSrv(record);
-    return found.map(({ name, port }) => `${name.replace(/\.$/, "")}:${port}`);
-  } catch (error) {
-    const code = error instanceof Error && "code" in error ? error.code : "";
-    if (code === "ENOTFOUND" || code === "ENODATA") return [];
-    throw new QuorateError("unavailable", `--discovery-srv: ${record} cannot be resolved`, error);
-  }
 }
 
 /** Scheme, address and port, for each address of the URL's host. */

@@ -8,6 +8,7 @@ import { bootstrapNew } from "../../../../node/boot/bootstrap.ts";
 import { loadConfig, type Config } from "../../../../node/config/config.ts";
 import { discover } from "../../../../node/discovery/discover.ts";
 import { type Dns, findByDns } from "../../../../node/discovery/dns.ts";
+import { namesToTry } from "../../../../node/discovery/srv.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { Client } from "../../../../src/client/client.ts";
 import { AuthMember } from "../../../unit/node/auth/auth-member.ts";
@@ -139,6 +140,27 @@ describe("discovery by SRV records", () => {
     assert.equal(new Set(bootstraps.map(({ identity }) => identity.clusterId)).size, 1);
     const [names] = bootstraps.map(({ members }) => members?.map(({ name }) => name));
     assert.deepEqual(names, ["", "", ""], "members publish their names once they have started");
+  });
+
+  it("needs only one of the two records, even if the lookup of the other fails", async () => {
+    const failure = Object.assign(new Error("no"), { code: "ESERVFAIL" });
+    const failing: Dns = {
+      ...dns,
+      resolveSrv: (name) =>
+        name.includes("-ssl") ? Promise.reject(failure) : dns.resolveSrv(name),
+    };
+    assert.equal((await findByDns(member(1), blue, failing)).members.size, 3);
+    const none = findByDns(member(1), { ...blue, service: "" }, failing);
+    await assert.rejects(none, /_etcd-server-ssl._tcp.example.org cannot be resolved/);
+  });
+
+  it("tries the search domains in the order of resolv.conf", () => {
+    const pod = "# search no\ndomain old\nsearch a.svc svc\noptions timeout:1 ndots:3\n";
+    assert.deepEqual(namesToTry("x.y.z", pod, "m.own"), ["x.y.z.a.svc", "x.y.z.svc", "x.y.z"]);
+    assert.deepEqual(namesToTry("w.x.y.z", pod, "m").slice(0, 2), ["w.x.y.z", "w.x.y.z.a.svc"]);
+    assert.deepEqual(namesToTry("x.y.", pod, "m"), ["x.y."]);
+    assert.deepEqual(namesToTry("x.y", "", "m.own.org"), ["x.y", "x.y.own.org"]);
+    assert.deepEqual(namesToTry("x.y", "search .", "m.own.org"), ["x.y"]);
   });
 
   it("fails if there is no record, or if none points to this member", async () => {
