@@ -3,6 +3,7 @@
  * cost a cluster its quorum.
  */
 import { connect as connectTcp, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ChannelCredentials, Client } from "@grpc/grpc-js";
 import { dialHost, hostUrl, parseHostUrl } from "../../src/base/urls.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
@@ -27,6 +28,8 @@ export const RETRY_FIRST_MS = 50;
 export const RETRY_MAX_MS = 1_000;
 /** Short, because packets to the old address of a moved member get no answer, while its name leads to the new one. */
 const CONNECT_MS_MAX = 2_000;
+/** The head start of each address of a name over the next, as in Go. */
+const NEXT_ADDRESS_MS = 300;
 
 const PEER_CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.initial_reconnect_backoff_ms": RETRY_FIRST_MS,
@@ -73,18 +76,39 @@ export function peerDialer(tls: Credentials): PeerDialer {
 export function peerConnector(tls: Credentials): PeerConnector {
   return async (peerUrls) => {
     const url = hostUrl(peerUrls[0] ?? "");
-    const host = dialHost(url.hostname);
-    const addresses = await addressesOf(host);
-    const socket = connectTcp({
-      host,
-      port: portOf(url),
-      noDelay: true,
-      autoSelectFamily: true,
-      lookup: (_host, _options, done) => process.nextTick(done, null, addresses),
-    });
-    await settled(socket, "connect", "the connection took too long", CONNECT_MS_MAX);
+    const found = await addressesOf(dialHost(url.hostname));
+    const socket = await connectToAny(
+      found.map(({ address }) => address),
+      portOf(url),
+    );
     return isSecure(url) ? await tls.connect(url.hostname, socket) : socket;
   };
+}
+
+/**
+ * Resolves with the first connection to one of the addresses. Node's `autoSelectFamily` gives up an address when it tries the
+ * next, so it never reaches a distant member whose other address has no route.
+ */
+async function connectToAny(hosts: readonly string[], port: number): Promise<Socket> {
+  const sockets: Socket[] = [];
+  const attempts: Promise<Socket>[] = [];
+  for (const host of hosts) {
+    if (attempts.length > 0) {
+      const connected = Promise.any(attempts).then(Boolean, () => false);
+      if (await Promise.race([connected, sleep(NEXT_ADDRESS_MS, false)])) break;
+    }
+    const socket = connectTcp({ host, port, noDelay: true });
+    sockets.push(socket);
+    const attempt = settled(socket, "connect", "the connection took too long", CONNECT_MS_MAX);
+    attempts.push(attempt.then(() => socket));
+  }
+  const first = await Promise.any(attempts).catch(({ errors }: { errors: Error[] }) => {
+    throw errors.length === 1
+      ? errors[0]
+      : new Error(errors.map(({ message }) => message).join(", "));
+  });
+  for (const socket of sockets) if (socket !== first) socket.destroy();
+  return first;
 }
 
 /** Resolves with the event. Rejects, and destroys the socket, on an error or after `ms`. */

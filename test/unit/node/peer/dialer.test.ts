@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { promises as dns } from "node:dns";
 import { once } from "node:events";
 import { createServer } from "node:http2";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { describe, it } from "node:test";
 import { loadConfig } from "../../../../node/config/config.ts";
-import { peerDialer } from "../../../../node/peer/dialer.ts";
+import { peerConnector, peerDialer } from "../../../../node/peer/dialer.ts";
 import { Credentials } from "../../../../node/tls/credentials.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 
@@ -53,5 +54,23 @@ describe("a link to a member", () => {
       tls.close();
       moved.close();
     }
+  });
+
+  it("tries all addresses of the name, and gives the reason of each", async (context) => {
+    const server = createTcpServer((socket) => socket.destroy());
+    await once(server.listen(0, "127.0.0.2"), "listening");
+    const { port } = server.address() as AddressInfo;
+    const addresses = [3, 2, 4].map((last) => ({ address: `127.0.0.${last}`, family: 4 }));
+    context.mock.method(dns, "lookup", () => Promise.resolve(addresses));
+    const tls = await Credentials.open(loadConfig([], {}).peerTls, silentLogger);
+    context.after(() => tls.close());
+    const connect = peerConnector(tls);
+    try {
+      (await connect([`http://${NAME}:${port}`])).destroy();
+    } finally {
+      server.close();
+    }
+    const message = /ECONNREFUSED 127.0.0.3.*ECONNREFUSED 127.0.0.2.*ECONNREFUSED 127.0.0.4/;
+    await assert.rejects(connect([`http://${NAME}:${port}`]), { message });
   });
 });
