@@ -8,6 +8,7 @@ import { enableCompileCache } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isCommand } from "./cli/is-command.ts";
+import { ignoreUnusedSignals } from "./runtime/end-signals.ts";
 
 const TUNED = "QUORATE_RUNTIME";
 /**
@@ -70,6 +71,7 @@ function compileCache(): string | null {
   }
 }
 
+ignoreUnusedSignals();
 const args = process.argv.slice(2);
 if (isCommand(args)) {
   // Most of a command's time is spent on compiling its modules.

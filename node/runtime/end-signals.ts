@@ -1,13 +1,30 @@
-/** The signals that ask a member or a command to end. */
+/** The signals that ask a member or a command to end, and those that do not. */
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 
 export type EndSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
+const UNUSED = [
+  "SIGUSR1",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGVTALRM",
+  "SIGXCPU",
+  "SIGIO",
+  "SIGPWR",
+] as const;
 const STANDARD_STREAMS = [0, 1, 2] as const;
 /** A shell reports a process that a signal ended by this number plus the signal's. */
 const SIGNAL_EXIT_BASE = 128;
 const DIES_WITHIN_MS = 1_000;
+
+/**
+ * Programs in Go ignore these signals, so scripts that rotate logs may send them. In Node, SIGUSR1 opens a debugger to every user
+ * of the machine, and the others end the process.
+ */
+export function ignoreUnusedSignals(): void {
+  for (const signal of UNUSED) process.on(signal, () => {});
+}
 
 /**
  * SIGHUP means that the terminal was closed. Processes without one ignore it: Node resets the signal at its start, even
