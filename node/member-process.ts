@@ -1,4 +1,6 @@
 /** The process of a member: reads the arguments, runs the member, and sets the exit code. Started by `main.ts`. */
+import { mkdirSync } from "node:fs";
+import { dirname } from "node:path";
 import { AssertionError } from "../src/base/assert.ts";
 import { QuorateError } from "../src/base/errors.ts";
 import { loadConfig, type Config } from "./config/config.ts";
@@ -20,11 +22,11 @@ const EXIT_USAGE = 2;
 const STOP_MS_MAX = 20_000;
 
 export async function main(args: readonly string[]): Promise<void> {
-  if (args.includes("--help") || args.includes("-h")) {
+  if (args.some((each) => /^--?h(elp)?$/.test(each))) {
     printHelp(process, helpText());
     return;
   }
-  if (args.includes("--version")) {
+  if (args.some((each) => /^--?version(=(1|t|true))?$/i.test(each))) {
     process.stdout.write(versionText());
     return;
   }
@@ -32,6 +34,7 @@ export async function main(args: readonly string[]): Promise<void> {
   let logger: MemberLogger;
   try {
     config = loadConfig(args, process.env, memoryLimitBytes());
+    if (config.createsLogDirectory) createLogDirectories(config.logOutputs);
     logger = openLogger(config.logLevel, config.logOutputs, config.logFormat);
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
@@ -40,6 +43,15 @@ export async function main(args: readonly string[]): Promise<void> {
     return;
   }
   await run(config, logger);
+}
+
+function createLogDirectories(outputs: readonly string[]): void {
+  try {
+    for (const output of outputs) mkdirSync(dirname(output), { recursive: true });
+  } catch (error) {
+    const reason = QuorateError.from(error).message;
+    throw new QuorateError("configuration", `--log-outputs: ${reason}`, error);
+  }
 }
 
 async function run(config: Config, logger: MemberLogger): Promise<void> {

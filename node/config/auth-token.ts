@@ -10,7 +10,9 @@ const JWT_TTL_DEFAULT_MS = 5 * 60_000;
 const COST_MIN = 4;
 const COST_MAX = 31;
 
+/** With `none`, no login succeeds, so only certificates identify users. */
 export type AuthTokenOptions =
+  | { readonly kind: "none" }
   | { readonly kind: "simple"; readonly ttlMs: number }
   | {
       readonly kind: "jwt";
@@ -29,21 +31,23 @@ export interface AuthConfig {
 }
 
 /** Does not read the key files; `openTokens` does. */
-export function readAuth(read: FlagReader): AuthConfig {
-  const bcryptCost = read.integer("bcrypt-cost");
+export function readAuth(read: FlagReader, warnings: string[]): AuthConfig {
+  let bcryptCost = read.atLeast("bcrypt-cost", 0);
   if (bcryptCost < COST_MIN || bcryptCost > COST_MAX) {
-    throwConfigError(`--bcrypt-cost=${bcryptCost} must be between ${COST_MIN} and ${COST_MAX}`);
+    const given = `--bcrypt-cost=${bcryptCost}`;
+    bcryptCost = read.defaults.integer("bcrypt-cost");
+    warnings.push(`${given} is not between ${COST_MIN} and ${COST_MAX}: using ${bcryptCost}`);
   }
   const ttl = read.atLeast("auth-token-ttl", 0);
   const ttlMs = 1000 * (ttl === 0 ? TTL_DEFAULT_SECONDS : ttl);
   return {
-    authToken: parseAuthToken(read.text("auth-token"), ttlMs),
+    authToken: parseAuthToken(read.text("auth-token"), ttlMs, warnings),
     bcryptCost,
     clientCertAuth: read.flag("client-cert-auth"),
   };
 }
 
-function parseAuthToken(text: string, ttlMs: number): AuthTokenOptions {
+function parseAuthToken(text: string, ttlMs: number, warnings: string[]): AuthTokenOptions {
   const [kind, ...rest] = text.split(",");
   const options = new Map<string, string>();
   for (const option of rest) {
@@ -53,23 +57,28 @@ function parseAuthToken(text: string, ttlMs: number): AuthTokenOptions {
     }
     options.set(name, value);
   }
+  if (kind === "") {
+    warnings.push("--auth-token is empty, so no user can log in with a password");
+    return { kind: "none" };
+  }
   if (kind === "simple") {
     if (options.size > 0)
-      throwConfigError("--auth-token=simple takes no options: use --auth-token-ttl");
+      warnings.push("--auth-token=simple ignores its options: use --auth-token-ttl");
     return { kind, ttlMs };
   }
   if (kind !== "jwt")
     throwConfigError(`--auth-token=${text} must be simple, or jwt with its options`);
-  return { kind: "jwt", ...jwtOptions(options) };
+  return { kind: "jwt", ...jwtOptions(options, warnings) };
 }
 
 function jwtOptions(
   options: ReadonlyMap<string, string>,
+  warnings: string[],
 ): Omit<Extract<AuthTokenOptions, { kind: "jwt" }>, "kind"> {
   const known = ["sign-method", "pub-key", "priv-key", "ttl"];
   for (const name of options.keys()) {
     if (!known.includes(name))
-      throwConfigError(`--auth-token: '${name}' must be one of ${known.join(", ")}`);
+      warnings.push(`--auth-token: '${name}' is ignored: it is none of ${known.join(", ")}`);
   }
   const method = options.get("sign-method") ?? "";
   if (!JWT_METHODS.includes(method)) {
@@ -79,21 +88,23 @@ function jwtOptions(
   }
   const ttl = options.get("ttl") ?? "";
   const ttlMs = ttl === "" ? JWT_TTL_DEFAULT_MS : parseDuration(ttl);
-  if (ttlMs === null || ttlMs <= 0) {
+  if (ttlMs === null) {
     throwConfigError(`--auth-token: ttl=${ttl} must be a duration such as 5m`);
   }
+  if (ttlMs <= 0) warnings.push(`--auth-token: with ttl=${ttl}, every token expires at once`);
   const path = (name: string): string | null => options.get(name) || null;
   return { method, publicKey: path("pub-key"), privateKey: path("priv-key"), ttlMs };
 }
 
 /** How tokens are created and checked, with the keys loaded. */
 export type TokenScheme =
+  | { readonly kind: "none" }
   | { readonly kind: "simple"; readonly ttlMs: number }
   | { readonly kind: "jwt"; readonly jwt: JwtTokens };
 
 /** Throws "configuration" if a key cannot be read or has the wrong type. */
 export function openTokens(options: AuthTokenOptions): TokenScheme {
-  if (options.kind === "simple") return options;
+  if (options.kind !== "jwt") return options;
   const { method, ttlMs } = options;
   const publicKey = readKey(method, "pub-key", options.publicKey);
   const privateKey = readKey(method, "priv-key", options.privateKey);

@@ -1,10 +1,14 @@
 /** `--config-file`: a YAML file with flag names as keys, and with etcd's sections for some of them. */
 import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
+import { assertDefined } from "../../src/base/assert.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { OLDER_KEYS } from "./etcd-flags.ts";
 import type { Flag } from "./flag.ts";
 import { FLAGS, nearestFlag } from "./flags.ts";
 import { parseInteger } from "./go-values.ts";
+import { nearest } from "./nearest.ts";
+import { isAboutSecurity } from "./security-keys.ts";
 
 const requireHere = createRequire(import.meta.url);
 
@@ -17,6 +21,8 @@ export interface FileSettings {
 
 /** Limit for nested sections. etcd has four levels, and a section that contains itself has no end. */
 const DEPTH_MAX = 8;
+/** Of a longer key, only so much is compared with the known ones. */
+const PATH_LENGTH_MAX = 100;
 
 interface Entry {
   /** Keys from the outermost section to this one, joined by dots. */
@@ -24,6 +30,10 @@ interface Entry {
   /** Starts at 1. */
   readonly line: number;
   readonly value: Yaml.Node | null;
+  /** Why etcd does not read this entry, whatever its key; null if it does. */
+  readonly skipped: string | null;
+  /** Whether it is in a section that other sections reuse by its anchor. */
+  readonly isTemplate: boolean;
 }
 
 /** Throws "configuration" with one line that names file, line and cause. */
@@ -31,9 +41,15 @@ export function readYaml(file: string, text: string): FileSettings {
   const warnings: string[] = [];
   const values = new Map<Flag, string>();
   const places = new Map<string, string>();
-  for (const { path, line, value } of entriesOf(file, text)) {
+  const unread: Entry[] = [];
+  for (const entry of entriesOf(file, text)) {
+    const { path, line, value } = entry;
     const place = `line ${line} of ${file}`;
     const flag = flagOf(path);
+    if (entry.skipped !== null) {
+      unread.push(entry);
+      continue;
+    }
     if (SECTIONS.has(path.toLowerCase())) {
       // All keys of the section are commented out.
       if (isEmpty(value)) continue;
@@ -43,7 +59,8 @@ export function readYaml(file: string, text: string): FileSettings {
       );
     }
     if (flag === undefined) {
-      throw new QuorateError("configuration", `${place}: unknown key ${path}: ${suggestion(path)}`);
+      unread.push(entry);
+      continue;
     }
     if (flag === null) {
       warnings.push(`${place}: ${path} is accepted, but has no effect`);
@@ -51,11 +68,55 @@ export function readYaml(file: string, text: string): FileSettings {
     }
     const read = textOf(flag, value, `${place}: ${path}`, warnings);
     if (read === null) continue;
+    if (flag.currentName !== null)
+      warnings.push(`${place}: ${path} is a key of an older etcd: write ${flag.currentName}`);
     values.set(flag, read);
     places.set(flag.currentName ?? flag.name, place);
   }
+  for (const entry of unread) warnings.push(explainUnread(file, entry, values));
   if (values.size === 0) warnings.push(`${file} sets no flags: all flags have their defaults`);
   return { values, places, warnings };
+}
+
+/**
+ * etcd ignores unknown keys, repeated ones and further documents. Returns the warning for such an entry, but throws
+ * "configuration" if the member would be less protected than the file seems to say.
+ */
+function explainUnread(file: string, entry: Entry, values: FileSettings["values"]): string {
+  const { path, line, skipped } = entry;
+  const place = `line ${line} of ${file}`;
+  const older = OLDER_KEYS.get(path.toLowerCase());
+  if (older !== undefined)
+    return `${place}: ${path} is a key of an older etcd, and is ignored${older}`;
+  const meant = flagOf(path) ?? nearestOf(path.slice(0, PATH_LENGTH_MAX));
+  const problem =
+    skipped === null
+      ? `unknown key ${path}: did you mean ${keyOf(meant, path)}?`
+      : `${path}, which ${skipped}`;
+  const isTemplate = entry.isTemplate && skipped === null && !isInSection(path);
+  if (!isTemplate && isAboutSecurity(path, meant) && !isInEffect(entry, meant, values))
+    throw new QuorateError(
+      "configuration",
+      `${place}: ${skipped === null ? problem : `${path} ${skipped}: move it, or remove it`}`,
+    );
+  return `${place}: ignoring ${problem}`;
+}
+
+/** Whether the member is as protected as if the entry had set `flag`. */
+function isInEffect(
+  { value, skipped }: Entry,
+  flag: Flag,
+  values: FileSettings["values"],
+): boolean {
+  if (skipped !== null && !["", "false"].includes(values.get(flag) ?? "")) return true;
+  if (isEmpty(value) || (yaml().isSeq(value) && value.items.length === 0)) return true;
+  if (yaml().isSeq(value) && !value.items.every((item) => yaml().isScalar(item))) return false;
+  const text = textOf(flag, value, "", []) ?? "";
+  const actual = values.get(flag) ?? flag.fallback;
+  if (text === "" || text === actual || (text === "false" && actual === "")) return true;
+  // A trusted CA requires certificates all by itself.
+  const trusted = FLAGS.get(flag.name.replace(/client-cert-auth$/, "trusted-ca-file")) ?? flag;
+  return trusted !== flag && (values.get(trusted) ?? "") !== "";
 }
 
 /** Keys in etcd's sections that are not a flag name with a prefix. Null for keys that a member does not need. */
@@ -99,28 +160,56 @@ function flagOf(written: string): Flag | null | undefined {
   return FLAGS.get(section === undefined ? path : section[1] + path.slice(section[0].length));
 }
 
-function suggestion(path: string): string {
-  const at = path.lastIndexOf(".");
-  const section = path.slice(0, at + 1).toLowerCase();
-  const prefix = SECTION_PREFIXES.find(([start]) => start === section)?.[1];
-  if (prefix === undefined) return `did you mean ${nearestFlag(path)}?`;
-  const name = nearestFlag(prefix + path.slice(at + 1));
-  return `did you mean ${name.slice(name.startsWith(prefix) ? prefix.length : 0)}?`;
+function isInSection(path: string): boolean {
+  return SECTION_PREFIXES.some(([start]) => path.toLowerCase().startsWith(start));
+}
+
+/** The section of etcd that a key is in, or that a misspelled one stands for. */
+function sectionOf(path: string): readonly [section: string, prefix: string] {
+  const written = path.slice(0, path.lastIndexOf(".") + 1).toLowerCase();
+  const section = nearest(written, ["", ...SECTION_PREFIXES.map(([start]) => start)]);
+  return SECTION_PREFIXES.find(([start]) => start === section) ?? ["", ""];
+}
+
+function nearestOf(path: string): Flag {
+  const [section, prefix] = sectionOf(path);
+  const key = path.slice(path.lastIndexOf(".") + 1).toLowerCase();
+  // Some write the name of the flag, with its prefix, into the section.
+  const exact = flagOf(section + key) ?? (key.startsWith(prefix) ? FLAGS.get(key) : undefined);
+  return exact ?? assertDefined(FLAGS.get(nearestFlag(prefix + key)), "the nearest flag exists");
+}
+
+/** How the flag is written in place of `path`. */
+function keyOf({ name }: Flag, path: string): string {
+  const [section, prefix] = sectionOf(path);
+  const key = name.slice(name.startsWith(prefix) ? prefix.length : 0);
+  return path.toLowerCase().startsWith(section) ? key : section + key;
 }
 
 function entriesOf(file: string, text: string): Entry[] {
   const counter = new (yaml().LineCounter)();
-  const document = yaml().parseDocument(text, { lineCounter: counter });
+  const options = { lineCounter: counter, uniqueKeys: false };
+  return Array.from(yaml().parseAllDocuments(text, options)).flatMap((document, at) =>
+    entriesOfDocument({ file, document, counter, reused: reusedNodes(document) }, text, {
+      prefix: "",
+      depth: 1,
+      skipped: at === 0 ? null : "is in a second YAML document",
+      isTemplate: false,
+    }),
+  );
+}
+
+function entriesOfDocument(source: Source, text: string, scope: Scope): Entry[] {
+  const { file, document, counter } = source;
   const [error] = document.errors;
   if (error !== undefined) {
     const [line = ""] = error.message.split("\n");
-    const reason =
-      line.replace(/; please use .*\(\)/, "").replace(/:$/, "") + describeForeignSpace(text);
+    const reason = line.replace(/:$/, "") + describeForeignSpace(text);
     throw new QuorateError("configuration", `${file} is not YAML: ${reason}`, error);
   }
   const { contents } = document;
-  if (yaml().isMap(contents)) return [...flatten({ file, document, counter }, contents, "", 1)];
-  if (contents === null || (yaml().isScalar(contents) && contents.value === null)) return [];
+  if (yaml().isMap(contents)) return [...flatten(source, contents, scope)];
+  if (isEmpty(contents) || contents === null) return [];
   const { line } = counter.linePos(contents.range[0]);
   throw new QuorateError(
     "configuration",
@@ -141,35 +230,58 @@ interface Source {
   readonly file: string;
   readonly document: Yaml.Document.Parsed;
   readonly counter: Yaml.LineCounter;
+  readonly reused: ReadonlySet<unknown>;
 }
 
-/** Resolves aliases (`*name`) and merged sections (`<<: *name`). */
-function* flatten(
-  source: Source,
-  map: Yaml.YAMLMap,
-  prefix: string,
-  depth: number,
-): Iterable<Entry> {
-  for (const { key, value } of map.items) {
+/** What the entries of a section have in common. */
+interface Scope extends Pick<Entry, "skipped" | "isTemplate"> {
+  readonly prefix: string;
+  readonly depth: number;
+}
+
+/** Resolves aliases (`*name`) and merged sections (`<<: *name`). Of repeated keys the last one counts, as in etcd. */
+function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Entry> {
+  const { prefix, depth, isTemplate } = scope;
+  const names = map.items.map(({ key }) => String(yaml().isScalar(key) ? key.value : key));
+  const last = new Map(names.map((name, at) => [name, at]));
+  for (const [at, { key, value }] of map.items.entries()) {
     const line = source.counter.linePos(yaml().isNode(key) ? (key.range?.[0] ?? 0) : 0).line;
-    const name = String(yaml().isScalar(key) ? key.value : key);
-    const node = yaml().isAlias(value) ? value.resolve(source.document) : value;
-    if (node === undefined) {
-      const at = `line ${line} of ${source.file}`;
-      throw new QuorateError(
-        "configuration",
-        `${at}: ${name} has no such anchor: ${String(value)}`,
-      );
+    const place = `line ${line} of ${source.file}`;
+    const name = names[at] ?? "";
+    const isMerge = name === "<<";
+    const isRepeated = !isMerge && last.get(name) !== at;
+    const skipped =
+      scope.skipped ?? (isRepeated ? `is replaced by a later ${prefix}${name}` : null);
+    // Of several merged sections, the first one counts.
+    for (const each of isMerge && yaml().isSeq(value) ? value.items.toReversed() : [value]) {
+      const node = yaml().isAlias(each) ? each.resolve(source.document) : each;
+      if (node === undefined) {
+        const reason = `${name} has no such anchor: ${String(each)}`;
+        throw new QuorateError("configuration", `${place}: ${reason}`);
+      }
+      if (!yaml().isMap(node)) {
+        const path = prefix + name;
+        yield { path, line, value: yaml().isNode(node) ? node : null, skipped, isTemplate };
+      } else if (depth === DEPTH_MAX) {
+        const reason = `${prefix}${name} is nested in ${DEPTH_MAX} sections: remove it`;
+        throw new QuorateError("configuration", `${place}: ${reason}`);
+      } else {
+        yield* flatten(source, node, {
+          prefix: isMerge ? prefix : `${prefix}${name}.`,
+          depth: depth + 1,
+          skipped,
+          isTemplate: isTemplate || (node === each && source.reused.has(node)),
+        });
+      }
     }
-    if (!yaml().isMap(node)) {
-      yield { path: prefix + name, line, value: yaml().isNode(node) ? node : null };
-    } else if (depth === DEPTH_MAX) {
-      throw new QuorateError(
-        "configuration",
-        `line ${line} of ${source.file}: ${prefix}${name} is nested in ${DEPTH_MAX} sections: remove it`,
-      );
-    } else yield* flatten(source, node, name === "<<" ? prefix : `${prefix}${name}.`, depth + 1);
   }
+}
+
+/** The nodes that an alias refers to. */
+function reusedNodes(document: Yaml.Document.Parsed): ReadonlySet<unknown> {
+  const nodes = new Set<unknown>();
+  yaml().visit(document, { Alias: (_key, alias) => void nodes.add(alias.resolve(document)) });
+  return nodes;
 }
 
 /** Booleans of YAML 1.1, which etcd reads. */

@@ -10,7 +10,7 @@ import { parseDuration } from "./duration.ts";
 import { readFeatureGates } from "./feature-gates.ts";
 import { type FollowConfig, readFollow } from "./follow.ts";
 import { type IntegrityConfig, readIntegrity } from "./integrity.ts";
-import { parseInitialCluster } from "./initial-cluster.ts";
+import { initialClusterText, parseInitialCluster } from "./initial-cluster.ts";
 import { FlagReader, throwConfigError, toPlainUrl } from "./flag-reader.ts";
 import { type MemoryBudgets, readMemoryBudgets } from "./memory.ts";
 import { readSettings, type Settings, type SettingsSource } from "./sources.ts";
@@ -19,6 +19,8 @@ import { readTlsSettings, type TlsSettings } from "./tls.ts";
 export interface Config extends AuthConfig, MemoryBudgets {
   readonly name: string;
   readonly dataDir: string;
+  /** False if `dataDir` is the default. */
+  readonly isDataDirGiven: boolean;
   /** Null for a directory below the data directory. */
   readonly walDir: string | null;
   readonly listenClientUrls: readonly HostUrl[];
@@ -78,6 +80,8 @@ export interface Config extends AuthConfig, MemoryBudgets {
   /** Null: `console` on a terminal, `json` elsewhere. */
   readonly logFormat: "json" | "console" | null;
   readonly logOutputs: readonly string[];
+  /** Whether the directory of a log file is created, as etcd does if it rotates the file. */
+  readonly createsLogDirectory: boolean;
   readonly hostWhitelist: readonly string[];
   readonly corsOrigins: readonly string[];
   /** Whether the HTTP API under /v3 is served. */
@@ -86,6 +90,7 @@ export interface Config extends AuthConfig, MemoryBudgets {
   readonly warnings: readonly string[];
 }
 
+const HOUR_MS = 3_600_000;
 const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
 const QUOTA_ADVISED_BYTES = 8 * 1024 ** 3;
 
@@ -135,10 +140,11 @@ export function buildConfig(settings: Settings, memoryLimitBytes: number | null 
   }
   return {
     ...memberFields(read, name),
+    ...observeFields(read, warnings),
     ...clusterFields(read, name, advertisePeerUrls),
-    ...limitFields(read),
+    ...limitFields(read, warnings),
     ...budgetFields(read, memoryLimitBytes),
-    ...readAuth(read),
+    ...readAuth(read, warnings),
     ...tlsFields(read, warnings),
     listenClientUrls,
     advertiseClientUrls: read.urls("advertise-client-urls").map(toPlainUrl),
@@ -173,13 +179,13 @@ function memberFields(read: FlagReader, name: string) {
   }
   if (electionMs > 50_000)
     throwConfigError(`--election-timeout=${electionMs} must not exceed 50000: lower it`);
-  const metrics = read.oneOf("metrics", ["basic", "extensive"]);
   const walDir = read.text("wal-dir");
   if (name === "") throwConfigError("--name must not be empty");
   const dataDir = read.text("data-dir");
   return {
     name,
     dataDir: dataDir === "" ? `${name}.quorate` : dataDir,
+    isDataDirGiven: dataDir !== "",
     walDir: walDir === "" ? null : walDir,
     listenPeerUrls: read.peerUrls("listen-peer-urls"),
     listenClientHttpUrls: read.urls("listen-client-http-urls"),
@@ -189,8 +195,17 @@ function memberFields(read: FlagReader, name: string) {
     initialElectionTickAdvance: read.flag("initial-election-tick-advance"),
     preVote: read.flag("pre-vote"),
     strictReconfigCheck: read.flag("strict-reconfig-check"),
-    maxLearners: read.atLeast("max-learners", 1),
+    maxLearners: read.atLeast("max-learners", 0),
     fsync: !read.flag("unsafe-no-fsync"),
+  };
+}
+
+function observeFields(read: FlagReader, warnings: string[]) {
+  const metrics = read.text("metrics");
+  if (!["", "basic", "extensive"].includes(metrics)) {
+    warnings.push(`--metrics=${metrics} is neither basic nor extensive: using basic`);
+  }
+  return {
     extensiveMetrics: metrics === "extensive",
     logLevel: logLevel(read),
     logFormat:
@@ -198,6 +213,7 @@ function memberFields(read: FlagReader, name: string) {
         ? null
         : read.oneOf<"json" | "console">("log-format", ["json", "console"]),
     logOutputs: logOutputs(read),
+    createsLogDirectory: read.flag("enable-log-rotation"),
     hostWhitelist: read.list("host-whitelist"),
     corsOrigins: read.list("cors"),
     gateway: read.flag("enable-grpc-gateway"),
@@ -224,14 +240,14 @@ function logLevel(read: FlagReader): string {
 function logOutputs(read: FlagReader): readonly string[] {
   const outputs = read
     .list("log-outputs")
-    .map((each) => (each === "systemd/journal" ? "stderr" : each));
+    .map((each) => (each === "systemd/journal" ? "stderr" : each.replace(/^file:\/\//, "")));
   return outputs.length === 0 ? ["default"] : [...new Set(outputs)];
 }
 
 function clusterFields(read: FlagReader, name: string, advertised: readonly string[]) {
   const bootDir = read.text("boot-dir");
   if (bootDir !== "") rejectWithBootDir(read);
-  const text = read.text("initial-cluster");
+  const text = initialClusterText(read);
   const initialCluster =
     text === ""
       ? new Map([[name, [...advertised]]])
@@ -259,26 +275,43 @@ function rejectWithBootDir(read: FlagReader): void {
   }
 }
 
-function limitFields(read: FlagReader) {
+/** What gRPC enforces if etcd passes it no limit. */
+const GRPC_KEEPALIVE_MIN_TIME_MS = 5 * 60_000;
+/** More than any batch holds. */
+const BATCH_REVISIONS_MAX = 2 ** 31 - 1;
+
+/** 0 and negative values mean what they mean to etcd, where 0 often stands for the default. */
+function limitFields(read: FlagReader, warnings: string[]) {
+  const count = (name: string): number => read.atLeast(name, 0) || read.defaults.integer(name);
+  const time = (name: string): number => read.signedDuration(name) || read.defaults.duration(name);
   // The value is not used, but must still be valid.
   read.atLeast("snapshot-count", 0);
+  const maxTxnOps = read.atLeast("max-txn-ops", 0);
+  if (maxTxnOps === 0) warnings.push("--max-txn-ops=0 rejects every transaction that is not empty");
+  const pingMs = read.signedDuration("grpc-keepalive-min-time");
+  const [batch, progress] = ["compaction-batch-limit", "watch-progress-notify-interval"];
   return {
-    snapshotCatchUpEntries: read.atLeast("snapshot-catchup-entries", 0),
-    autoCompaction: autoCompaction(read),
+    snapshotCatchUpEntries: count("snapshot-catchup-entries"),
+    autoCompaction: autoCompaction(read, warnings),
+    // With 0, etcd cannot publish itself, and never serves.
     maxRequestBytes: read.atLeast("max-request-bytes", 1),
-    maxTxnOps: read.atLeast("max-txn-ops", 1),
-    maxConcurrentStreams: read.atLeast("max-concurrent-streams", 1),
-    keepaliveMinTimeMs: read.duration("grpc-keepalive-min-time"),
-    ...keepalive(read.duration("grpc-keepalive-interval"), read.duration("grpc-keepalive-timeout")),
-    compactionBatchRevisions: read.atLeast("compaction-batch-limit", 1),
-    compactionSleepMs: read.duration("compaction-sleep-interval"),
-    watchProgressMs: Math.max(100, read.duration("watch-progress-notify-interval")),
-    warnApplyMs: read.duration("warning-apply-duration"),
-    warnRequestMs: read.duration("warning-unary-request-duration"),
+    maxTxnOps,
+    maxConcurrentStreams: count("max-concurrent-streams"),
+    keepaliveMinTimeMs: pingMs > 0 ? pingMs : GRPC_KEEPALIVE_MIN_TIME_MS,
+    ...keepalive(
+      read.signedDuration("grpc-keepalive-interval"),
+      read.signedDuration("grpc-keepalive-timeout"),
+    ),
+    compactionBatchRevisions: read.integer(batch) < 0 ? BATCH_REVISIONS_MAX : count(batch),
+    compactionSleepMs: Math.max(0, time("compaction-sleep-interval")),
+    watchProgressMs:
+      time(progress) < 0 ? read.defaults.duration(progress) : Math.max(100, time(progress)),
+    warnApplyMs: read.signedDuration("warning-apply-duration"),
+    warnRequestMs: time("warning-unary-request-duration"),
   };
 }
 
-/** As in etcd, gRPC's defaults apply if one of the two is 0, and the shortest interval is a second. */
+/** As in etcd, gRPC's defaults apply if one of the two is not positive, and the shortest interval is a second. */
 function keepalive(
   intervalMs: number,
   timeoutMs: number,
@@ -288,23 +321,30 @@ function keepalive(
     : { keepaliveIntervalMs: 7_200_000, keepaliveTimeoutMs: 20_000 };
 }
 
-function autoCompaction(read: FlagReader): Config["autoCompaction"] {
+function autoCompaction(read: FlagReader, warnings: string[]): Config["autoCompaction"] {
   const mode = read.oneOf("auto-compaction-mode", ["periodic", "revision"]);
   const text = read.text("auto-compaction-retention").replace(/^\+(?=\d+$)/, "");
-  if (/^0+$/.test(text) || text === "") return { mode: "off" };
-  if (mode === "revision") {
-    if (!/^\d+$/.test(text)) {
-      throwConfigError(
-        `--auto-compaction-retention=${text} must be a number of revisions in revision mode`,
-      );
-    }
-    return { mode: "revision", revisions: Number(text) };
+  const given = `--auto-compaction-retention=${text}`;
+  if (/^(-?0+)?$/.test(text)) return { mode: "off" };
+  if (/^\d+$/.test(text)) {
+    const number = Number(text);
+    return mode === "revision" ? { mode, revisions: number } : { mode, periodMs: number * HOUR_MS };
   }
-  const periodMs = /^\d+$/.test(text) ? Number(text) * 3_600_000 : parseDuration(text);
-  if (periodMs === null || periodMs < 0) {
-    throwConfigError(`--auto-compaction-retention=${text} must be hours or a duration such as 30m`);
+  const periodMs = parseDuration(text);
+  if (periodMs === null) {
+    const wanted =
+      mode === "revision" ? "a number of revisions" : "hours or a duration such as 30m";
+    throwConfigError(`${given} must be ${wanted}`);
   }
-  return periodMs === 0 ? { mode: "off" } : { mode: "periodic", periodMs };
+  if (periodMs === 0) return { mode: "off" };
+  if (mode === "periodic") {
+    if (periodMs < 0) warnings.push(`${given} is negative, so no history is kept`);
+    return { mode, periodMs: Math.max(1, periodMs) };
+  }
+  // etcd counts the nanoseconds as revisions. With a negative number, it asks for a future revision in vain.
+  const revisions = Math.round(periodMs * 1e6);
+  warnings.push(`${given} counts as ${revisions} revisions: write --auto-compaction-mode=periodic`);
+  return revisions > 0 ? { mode, revisions } : { mode: "off" };
 }
 
 const MIB = 1024 * 1024;

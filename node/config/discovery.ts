@@ -1,6 +1,7 @@
 /** `--discovery…`: how a new member finds the others if no flag names them. */
 import type { ClientOptions } from "../../src/client/client.ts";
 import { throwConfigError, type FlagReader } from "./flag-reader.ts";
+import { initialClusterText } from "./initial-cluster.ts";
 
 export type Discovery =
   /** SRV records of a domain. `service` is a suffix of their names, or empty. */
@@ -19,7 +20,9 @@ export function readDiscovery(read: FlagReader): Discovery | null {
     "discovery-srv",
     "discovery-endpoints",
   ];
-  const given = sources.filter((name) => read.text(name) !== "");
+  const given = sources.filter(
+    (name) => (name === "initial-cluster" ? initialClusterText(read) : read.text(name)) !== "",
+  );
   const found = given.find((name) => name.startsWith("discovery"));
   const [first = "", second = ""] = given;
   if (found !== undefined && given.length > 1) {
@@ -59,13 +62,14 @@ function clientOptions(read: FlagReader, endpoints: readonly string[]): ClientOp
     endpoints.some((each) => each.startsWith("https:")) ||
     [ca, cert, key].some((each) => each !== undefined);
   const insecureSkipVerify = read.flag("discovery-insecure-skip-tls-verify");
-  const requestMs = read.duration("discovery-request-timeout");
+  const requestMs = read.signedDuration("discovery-request-timeout");
+  const dialMs = Math.max(0, read.signedDuration("discovery-dial-timeout"));
   return {
     endpoints,
     ...(secure && { tls: { ca, cert, key, insecureSkipVerify } }),
     ...userOf(read),
     attemptTimeoutMs: Math.max(1, requestMs),
-    timeoutMs: Math.max(1, requestMs + read.duration("discovery-dial-timeout")),
+    timeoutMs: Math.max(1, requestMs + dialMs),
   };
 }
 

@@ -64,3 +64,19 @@ export function formerFlags(flags: readonly Flag[]): Flag[] {
     return current === undefined ? [] : [formerName(former, current)];
   });
 }
+
+const WRITE_TRUSTED = ": write trusted-ca-file, which requires certificates";
+
+/** Keys in configuration files for older versions of etcd, which etcd 3.7 ignores. Each has the end of its warning. */
+export const OLDER_KEYS: ReadonlyMap<string, string> = new Map([
+  ["debug", ": write log-level"],
+  ["log-package-levels", ": write log-level"],
+  ["log-output", ": write log-outputs"],
+  ["ca-file", WRITE_TRUSTED],
+  ["peer-ca-file", WRITE_TRUSTED],
+  ["client-transport-security.ca-file", WRITE_TRUSTED],
+  ["peer-transport-security.ca-file", WRITE_TRUSTED],
+  ["experimental-max-learners", ": write max-learners"],
+  ["experimental-backend-bbolt-freelist-type", ""],
+  ["experimental-wait-cluster-ready-timeout", ""],
+]);

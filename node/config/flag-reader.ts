@@ -36,7 +36,7 @@ export class FlagReader {
   #check(name: string, kind: FlagKind | undefined): void {
     if (kind === "flag") this.flag(name);
     else if (kind === "integer") this.integer(name);
-    else if (kind === "duration") this.duration(name);
+    else if (kind === "duration") this.signedDuration(name);
   }
 
   text(name: string): string {
@@ -61,11 +61,21 @@ export class FlagReader {
   }
 
   duration(name: string): number {
-    const text = this.text(name);
-    const value = parseDuration(text);
-    if (value === null || value < 0)
-      throwConfigError(`--${name}=${text} must be a duration such as 500ms, 10s or 2h`);
-    return value;
+    const value = this.signedDuration(name);
+    return value < 0 ? this.#rejectDuration(name) : value;
+  }
+
+  signedDuration(name: string): number {
+    return parseDuration(this.text(name)) ?? this.#rejectDuration(name);
+  }
+
+  #rejectDuration(name: string): never {
+    throwConfigError(`--${name}=${this.text(name)} must be a duration such as 500ms, 10s or 2h`);
+  }
+
+  /** A reader of the defaults, for values that stand for them. */
+  get defaults(): FlagReader {
+    return new FlagReader({ values: new Map(), warnings: [] });
   }
 
   oneOf<T extends string>(name: string, choices: readonly T[]): T {
@@ -75,18 +85,23 @@ export class FlagReader {
   }
 
   list(name: string): readonly string[] {
-    return this.text(name)
+    const parts = this.text(name)
       .split(",")
-      .map((part) => part.trim())
-      .filter((part) => part !== "");
+      .map((part) => part.trim());
+    return [...new Set(parts)].filter((part) => part !== "");
   }
 
   urls(name: string): HostUrl[] {
-    return this.list(name).map((text) => parseUrl(`--${name}`, text));
+    return this.#urlTexts(name).map((text) => parseUrl(`--${name}`, text));
   }
 
   peerUrls(name: string): HostUrl[] {
-    return this.list(name).map((text) => parsePeerUrl(`--${name}`, text));
+    return this.#urlTexts(name).map((text) => parsePeerUrl(`--${name}`, text));
+  }
+
+  /** As in etcd, an empty value leaves the default in place. */
+  #urlTexts(name: string): readonly string[] {
+    return (this.text(name) === "" ? this.defaults : this).list(name);
   }
 }
 

@@ -1,5 +1,13 @@
 /** `name=peer-url,name=peer-url`: the members of a cluster, as in flags and boot tickets. */
-import { parsePeerUrl, throwConfigError, toPlainUrl } from "./flag-reader.ts";
+import { type FlagReader, parsePeerUrl, throwConfigError, toPlainUrl } from "./flag-reader.ts";
+import { DEFAULT_PEER_URL } from "./flags.ts";
+
+/** The value of --initial-cluster. For a new cluster, etcd's default counts as none, as in etcd: files often spell it out. */
+export function initialClusterText(read: FlagReader): string {
+  const text = read.text("initial-cluster");
+  const isNew = read.text("initial-cluster-state") !== "existing";
+  return isNew && text === `default=${DEFAULT_PEER_URL}` ? "" : text;
+}
 
 /**
  * Peer URLs by member name, in the order of the text. Throws "configuration". `where` starts the error message: a flag,

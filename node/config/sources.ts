@@ -3,6 +3,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { readYaml } from "./config-file.ts";
 import type { Flag } from "./flag.ts";
 import { FLAGS, nearestFlag } from "./flags.ts";
+import { parseBoolean } from "./go-values.ts";
 
 export interface Settings {
   /** The given values, without defaults, by the current names of the flags. */
@@ -58,6 +59,8 @@ function fromFile(path: string, text: string, args: ReadonlyMap<string, string>)
     values.set("advertise-client-urls", fallback);
     notes.push(`${path} has no advertise-client-urls: advertising ${fallback}`);
   }
+  // In a file, but not on the command line, etcd takes 0 for the default.
+  if (values.get("self-signed-cert-validity") === "0") values.delete("self-signed-cert-validity");
   return { values, places, warnings: [...warnings, ...notes] };
 }
 
@@ -86,6 +89,7 @@ function fromArguments(args: readonly string[]): Map<Flag, string> {
   const given = new Map<Flag, string>();
   for (let at = 0; at < args.length; at++) {
     const argument = args[at] ?? "";
+    if (argument === "--" && at === args.length - 1) break;
     const [, name, value] = /^--?([a-z][a-z0-9.-]*)(?:=(.*))?$/is.exec(argument) ?? [];
     if (name === undefined) {
       throw new QuorateError(
@@ -93,6 +97,7 @@ function fromArguments(args: readonly string[]): Map<Flag, string> {
         `'${argument}' is not a flag: flags are written --name=value`,
       );
     }
+    if (name === "version" && parseBoolean(value ?? "") === false) continue;
     const flag = FLAGS.get(name);
     if (flag === undefined) {
       throw new QuorateError(

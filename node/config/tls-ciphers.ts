@@ -56,7 +56,7 @@ const VERSIONS: Readonly<Record<string, SecureVersion>> = {
   "TLS1.3": "TLSv1.3",
 };
 
-/** Reads --cipher-suites, --tls-min-version and --tls-max-version, and adds a warning for weak suites. */
+/** Reads --cipher-suites, --tls-min-version and --tls-max-version, and warns about weak and unsupported suites. */
 export function readProtocol(read: FlagReader, warnings: string[]): Protocol {
   const minVersion = version(read, "tls-min-version") ?? "TLSv1.2";
   const maxVersion = version(read, "tls-max-version") ?? "TLSv1.3";
@@ -70,8 +70,13 @@ export function readProtocol(read: FlagReader, warnings: string[]): Protocol {
     throwConfigError("--cipher-suites cannot be configured when only TLS1.3 is enabled: remove it");
   }
   const names = given.length > 0 ? given : TLS12_DEFAULT;
-  const suites = names.filter((name) => !TLS13_SUITES.includes(name)).map(toOpenSsl);
-  const weak = names.filter((name) => name.includes("_CBC_") || name.startsWith("TLS_RSA_"));
+  const named = names.filter((name) => !TLS13_SUITES.includes(name));
+  const offered = named.filter((name) => getCiphers().includes(toOpenSsl(name).toLowerCase()));
+  const gone = named.filter((name) => !offered.includes(name));
+  if (gone.length > 0)
+    warnings.push(`--cipher-suites: ${gone.join(", ")} is no longer supported, and is left out`);
+  const suites = offered.map(toOpenSsl);
+  const weak = offered.filter((name) => name.includes("_CBC_") || name.startsWith("TLS_RSA_"));
   if (weak.length > 0) warnings.push(`--cipher-suites: ${weak.join(", ")} is weak`);
   return {
     ciphers: [...TLS13_SUITES, ...suites].join(":"),
@@ -94,6 +99,5 @@ function toOpenSsl(name: string): string {
       `--cipher-suites: '${name}' is not a known cipher suite, such as ${TLS12_DEFAULT[0]}`,
     );
   }
-  if (getCiphers().includes(found.toLowerCase())) return found;
-  return throwConfigError(`--cipher-suites: '${name}' is no longer supported: remove it`);
+  return found;
 }

@@ -42,7 +42,10 @@ export interface TlsSettings {
 /** URLs by the flag that has them. */
 export type UrlsByFlag = Readonly<Record<string, readonly HostUrl[]>>;
 
-/** Reads the flags for one side, which listens on `urls`. Throws "configuration" if they contradict each other. */
+/**
+ * Reads the flags for one side, which listens on `urls`. Throws "configuration" if they contradict each other. Flags that etcd
+ * ignores in this combination are ignored too, each with a warning.
+ */
 export function readTlsSettings(
   read: FlagReader,
   side: "client" | "peer",
@@ -50,23 +53,17 @@ export function readTlsSettings(
   warnings: string[],
 ): TlsSettings {
   const prefix = side === "peer" ? "peer-" : "";
-  const pair = readPair(read, `${prefix}cert-file`, `${prefix}key-file`);
-  const clientPair = readPair(read, `${prefix}client-cert-file`, `${prefix}client-key-file`);
-  if (clientPair !== null && pair === null && side === "client")
-    throwConfigError(`--client-cert-file needs --cert-file and --key-file: add them`);
+  const isUsed = side === "peer" || Object.values(urls).flat().some(isSecure);
+  const pair = readPair(read, prefix, isUsed ? null : warnings);
+  const clientPair = readPair(read, `${prefix}client-`, isUsed && pair !== null ? null : warnings);
   const auto = read.flag(`${prefix}auto-tls`);
   if (auto && pair !== null)
     warnings.push(`--${prefix}auto-tls is ignored: --${prefix}cert-file is given`);
   const settings: TlsSettings = {
     side,
     pair,
-    clientPair,
-    trusted: readFile(read, `${prefix}trusted-ca-file`),
-    revocations: readFile(read, `${side}-crl-file`),
-    clientsMustProve:
-      read.flag(`${prefix}client-cert-auth`) || read.text(`${prefix}trusted-ca-file`) !== "",
-    allowedNames: read.list(`${side}-cert-allowed-cn`),
-    allowedHosts: read.list(`${side}-cert-allowed-hostname`),
+    clientPair: side === "client" && pair === null ? null : clientPair,
+    ...readClientChecks(read, side, auto && pair === null, warnings),
     checkAddress: side === "peer" && !read.flag("peer-skip-client-san-verification"),
     selfSigned:
       auto && pair === null
@@ -78,7 +75,7 @@ export function readTlsSettings(
     allowPlaintext: read.flag(`${side}-allow-plaintext`),
     protocol: readProtocol(read, side === "client" ? warnings : []),
   };
-  rejectContradictions(read, settings, urls);
+  rejectContradictions(settings, urls);
   warn(read, settings, urls, warnings);
   return settings;
 }
@@ -88,17 +85,63 @@ function readFile(read: FlagReader, flag: string): NamedFile | null {
   return path === "" ? null : { flag, path };
 }
 
-function readPair(read: FlagReader, certificateFlag: string, keyFlag: string): NamedPair | null {
+/** Half a pair is an error, or with `warnings` is ignored. */
+function readPair(read: FlagReader, prefix: string, warnings: string[] | null): NamedPair | null {
+  const [certificateFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`];
   const certificate = readFile(read, certificateFlag);
   const key = readFile(read, keyFlag);
   if (certificate !== null && key !== null) return { certificate, key };
-  if (certificate !== null) throwConfigError(`--${certificateFlag} needs --${keyFlag}: add it`);
-  if (key !== null) throwConfigError(`--${keyFlag} needs --${certificateFlag}: add it`);
+  if (certificate === null && key === null) return null;
+  const [given, missing] = key === null ? [certificateFlag, keyFlag] : [keyFlag, certificateFlag];
+  if (warnings === null) throwConfigError(`--${given} needs --${missing}: add it`);
+  warnings.push(`--${given} is ignored without --${missing}`);
   return null;
 }
 
-function rejectContradictions(read: FlagReader, settings: TlsSettings, urls: UrlsByFlag): void {
-  const { side, pair, selfSigned, clientsMustProve } = settings;
+type ClientChecks = Pick<
+  TlsSettings,
+  "trusted" | "revocations" | "clientsMustProve" | "allowedNames" | "allowedHosts"
+>;
+
+function readClientChecks(
+  read: FlagReader,
+  side: "client" | "peer",
+  isSelfSigned: boolean,
+  warnings: string[],
+): ClientChecks {
+  const prefix = side === "peer" ? "peer-" : "";
+  const trusted = readFile(read, `${prefix}trusted-ca-file`);
+  const isAsked = read.flag(`${prefix}client-cert-auth`) || trusted !== null;
+  const [list, names, hosts] = [
+    `${side}-crl-file`,
+    `${side}-cert-allowed-cn`,
+    `${side}-cert-allowed-hostname`,
+  ];
+  if (isAsked && !isSelfSigned) {
+    return {
+      trusted,
+      revocations: readFile(read, list),
+      clientsMustProve: true,
+      allowedNames: read.list(names),
+      allowedHosts: read.list(hosts),
+    };
+  }
+  if (isAsked) {
+    warnings.push(
+      `--${prefix}auto-tls turns off --${prefix}client-cert-auth and --${prefix}trusted-ca-file, so no certificate is checked: replace it with --${prefix}cert-file`,
+    );
+  }
+  for (const flag of [list, names, hosts].filter((each) => read.text(each) !== "")) {
+    warnings.push(
+      `--${flag} has no effect without client certificates: add --${prefix}trusted-ca-file`,
+    );
+  }
+  const none = { trusted: null, revocations: null, allowedNames: [], allowedHosts: [] };
+  return { ...none, clientsMustProve: false };
+}
+
+function rejectContradictions(settings: TlsSettings, urls: UrlsByFlag): void {
+  const { side, pair, selfSigned } = settings;
   const prefix = side === "peer" ? "peer-" : "";
   const all = Object.values(urls).flat();
   for (const [flag, of] of Object.entries(urls)) {
@@ -109,35 +152,15 @@ function rejectContradictions(read: FlagReader, settings: TlsSettings, urls: Url
       );
     }
   }
-  if (read.flag(`${prefix}client-cert-auth`) && !all.some(isSecure)) {
-    throwConfigError(
-      `--${prefix}client-cert-auth requires certificates, but no URL of --${Object.keys(urls)[0]} uses TLS: write https://`,
-    );
-  }
   if (settings.allowPlaintext && !all.some(isSecure)) {
     throwConfigError(
       `--${side}-allow-plaintext needs URLs with TLS, but no URL of --${Object.keys(urls)[0]} uses it: write https://, or remove the flag`,
     );
   }
-  if (settings.allowedNames.length > 0 && settings.allowedHosts.length > 0)
+  if (pair !== null && settings.allowedNames.length > 0 && settings.allowedHosts.length > 0)
     throwConfigError(
       `--${side}-cert-allowed-cn and --${side}-cert-allowed-hostname exclude each other: remove one`,
     );
-  for (const flag of [
-    `${side}-crl-file`,
-    `${side}-cert-allowed-cn`,
-    `${side}-cert-allowed-hostname`,
-  ]) {
-    if (read.text(flag) !== "" && !clientsMustProve)
-      throwConfigError(
-        `--${flag} has no effect without client certificates: add --${prefix}trusted-ca-file`,
-      );
-  }
-  if (clientsMustProve && selfSigned !== null) {
-    throwConfigError(
-      `--${prefix}auto-tls cannot verify client certificates: remove it, or --${prefix}client-cert-auth and --${prefix}trusted-ca-file`,
-    );
-  }
 }
 
 function warn(read: FlagReader, settings: TlsSettings, urls: UrlsByFlag, warnings: string[]): void {
@@ -159,7 +182,12 @@ function warn(read: FlagReader, settings: TlsSettings, urls: UrlsByFlag, warning
       `--${settings.side}-allow-plaintext: ${secure.join(", ")} served without TLS as well${withoutCertificate}`,
     );
   }
-  if (read.flag(`${prefix}client-cert-auth`) && settings.trusted === null) {
+  if (!read.flag(`${prefix}client-cert-auth`) || !settings.clientsMustProve) return;
+  if (!Object.values(urls).flat().some(isSecure)) {
+    warnings.push(
+      `--${prefix}client-cert-auth has no effect, since no URL of --${Object.keys(urls)[0]} uses TLS: write https://`,
+    );
+  } else if (settings.trusted === null) {
     warnings.push(
       `--${prefix}client-cert-auth without --${prefix}trusted-ca-file trusts every public certificate authority`,
     );

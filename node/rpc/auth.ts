@@ -313,6 +313,7 @@ async function grantToken(
   revision: number,
 ): Promise<Login | null> {
   const { scheme } = context.authenticator;
+  if (scheme.kind === "none") throw toError(API_ERRORS.authFailed);
   if (scheme.kind === "jwt") {
     if (!scheme.jwt.canSign) throw toError(API_ERRORS.verifyOnlyKey);
     return { token: scheme.jwt.sign({ user, revision }, Date.now()), reply: null };

@@ -35,7 +35,7 @@ export function identify(context: MemberContext, call: ServerCall): Identificati
     const user = auth.tokens.use(parts, context.clock.now(), scheme.ttlMs);
     return user === null ? INVALID : known(context, user, auth.users.get(user));
   }
-  const claims = scheme.jwt.verify(token, Date.now());
+  const claims = scheme.kind === "none" ? null : scheme.jwt.verify(token, Date.now());
   if (claims === null) return INVALID;
   if (claims.revision !== auth.revision) return OLD;
   return known(context, claims.user, auth.users.get(claims.user));
@@ -54,7 +54,7 @@ export function isTokenAhead(context: MemberContext, call: ServerCall): boolean 
   const { scheme } = context.authenticator;
   if (scheme.kind === "simple")
     return (parseToken(token)?.index ?? 0) > context.machine.appliedIndex;
-  const claims = scheme.jwt.verify(token, Date.now());
+  const claims = scheme.kind === "none" ? null : scheme.jwt.verify(token, Date.now());
   return claims !== null && claims.revision > context.machine.auth.revision;
 }
 

@@ -147,15 +147,73 @@ describe("a configuration file", () => {
     assert.match(listening.warnings.join(), /has no advertise-client-urls/);
   });
 
+  it("may have empty documents after the first", () => {
+    const { name, warnings } = load("---\nname: a\n---\n# end\n---\n");
+    assert.deepEqual([name, warnings], ["a", []]);
+  });
+
+  it("may reuse sections that etcd does not know", () => {
+    const text =
+      "a: &a {cert-file: c}\nb: &b {cert-file: d, key-file: k}\nclient-transport-security:\n  <<: [*a, *b]";
+    assert.deepEqual(values(text), { "cert-file": "c", "key-file": "k" });
+  });
+
+  it("may spell out etcd's default for initial-cluster, and still change the name", () => {
+    const { initialCluster } = load("name: a\ninitial-cluster: default=http://localhost:2380");
+    assert.deepEqual([...initialCluster.keys()], ["a"]);
+  });
+
+  const ignored: readonly (readonly [string, RegExp])[] = [
+    ["debug: false", /debug is a key of an older etcd, and is ignored: write log-level$/],
+    ["log-package-levels:", /older etcd/],
+    ["log-output: default", /write log-outputs$/],
+    ["experimental-max-learners: 1", /write max-learners$/],
+    ["experimental-corrupt-check-time: 1h", /older etcd: write corrupt-check-time$/],
+    ["client-transport-security: {ca-file: ca.pem}", /write trusted-ca-file/],
+    ["peer-transport-security: {peer-client-cert-auth: false}", /did you mean client-cert-auth/],
+    ["peer-transport-security: {peer-client-cert-auth: true, trusted-ca-file: a}", /unknown key/],
+    ["client-transport-security: {cert-fiel: ''}", /did you mean cert-file\?$/],
+    ["data_dir: b", /ignoring unknown key data_dir: did you mean data-dir\?$/],
+    ["managed-by: [{tool: ansible}]", /ignoring unknown key managed-by/],
+    ["max-txn-ops: 1\nmax-txn-ops: 128", /which is replaced by a later max-txn-ops$/],
+    ["cors: http://a:1\ncors: http://b:1", /which is replaced by a later cors$/],
+  ];
+  for (const [content, expected] of ignored) {
+    it(`is accepted with a warning that names the line: ${JSON.stringify(content)}`, () => {
+      const { warnings, maxTxnOps } = load(`name: a\n${content}`);
+      assert.equal(warnings.length, 1, warnings.join());
+      assert.match(warnings.join(), /^line 2 of /);
+      assert.match(warnings.join(), expected);
+      assert.equal(maxTxnOps, 128);
+    });
+  }
+
+  it("counts only with its first document, as in etcd", () => {
+    const { name, warnings } = load("name: a\n---\nname: b");
+    assert.equal(name, "a");
+    assert.match(warnings.join(), /^line 3 of .*: ignoring name, which is in a second YAML/);
+  });
+
   const refusals: readonly (readonly [string | Uint8Array, RegExp])[] = [
     ["name: a\n\thash: 1", /^FILE is not YAML: .*line 2/],
-    ["name: a\nname: b", /^FILE is not YAML: .*unique at line 2/],
-    ["name: a\n---\nname: b", /^FILE is not YAML: Source contains multiple documents at line 2/],
     ["# x\nname:\u00a0a\ndata-dir: b", /line 2 has the character U\+00A0/],
     ["# x\nname = a", /must be a mapping .* in line 2$/],
     [Buffer.from("name: a\ndata-dir: /f\xfcr", "latin1"), /neither UTF-8 nor UTF-16, see line 2/],
-    ["name: a\ndata_dir: b", /^line 2 of FILE: unknown key data_dir: did you mean data-dir\?$/],
     ["peer-transport-security:\n  cert-fiel: a", /^line 2 .*cert-fiel: did you mean cert-file\?$/],
+    ["client-transport-security: {client-cert-auht: true}", /did you mean client-cert-auth\?$/],
+    ["peer-transport-security: {peer-client-cert-auth: true}", /did you mean client-cert-auth\?$/],
+    ["peer-transport-security: {alowed-cn: [a]}", /^line 1 of FILE: unknown key/],
+    ["client-transport-securty: {cert-file: c}", /mean client-transport-security.cert-file\?$/],
+    ["client-transport-securty: &a {cert-file: c}", /^line 1 of FILE: unknown key/],
+    ["tls_min_version: TLS1.3", /did you mean tls-min-version\?$/],
+    ["host-whitlist: a", /did you mean host-whitelist\?$/],
+    ["cros: http://a:1", /^line 1 of FILE: unknown key cros/],
+    ["enable-grpc-gatway: false", /did you mean enable-grpc-gateway\?$/],
+    ["name: a\n---\ncipher-suites: [a]", /^line 3 of FILE: cipher-suites is in a second YAML/],
+    [
+      "client-transport-security: {trusted-ca-file: a}\nclient-transport-security: {auto-tls: no}",
+      /^line 1 of FILE: .*trusted-ca-file is replaced by a later client-transport-security/,
+    ],
     ["client-transport-security: a", /^line 1 of FILE: .* is a section/],
     ["name: *other", /^line 1 of FILE: name has no such anchor: \*other$/],
     ["name: a\nmetrics: [{a: 1}]", /^line 2 of FILE: metrics must be a value/],

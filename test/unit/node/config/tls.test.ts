@@ -156,11 +156,36 @@ peer-transport-security:${side}`;
     assert.deepEqual(peerTls.selfSigned, { hosts: ["h"], years: 3 });
   });
 
+  const ignored: readonly [readonly string[], RegExp][] = [
+    [["--cert-file=c"], /^--cert-file is ignored without --key-file$/],
+    [["--peer-client-key-file=k"], /is ignored without --peer-client-cert-file$/],
+    [["--client-cert-auth"], /has no effect, since no URL of --listen-client-urls uses TLS/],
+    [["--peer-client-cert-auth"], /has no effect, since no URL of --listen-peer-urls uses TLS/],
+    [[...PEER, ...PEER_PAIR, "--peer-crl-file=l"], /no effect .*: add --peer-trusted-ca-file$/],
+    [[...PEER, ...PEER_PAIR, "--peer-cert-allowed-cn=x"], /add --peer-trusted-ca-file$/],
+    [[...PEER, "--peer-auto-tls", "--peer-trusted-ca-file=a"], /so no certificate is checked/],
+    [[...LISTEN, "--auto-tls", "--client-cert-auth"], /so no certificate is checked/],
+    [["--cipher-suites=TLS_RSA_WITH_RC4_128_SHA"], /is no longer supported, and is left out$/],
+  ];
+  for (const [args, expected] of ignored) {
+    it(`are ignored as in etcd, with a warning: ${args.join(" ")}`, () => {
+      const { warnings, clientTls, peerTls } = config(...args);
+      assert.equal(warnings.length, 1, warnings.join());
+      assert.match(warnings.join(), expected);
+      for (const { trusted, revocations, allowedNames, protocol } of [clientTls, peerTls]) {
+        assert.deepEqual([trusted, revocations, allowedNames], [null, null, []]);
+        assert.doesNotMatch(protocol.ciphers, /RC4/);
+      }
+    });
+  }
+
   const wrong: readonly [readonly string[], RegExp][] = [
-    [["--cert-file=c"], /--cert-file needs --key-file: add it/],
-    [["--key-file=k"], /--key-file needs --cert-file: add it/],
-    [["--peer-client-cert-file=c"], /--peer-client-cert-file needs --peer-client-key-file/],
-    [["--client-cert-file=c", "--client-key-file=k"], /needs --cert-file and --key-file/],
+    [[...LISTEN, "--cert-file=c"], /--cert-file needs --key-file: add it/],
+    [[...LISTEN, "--key-file=k"], /--key-file needs --cert-file: add it/],
+    [
+      [...PEER_PAIR, "--peer-client-cert-file=c"],
+      /--peer-client-cert-file needs --peer-client-key-file/,
+    ],
     [LISTEN, /--listen-client-urls: https:\/\/h:1 needs --cert-file and --key-file/],
     [
       ["--listen-metrics-urls=https://h:3"],
@@ -174,12 +199,6 @@ peer-transport-security:${side}`;
       /--peer-allow-plaintext needs URLs with TLS, but no URL of --listen-peer-urls uses it/,
     ],
     [[...PEER, "--peer-allow-plaintext"], /needs --peer-cert-file and --peer-key-file: add them/],
-    [["--client-cert-auth"], /no URL of --listen-client-urls uses TLS: write https/],
-    [
-      [...PEER, ...PEER_PAIR, "--peer-crl-file=l"],
-      /has no effect without client certificates: add --peer-trusted-ca-file/,
-    ],
-    [[...PEER, ...PEER_PAIR, "--peer-cert-allowed-cn=x"], /add --peer-trusted-ca-file/],
     [
       [
         ...LISTEN,
@@ -190,13 +209,8 @@ peer-transport-security:${side}`;
       ],
       /exclude each other: remove one/,
     ],
-    [
-      [...LISTEN, "--auto-tls", "--client-cert-auth"],
-      /--auto-tls cannot verify client certificates/,
-    ],
     [[...LISTEN, "--auto-tls", "--self-signed-cert-validity=0"], /must be at least 1/],
     [["--cipher-suites=NONE"], /--cipher-suites: 'NONE' is not a known cipher suite/],
-    [["--cipher-suites=TLS_RSA_WITH_RC4_128_SHA"], /is no longer supported: remove it/],
     [
       ["--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "--tls-min-version=TLS1.3"],
       /--cipher-suites cannot be configured when only TLS1.3 is enabled/,

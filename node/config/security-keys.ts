@@ -1,0 +1,20 @@
+/** Tells which keys of a configuration file are meant to protect a member, even if they are misspelled. */
+import type { Flag } from "./flag.ts";
+import { editDistance } from "./nearest.ts";
+
+const SECURITY_WORD =
+  /secur|cert|tls|ssl|cipher|auth|bcrypt|crl|trust|allowed|whitelist|allowlist|cors|passw|grpc.gateway|listen|\b(ca|key)\b/;
+/** A key that differs from a flag in more than this share of its letters is no misspelling of it. */
+const MISSPELLED_SHARE_MAX = 1 / 3;
+
+/** `nearest` is the flag that is most similar to the last part of `path`. */
+export function isAboutSecurity(path: string, nearest: Flag): boolean {
+  const written = path.toLowerCase().replaceAll("_", "-");
+  if (SECURITY_WORD.test(written)) return true;
+  const key = written.slice(written.lastIndexOf(".") + 1);
+  const names = [nearest.name, nearest.name.replace(/^(peer|client|discovery)-/, "")];
+  return (
+    SECURITY_WORD.test(nearest.name) &&
+    names.some((name) => editDistance(key, name) <= Math.ceil(name.length * MISSPELLED_SHARE_MAX))
+  );
+}

@@ -1,0 +1,37 @@
+/**
+ * Starts the real etcd once for every setting at zero, empty and negative. `test/unit/node/config/edge-settings.test.ts` relies
+ * on the recorded results. With RECORD=1, this test writes them.
+ */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { describe, it } from "node:test";
+
+import { commandOf } from "../support/cluster.ts";
+import { EDGE_SETTINGS, etcdServesWith, type Recording } from "../support/edge-settings.ts";
+import { firstStart } from "./support/first-start.ts";
+
+describe("a setting at zero, empty or negative", () => {
+  it("lets etcd serve as recorded", async () => {
+    const recording: Recording = {};
+    const differing: string[] = [];
+    for (const setting of EDGE_SETTINGS) {
+      const { serves } = await firstStart(commandOf("etcd"), setting);
+      if (serves) ((recording[setting.name] ??= {})[setting.source] ??= []).push(setting.value);
+      if (serves !== etcdServesWith(setting)) differing.push(setting.title);
+    }
+    if (process.env["RECORD"] === "1") {
+      const file = new URL("../fixtures/etcd/edge-settings.json", import.meta.url);
+      writeFileSync(file, JSON.stringify(recording));
+    }
+    assert.deepEqual(differing, []);
+  });
+
+  // Once they are read, variables and keys do not differ from flags.
+  for (const setting of EDGE_SETTINGS.filter((each) => each.source === "flag")) {
+    if (!etcdServesWith(setting)) continue;
+    it(`lets a member serve, as it does etcd: ${setting.title}`, async () => {
+      const { serves, output } = await firstStart(commandOf("quorate"), setting);
+      assert.ok(serves, output);
+    });
+  }
+});
