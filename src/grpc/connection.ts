@@ -26,6 +26,8 @@ import { StreamTable, type StreamTableHost } from "./stream-table.ts";
 
 /** How long a client may take to react to a GOAWAY. */
 const GOAWAY_GRACE_MS = 1_000;
+/** An unfinished header block holds memory, and stops all other calls of its connection. */
+const HEADER_BLOCK_MS_MAX = 10_000;
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 const KEEPALIVE_PING = Buffer.from("keepaliv", "latin1");
 const DRAIN_PING = Buffer.from("goingawa", "latin1");
@@ -129,7 +131,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
       this.#ignoreNewStreams();
     const blockIsLate =
       this.#streams.block.openStream !== 0 &&
-      nowMs - this.#blockSinceMs >= limits.handshakeTimeoutMs;
+      nowMs - this.#blockSinceMs >= Math.min(limits.handshakeTimeoutMs, HEADER_BLOCK_MS_MAX);
     if (
       blockIsLate ||
       (!this.#settingsSeen && nowMs - this.#openedAtMs >= limits.handshakeTimeoutMs)

@@ -44,15 +44,20 @@ export class Http1Stream implements HttpStream {
   respond(answer: HttpResponse): void {
     if (this.#response.headersSent || this.#response.destroyed) return;
     const body = typeof answer.body === "string" ? Buffer.from(answer.body, "utf8") : answer.body;
-    this.writeHead(answer.status, { ...answer.headers, "content-length": String(body.length) });
-    this.#response.end(body);
+    const headers = { ...answer.headers, "content-length": String(body.length) };
+    this.#response.writeHead(answer.status, headers);
+    if (this.#request.complete || this.#response.shouldKeepAlive) {
+      this.#response.end(body);
+      return;
+    }
+    // The end of this reply closes the connection. While the client still sends, that would reset it, and lose the reply.
+    this.#response.write(body);
+    this.#request.resume().on("end", () => this.end());
   }
 
   writeHead(status: number, headers: Readonly<Record<string, string>>): void {
     if (this.#response.headersSent || this.#response.destroyed) return;
-    // The rest of an unread body would look like the next request.
-    const last: Record<string, string> = this.#request.complete ? {} : { connection: "close" };
-    this.#response.writeHead(status, { ...headers, ...last });
+    this.#response.writeHead(status, headers);
     this.#response.flushHeaders();
   }
 

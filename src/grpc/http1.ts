@@ -2,18 +2,10 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
 import { FAILED, NOT_FOUND, TOO_LARGE } from "./http-exchange.ts";
+import { type Http1Budget, Http1Connection } from "./http1-connection.ts";
 import { Http1Stream } from "./http1-stream.ts";
 import { createHttpServer } from "./node-http.ts";
-import type {
-  HttpHandler,
-  HttpHead,
-  HttpResponse,
-  HttpStreams,
-  HttpUpgrade,
-  Limits,
-} from "./service.ts";
-
-const KEEPALIVE_MS = 15_000;
+import type { HttpHandler, HttpHead, HttpStreams, HttpUpgrade, Limits } from "./service.ts";
 
 export interface Http1Options {
   readonly handler: HttpHandler | null;
@@ -23,20 +15,27 @@ export interface Http1Options {
 }
 
 /** The limit of Go's HTTP server. */
-const HEADER_BYTES_MAX = 1_048_576;
+const HEADER_BYTES_MAX = 1_048_576 + 4_096;
+/** The scheme and host of a target in the form that clients send to proxies (RFC 9112 section 3.2.2). */
+const ABSOLUTE_FORM = /^https?:\/\/(?:[^/?]*@)?([^/?]*)\/?/i;
 
 export class Http1 {
   readonly #options: Http1Options;
   readonly #server: Server;
+  readonly #connections: Map<ServerSocket, Http1Connection> = new Map();
+  readonly #budget: Http1Budget;
 
   constructor(options: Http1Options) {
     this.#options = options;
     const { limits } = options;
+    this.#budget = { bytesLeft: limits.heldBytesMax };
     this.#server = createHttpServer(
       {
         maxHeaderSize: Math.min(limits.headerListBytesMax, HEADER_BYTES_MAX),
         headersTimeout: limits.handshakeTimeoutMs,
         requestTimeout: 0,
+        // Pools and proxies reuse idle connections, and their request fails if the server closes one at that moment.
+        keepAliveTimeout: 0,
         connectionsCheckingInterval: Math.min(limits.handshakeTimeoutMs, 5_000),
         noDelay: true,
         // A client that offers an upgrade to HTTP/2 is served over HTTP/1.1.
@@ -44,6 +43,8 @@ export class Http1 {
       },
       (request, response) => this.#onRequest(request, response),
     );
+    // The server never listens itself, and checks `headersTimeout` only after this event.
+    this.#server.emit("listening");
     if (options.streams === null) return;
     this.#server.on("upgrade", (request, socket, first: Buffer) => {
       this.#onUpgrade({ request, socket, first });
@@ -52,28 +53,28 @@ export class Http1 {
 
   /** Serves a socket. `first` are the bytes that were read to detect the protocol. */
   accept(socket: ServerSocket, first: Buffer | null): void {
-    // Finds clients that disappeared without closing the connection.
-    socket.setKeepAlive(true, KEEPALIVE_MS);
     socket.pause();
     if (first !== null && first.length > 0) socket.unshift(first);
     this.#server.emit("connection", socket);
+    this.#connections.set(socket, new Http1Connection(socket, this.#budget));
+    socket.on("close", () => this.#connections.delete(socket));
     socket.resume();
   }
 
   /** Closes idle connections now, and others after their reply. */
   drain(): void {
-    this.#server.close(() => {});
-    this.#server.closeIdleConnections();
+    for (const connection of this.#connections.values()) connection.drain();
   }
 
+  /** Stops the timer of node:http. The caller closes the sockets. */
   close(): void {
     this.#server.close(() => {});
-    this.#server.closeAllConnections();
   }
 
   #onUpgrade(upgrade: HttpUpgrade): void {
     const { request, socket } = upgrade;
     socket.on("error", () => {});
+    this.#connections.get(request.socket)?.onUpgrade();
     let taken = false;
     try {
       taken = this.#options.streams?.upgrade(toHead(request), upgrade) ?? false;
@@ -87,45 +88,49 @@ export class Http1 {
     // Connection errors are the client's problem, and not logged.
     response.on("error", () => {});
     request.on("error", () => {});
+    this.#connections.get(request.socket)?.onRequest(request, response);
     const stream = new Http1Stream(request, response, (error) =>
       this.#options.onError(error, request.url ?? ""),
     );
     try {
       const receiver = this.#options.streams?.open(toHead(request), stream) ?? null;
-      if (receiver === null) this.#gather(request, response);
+      if (receiver === null) this.#gather(request, stream);
       else stream.attach(receiver);
     } catch (error) {
       this.#options.onError(error, request.url ?? "");
-      respond(response, FAILED, true);
+      stream.respond(FAILED);
     }
   }
 
   /** Collects the whole request, and calls the handler. */
-  #gather(request: IncomingMessage, response: ServerResponse): void {
+  #gather(request: IncomingMessage, stream: Http1Stream): void {
     const { handler, limits, onError } = this.#options;
-    const chunks: Buffer[] = [];
+    const connection = this.#connections.get(request.socket);
+    /** Null after the body was rejected. */
+    let chunks: Buffer[] | null = [];
     let bytes = 0;
     request.on("data", (chunk: Buffer) => {
+      if (chunks === null) return;
       bytes += chunk.length;
-      if (bytes <= limits.messageBytesMax) chunks.push(chunk);
-      else if (!response.headersSent) {
-        chunks.length = 0;
-        respond(response, TOO_LARGE, true);
+      if (bytes <= limits.messageBytesMax && connection?.hold(chunk.length) === true)
+        chunks.push(chunk);
+      else {
+        chunks = null;
+        stream.respond(TOO_LARGE);
       }
     });
     request.on("end", () => {
-      if (bytes > limits.messageBytesMax) return;
+      if (chunks === null) return;
       if (handler === null) {
-        respond(response, NOT_FOUND, false);
+        stream.respond(NOT_FOUND);
         return;
       }
       try {
-        handler({ ...toHead(request), body: Buffer.concat(chunks) }, (answer) =>
-          respond(response, answer, false),
-        );
+        const body = Buffer.concat(chunks);
+        handler({ ...toHead(request), body }, (answer) => stream.respond(answer));
       } catch (error) {
         onError(error, request.url ?? "");
-        if (!response.headersSent) respond(response, FAILED, false);
+        stream.respond(FAILED);
       }
     });
   }
@@ -136,10 +141,14 @@ function isWebSocket(request: IncomingMessage): boolean {
 }
 
 function toHead(request: IncomingMessage): HttpHead {
+  const target = request.url ?? "";
+  const headers = toMap(request);
+  const [origin, host] = ABSOLUTE_FORM.exec(target) ?? [];
+  if (host !== undefined) headers.set("host", host);
   return {
     method: request.method ?? "",
-    target: request.url ?? "",
-    headers: toMap(request),
+    target: origin === undefined ? target : `/${target.slice(origin.length)}`,
+    headers,
     remoteAddress: addressOf(request.socket),
     certificate: certificateOf(request.socket),
     secure: isSecure(request.socket),
@@ -152,16 +161,4 @@ function toMap(request: IncomingMessage): Map<string, string> {
     if (value !== undefined) out.set(name, typeof value === "string" ? value : value.join(", "));
   }
   return out;
-}
-
-function respond(response: ServerResponse, answer: HttpResponse, last: boolean): void {
-  if (response.headersSent || response.destroyed) return;
-  const body = typeof answer.body === "string" ? Buffer.from(answer.body, "utf8") : answer.body;
-  const headers: Record<string, string> = {
-    ...answer.headers,
-    "content-length": String(body.length),
-  };
-  if (last) headers["connection"] = "close";
-  response.writeHead(answer.status, headers);
-  response.end(body);
 }

@@ -5,7 +5,7 @@ export const BACKPRESSURE_BYTES = 33_554_432;
 
 /**
  * The same limits as in etcd, if it has one: 16 MiB of headers (grpc-go's default), 1.5 MiB for a request plus 512 KiB of
- * overhead, and the defaults of --max-concurrent-streams and --grpc-keepalive-….
+ * overhead, five minutes for a client to begin, and the defaults of --max-concurrent-streams and --grpc-keepalive-….
  */
 export const defaultLimits: Limits = {
   headerListBytesMax: 16_777_216,
@@ -16,7 +16,7 @@ export const defaultLimits: Limits = {
   connectionQueueBytesMax: 67_108_864,
   backpressureBytes: BACKPRESSURE_BYTES,
   heldBytesMax: 268_435_456,
-  handshakeTimeoutMs: 10_000,
+  handshakeTimeoutMs: 300_000,
   connectionsMax: 16_384,
   keepaliveMinTimeMs: 5_000,
   keepaliveIntervalMs: 7_200_000,

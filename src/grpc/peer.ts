@@ -6,7 +6,8 @@ import { ThreadSocket } from "./threads/thread-socket.ts";
 export interface ServerSocket extends Duplex {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
-  setKeepAlive(enable: boolean, initialDelayMs: number): this;
+  /** Closes the connection once everything was sent. */
+  destroySoon(): void;
 }
 
 /** The address without the prefix that IPv4 addresses have on a listener for IPv4 and IPv6. */

@@ -1,6 +1,7 @@
 /** The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes the connections on. */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import type { SecureContextOptions, Server as TlsServer, TLSSocket } from "node:tls";
+import { BACKLOG, keepAlive } from "./accept.ts";
 import { Connection } from "./connection.ts";
 import { type Counters, Engine, type EngineOptions } from "./engine.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
@@ -75,7 +76,7 @@ export class GrpcServer {
     this.#listeners.push(listener);
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     listener.once("error", reject);
-    listener.listen({ ...at, backlog: 1024 }, resolve);
+    listener.listen({ ...at, backlog: BACKLOG }, resolve);
     await promise;
     listener.off("error", reject);
     listener.on("error", (error) => this.#engine.options.onError(error, "listener"));
@@ -239,7 +240,7 @@ export class GrpcServer {
   }
 
   /** Counts a new socket. Returns false, and closes it, if there are too many. */
-  #admit(socket: ServerSocket): boolean {
+  #admit(socket: Socket): boolean {
     const { counters, limits } = this.#engine;
     if (this.#sockets.size >= limits.connectionsMax || this.#draining) {
       counters.connectionsRefused++;
@@ -249,6 +250,7 @@ export class GrpcServer {
     }
     counters.connections++;
     counters.connectionsAccepted++;
+    keepAlive(socket);
     this.#track(socket, null);
     return true;
   }

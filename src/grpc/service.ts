@@ -143,6 +143,7 @@ export interface Limits {
   readonly backpressureBytes: number;
   /** Memory for the unfinished messages and headers of all connections. A call that needs more fails with RESOURCE_EXHAUSTED. */
   readonly heldBytesMax: number;
+  /** For the first bytes of a connection, for its TLS and HTTP/2 handshakes, and for the headers of an HTTP/1 request. */
   readonly handshakeTimeoutMs: number;
   readonly connectionsMax: number;
   /** A client that sends PING more often is disconnected with too_many_pings (gRPC proposal A8). */

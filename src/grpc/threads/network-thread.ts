@@ -6,6 +6,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { serialize } from "node:v8";
 import type { TLSSocket, Server as TlsServer } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
+import { BACKLOG, keepAlive } from "../accept.ts";
 import { closeAfter, detectTls } from "../detect-tls.ts";
 import { readInPlace } from "../in-place.ts";
 import { createTlsListener, HandshakeQueue, setCertificates } from "../tls.ts";
@@ -18,9 +19,6 @@ const REPORT_BYTES = 65_536;
 const WAITING_BYTES_MAX = 4_194_304;
 /** A connection is not read while its last two steps of this size wait for the event loop, and others behind them. */
 const STEP_BYTES = 131_072;
-const BACKLOG = 1_024;
-/** Finds clients that disappeared without closing the connection. */
-const KEEPALIVE_MS = 15_000;
 
 /** Given to a thread when it starts. */
 export interface ThreadData {
@@ -158,7 +156,7 @@ class NetworkThread {
       return false;
     }
     socket.once("close", this.#onReleased);
-    socket.setKeepAlive(true, KEEPALIVE_MS);
+    keepAlive(socket);
     this.#send(Kind.accepted, 0);
     return true;
   }

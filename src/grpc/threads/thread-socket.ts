@@ -27,7 +27,6 @@ export class ThreadSocket extends Duplex {
   #onSent: Done | null = null;
   #isPaused = false;
   #isClosed = false;
-  #idleTimer: NodeJS.Timeout | null = null;
 
   /** `publish` is called after each record that is sent to the thread. */
   constructor(connection: number, opening: Opening, toThread: RingSender, publish: () => void) {
@@ -65,7 +64,6 @@ export class ThreadSocket extends Duplex {
 
   /** Passes on what the thread has received. */
   onData(payload: Buffer): void {
-    this.#idleTimer?.refresh();
     if (this.#onBytes !== null && this.readableLength === 0) this.#onBytes(payload);
     else if (!this.push(Buffer.from(payload)) && !this.#isPaused) {
       this.#isPaused = true;
@@ -108,16 +106,8 @@ export class ThreadSocket extends Duplex {
     else this.once("finish", () => this.destroy());
   }
 
-  /** As for `net.Socket`: emits "timeout" after `ms` without data. 0 stops that. */
-  setTimeout(ms: number, callback?: () => void): this {
-    if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
-    this.#idleTimer = ms > 0 ? setTimeout(() => this.emit("timeout"), ms).unref() : null;
-    if (callback !== undefined) this.once("timeout", callback);
-    return this;
-  }
-
-  /** The thread has turned this on for all sockets. */
-  setKeepAlive(): this {
+  /** `ws` calls this to turn a timeout off. There is none. */
+  setTimeout(): this {
     return this;
   }
 
@@ -149,7 +139,6 @@ export class ThreadSocket extends Duplex {
 
   #finishWrite(done: Done): void {
     this.#publish();
-    this.#idleTimer?.refresh();
     if (this.#untakenBytes <= AHEAD_BYTES) done();
     else this.#onTaken = done;
   }
@@ -160,7 +149,6 @@ export class ThreadSocket extends Duplex {
   }
 
   override _destroy(error: Error | null, done: Done): void {
-    if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
     if (!this.#isClosed) this.#send(Kind.destroy);
     this.#onBytes = null;
     done(error);

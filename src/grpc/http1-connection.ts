@@ -1,0 +1,70 @@
+/** What node:http does not do for a connection: limit the memory of all connections together, and close it after its replies. */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { ServerSocket } from "./peer.ts";
+
+/** Each connection may hold so much, whatever the others do, so that ordinary requests are always served. */
+const OWN_BYTES = 16_384;
+
+/** Memory that the connections of a server may still take for headers, and for bodies that are collected. */
+export interface Http1Budget {
+  bytesLeft: number;
+}
+
+export class Http1Connection {
+  readonly #socket: ServerSocket;
+  readonly #budget: Http1Budget;
+  #heldBytes = 0;
+  /** The request whose body is arriving; null if the next bytes are headers. */
+  #receiving: IncomingMessage | null = null;
+  #unanswered = 0;
+  #draining = false;
+  #isUpgraded = false;
+
+  /** Call this after node:http got the socket, so that its parser sees each chunk first. */
+  constructor(socket: ServerSocket, budget: Http1Budget) {
+    this.#socket = socket;
+    this.#budget = budget;
+    socket.on("data", (chunk: Buffer) => this.#onParsed(chunk.length));
+    socket.on("close", () => this.#release());
+  }
+
+  /** Counts memory until the connection's requests are answered. Returns false if there is not enough left. */
+  hold(bytes: number): boolean {
+    this.#heldBytes += bytes;
+    this.#budget.bytesLeft -= bytes;
+    return this.#heldBytes <= OWN_BYTES || this.#budget.bytesLeft >= 0;
+  }
+
+  onRequest(request: IncomingMessage, response: ServerResponse): void {
+    this.#receiving = request;
+    this.#unanswered++;
+    response.on("close", () => {
+      if (--this.#unanswered > 0) return;
+      this.#release();
+      if (this.#draining) this.#socket.destroySoon();
+    });
+  }
+
+  /** The connection is a WebSocket from now on. */
+  onUpgrade(): void {
+    this.#isUpgraded = true;
+    this.#unanswered++;
+  }
+
+  /** Closes the connection as soon as its requests are answered. */
+  drain(): void {
+    this.#draining = true;
+    if (this.#unanswered === 0) this.#socket.destroySoon();
+  }
+
+  #onParsed(bytes: number): void {
+    if (this.#isUpgraded || this.#socket.destroyed) return;
+    if (this.#receiving === null) {
+      if (!this.hold(bytes)) this.#socket.destroy();
+    } else if (this.#receiving.complete) this.#receiving = null;
+  }
+
+  #release(): void {
+    this.hold(-this.#heldBytes);
+  }
+}
