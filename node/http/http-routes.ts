@@ -5,22 +5,22 @@ import type {
   HttpResponse,
   HttpStreams,
 } from "../../src/grpc/service.ts";
+import { NOT_FOUND } from "../../src/grpc/http-exchange.ts";
 import type { BootStatus } from "./boot-status.ts";
 import { bootResponse } from "./probe-server.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
 import type { MetricsRegistry } from "../metrics/text-format.ts";
-import { isGatewayPath, type Access } from "./gateway/access.ts";
+import { isGatewayPath, splitTarget, type Access } from "./gateway/access.ts";
 import type { Gateway } from "./gateway/gateway.ts";
 import { textSizeMax } from "./gateway/request-message.ts";
 import { acceptWebSocket, rejectUpgrade } from "./gateway/websocket.ts";
 import { health, probes, ready, type StuckWork } from "./health.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
-import { isRoute } from "./route-table.ts";
+import { isRoute, notFound } from "./route-table.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
 const JSON_TYPE = { "content-type": "application/json" };
-const NOT_FOUND: HttpResponse = { status: 404, headers: TEXT, body: "404 page not found\n" };
 const READ_ONLY: HttpResponse = {
   status: 405,
   headers: { ...TEXT, allow: "GET" },
@@ -66,8 +66,7 @@ export function buildHttpStreams(
       return gateway.open(head, stream, access.headers(head));
     },
     upgrade: (head, upgrade) => {
-      if (!isGatewayPath(head.target)) return false;
-      const rejection = access.findError(head);
+      const rejection = access.findError(head) ?? (isGatewayPath(head.target) ? null : NOT_FOUND);
       if (rejection !== null) {
         rejectUpgrade(upgrade.socket, rejection);
         return true;
@@ -88,16 +87,17 @@ async function answer(
   registry: () => Promise<MetricsRegistry>,
   request: HttpRequest,
 ): Promise<HttpResponse> {
-  const url = new URL(request.target, "http://member");
-  const [, first = "", second = null] = url.pathname.split("/");
-  if (!isRoute(first)) return NOT_FOUND;
+  const [path, query] = splitTarget(request.target);
+  const [, first = "", second = null] = path.split("/");
+  if (!isRoute(first)) return notFound(path);
+  const parameters = new URLSearchParams(query);
   if (request.method !== "GET" && request.method !== "HEAD") return READ_ONLY;
   switch (first) {
     case "health":
-      return await health(context, url.searchParams);
+      return await health(context, parameters);
     case "livez":
     case "readyz":
-      return await probes(context, stuck, first, second === "" ? null : second, url.searchParams);
+      return await probes(context, stuck, first, second === "" ? null : second, parameters);
     case "ready":
       return await ready(context);
     case "boot":

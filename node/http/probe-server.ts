@@ -5,9 +5,9 @@
 import type { HttpHandler, HttpRequest, HttpResponse, Limits } from "../../src/grpc/service.ts";
 import { GrpcServer } from "../../src/grpc/server.ts";
 import type { Config } from "../config/config.ts";
-import { Access } from "./gateway/access.ts";
+import { Access, splitTarget } from "./gateway/access.ts";
 import { listenAll } from "./listen.ts";
-import { isRoute } from "./route-table.ts";
+import { isRoute, notFound } from "./route-table.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import type { BootStatus } from "./boot-status.ts";
 
@@ -69,10 +69,9 @@ function bootHandler(config: Config, status: BootStatus): HttpHandler {
 
 /** Answers while no member is running: the process is alive, but not ready. */
 function answer(status: BootStatus, { method, target }: HttpRequest): HttpResponse {
-  const [, first = ""] = new URL(target, "http://member").pathname.split("/");
-  if (!isRoute(first)) {
-    return { status: 404, headers: TEXT, body: "404 page not found\n" };
-  }
+  const [path] = splitTarget(target);
+  const [, first = ""] = path.split("/");
+  if (!isRoute(first)) return notFound(path);
   if (method !== "GET" && method !== "HEAD") {
     return { status: 405, headers: { ...TEXT, allow: "GET" }, body: "Method Not Allowed\n" };
   }

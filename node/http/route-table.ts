@@ -1,4 +1,6 @@
 /** The plain HTTP routes of a member, which answer to GET and HEAD. The JSON gateway adds a route for each RPC. */
+import { NOT_FOUND } from "../../src/grpc/http-exchange.ts";
+import type { HttpResponse } from "../../src/grpc/service.ts";
 
 interface Route {
   readonly path: string;
@@ -51,4 +53,21 @@ const NAMES: ReadonlySet<string> = new Set(ROUTES.map(({ path }) => path.slice(1
 /** Whether a path begins with a route's name: `first` is its first part. */
 export function isRoute(first: string): boolean {
   return NAMES.has(first);
+}
+
+const GUIDE = `
+This is a member of Quorate, a key-value store that speaks etcd's protocol.
+
+Its state is at ${ROUTES.map(({ path }) => path).join(", ")}.
+
+To write and read keys, use a client URL with any client of etcd, or:
+
+  quorate ctl --endpoints=URL put foo bar
+  quorate ctl --endpoints=URL get foo
+  curl -w '\\n' URL/v3/kv/range -d '{"key": "Zm9v"}'    # keys and values are base64
+`;
+
+/** The answer for a path that is no route. That for `/` also says where to go, but keeps etcd's status, which probes expect. */
+export function notFound(path: string): HttpResponse {
+  return path === "/" ? { ...NOT_FOUND, body: `${String(NOT_FOUND.body)}${GUIDE}` } : NOT_FOUND;
 }

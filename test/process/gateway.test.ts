@@ -82,6 +82,32 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
       session.destroy();
     }
   },
+  "says at / where to go, with the status and first line of etcd": async (member) => {
+    const response = await fetch(member.clientUrl);
+    assert.equal(response.status, 404);
+    assert.match(await response.text(), /^404 page not found\n[^]*\/health[^]*quorate ctl/);
+  },
+  "redirects a client whose endpoint ends with a slash, and never to another host": async (
+    member,
+  ) => {
+    assert.equal((await post(member, "//v3/kv/range", { key })).status, 200);
+    const session = connect(member.clientUrl);
+    try {
+      for (const [path, status, location] of [
+        ["//", 307, "/"],
+        ["/v3/.././/health?a=//", 307, "/health?a=//"],
+        ["//\\other.example", 307, "/%5Cother.example"],
+        ["/\\", 404, undefined],
+        ["/.hidden", 404, undefined],
+      ] as const) {
+        const request = session.request({ ":path": path }).resume();
+        const [headers] = (await once(request, "response")) as [Record<string, unknown>];
+        assert.deepEqual([headers[":status"], headers["location"]], [status, location], path);
+      }
+    } finally {
+      session.destroy();
+    }
+  },
   "pauses the watch of a client that does not read, and loses none of its events": async (
     member,
   ) => {

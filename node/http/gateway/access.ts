@@ -1,4 +1,5 @@
-/** Checks the Host header of HTTP requests (--host-whitelist), and writes the CORS headers (--cors). */
+/** Checks the Host header (--host-whitelist) and the path of HTTP requests, and writes the CORS headers (--cors). */
+import { posix } from "node:path";
 import type { HttpHead, HttpResponse } from "../../../src/grpc/service.ts";
 
 export interface AccessOptions {
@@ -33,7 +34,7 @@ export class Access {
     this.#origins = new Set(options.corsOrigins);
   }
 
-  /** The response to a request that is not allowed; null if it is allowed. */
+  /** The response to a request that no route gets; null for all others. */
   findError(head: HttpHead): HttpResponse | null {
     const host = hostOf(head);
     if (!head.secure && !this.#isAllowedHost(host)) {
@@ -43,7 +44,9 @@ export class Access {
     if (name.length > 0 && isGatewayPath(head.target) && this.#usesCertificates())
       return CERTIFICATE_IGNORED;
     if (head.method === "OPTIONS") return { status: 200, headers: this.headers(head), body: "" };
-    return null;
+    const location = cleanTarget(head.target);
+    if (location === null) return null;
+    return { status: 307, headers: { ...this.headers(head), location }, body: "" };
   }
 
   /** CORS headers of the response. */
@@ -66,6 +69,24 @@ export class Access {
 
 export function isGatewayPath(target: string): boolean {
   return target.startsWith("/v3/") || target.startsWith("/v3beta/");
+}
+
+/** The path and the query, without `?`. */
+export function splitTarget(target: string): readonly [string, string] {
+  const at = target.indexOf("?");
+  return at < 0 ? [target, ""] : [target.slice(0, at), target.slice(at + 1)];
+}
+
+/**
+ * The target without `//`, `.` and `..` in its path; null if it has none. etcd redirects such requests, which clients send if
+ * their endpoint ends with a slash.
+ */
+function cleanTarget(target: string): string | null {
+  const [path] = splitTarget(target);
+  if (!path.startsWith("/") || !/\/[/.]/.test(path)) return null;
+  const clean = posix.normalize(path);
+  // Browsers take `/\` for the start of another host's name.
+  return clean === path ? null : clean.replaceAll("\\", "%5C") + target.slice(path.length);
 }
 
 function hostOf({ headers }: HttpHead): string {

@@ -6,6 +6,7 @@ import { API_ERRORS, GRPC_STATUS } from "../../../src/api/api-errors.ts";
 import { METHOD_BY_REST } from "../../../src/api/services.ts";
 import type { HttpHead, HttpReceiver, HttpStream } from "../../../src/grpc/service.ts";
 import type { Caller } from "../../rpc/local-call.ts";
+import { splitTarget } from "./access.ts";
 import { BodyBudget } from "./body-budget.ts";
 import { parseTimeout } from "./deadline.ts";
 import type { GatewayOptions } from "./exchange.ts";
@@ -35,7 +36,7 @@ export class Gateway {
     stream: HttpStream,
     headers: Readonly<Record<string, string>>,
   ): HttpReceiver {
-    const [path = ""] = head.target.split("?", 1);
+    const [path] = splitTarget(head.target);
     const method = METHOD_BY_REST.get(path.replace(/^\/v3beta\//, "/v3/"));
     if (method === undefined) return reject(stream, NOT_FOUND, headers);
     if (head.method !== "POST") return reject(stream, NOT_POST, headers);
