@@ -1,8 +1,9 @@
 /** Stores backups in a container of Azure Blob Storage. Microsoft's libraries are loaded when the first store is opened. */
 import type { NetworkRequestOptions, NetworkResponse } from "@azure/msal-node";
 import type * as Azure from "@azure/storage-blob";
-import { readFile } from "node:fs/promises";
 import { Readable } from "node:stream";
+import { decodePassword } from "../../src/base/text.ts";
+import { rereadUserBytes } from "../../src/base/user-file.ts";
 import { BucketStore, STORE_LIMITS, type StoreLimits } from "./bucket-store.ts";
 import { slicesOf } from "./parts.ts";
 import type {
@@ -115,7 +116,7 @@ async function workloadIdentity(
       // Otherwise the library asks Microsoft's public cloud whether it knows this host.
       knownAuthorities: [authority.host],
       // Read each time, because the kubelet replaces the token.
-      clientAssertion: async () => await readFile(tokenFile, "utf8"),
+      clientAssertion: async () => decodePassword(tokenFile, await rereadUserBytes(tokenFile)),
     },
     // Its own client has no timeout for a login, and uses `fetch`, which an attempt cannot watch.
     system: {

@@ -1,4 +1,5 @@
 /** One request to a store with the credentials of its Secret, which shows whether it can be read. */
+import { decodeLoosely } from "../../src/base/text.ts";
 import { SECRET } from "../kube/resources.ts";
 import type {
   AzureStoreSpec,
@@ -14,7 +15,7 @@ import type { StoreLimits } from "./bucket-store.ts";
 import { type GcsSettings, openGcs } from "./gcs.ts";
 import { AZURE_KEY, GCS_KEY } from "./jobs/storage.ts";
 import { type S3Credentials, type S3Settings, openS3 } from "./s3.ts";
-import type { ObjectStore } from "./store.ts";
+import { type ObjectStore, StoreError } from "./store.ts";
 
 export type ProbeTarget =
   | { readonly kind: "s3"; readonly settings: S3Settings }
@@ -82,7 +83,14 @@ export async function targetOf(
     const secret = await kube.get<Secret>(SECRET, { namespace, name });
     const value = secret?.data?.[key];
     if (value === undefined) throw new MissingSecret(name, key);
-    return Buffer.from(value, "base64").toString("utf8").trim();
+    const bytes = Buffer.from(value, "base64");
+    // Jobs get all but Google's key as variables, and a container with a zero byte in one does not start.
+    if (key !== GCS_KEY && bytes.includes(0))
+      throw new StoreError(
+        "credentials",
+        `the key ${key} of the Secret ${name} is not UTF-8: save it as UTF-8`,
+      );
+    return decodeLoosely(bytes).trim();
   };
   switch (place.kind) {
     case "s3":

@@ -2,7 +2,6 @@
  * Encrypts objects on their way to another store, and decrypts them on their way back. What describes backups stays readable:
  * files with the ending .json hold no keys and values. Objects that were stored without encryption can still be read.
  */
-import { readFileSync } from "node:fs";
 import {
   Opener,
   parseSealingKeys,
@@ -12,6 +11,8 @@ import {
   type SealingKey,
 } from "../../src/archive/sealing.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { decodeLoosely } from "../../src/base/text.ts";
+import { readUserBytes } from "../../src/base/user-file.ts";
 import type { ObjectInfo, ObjectStore, PutOptions } from "./store.ts";
 import { TransferError } from "./transfer/result.ts";
 
@@ -88,7 +89,8 @@ export class SealedStore implements ObjectStore {
   #keys(): readonly SealingKey[] {
     if (this.#keyFile === null) return [];
     try {
-      return parseSealingKeys(readFileSync(this.#keyFile, "utf8"));
+      // Comments may be in any encoding.
+      return parseSealingKeys(decodeLoosely(readUserBytes(this.#keyFile, "it")));
     } catch (thrown) {
       const reason = thrown instanceof Error ? thrown.message : String(thrown);
       throw new TransferError("Misconfigured", `${FLAG}=${this.#keyFile}: ${reason}`, thrown);

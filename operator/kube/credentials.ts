@@ -1,5 +1,6 @@
 /** Address and credentials of the API server. @kubernetes/client-node reads kubeconfigs and tokens; undici keeps connections. */
 import type { AgentOptions } from "node:https";
+import { delimiter, dirname } from "node:path";
 import type { ConnectionOptions } from "node:tls";
 import {
   type Cluster,
@@ -10,6 +11,8 @@ import {
 } from "@kubernetes/client-node";
 import { Agent, type Dispatcher, ProxyAgent, type buildConnector } from "undici";
 import { QuorateError } from "../../src/base/errors.ts";
+import { decodeLoosely } from "../../src/base/text.ts";
+import { readUserBytes } from "../../src/base/user-file.ts";
 import type { Time } from "../base/time.ts";
 
 /** Files are read again at this interval, so that a new token or CA is used before the old one is rejected. */
@@ -40,6 +43,30 @@ export interface CredentialSource {
 /** @kubernetes/client-node would open a connection for each request. This class records its TLS options and opens none. */
 class RecordingConfig extends KubeConfig {
   recorded: DispatcherOptions | null = null;
+
+  override loadFromFile(file: string): void {
+    const text = decodeLoosely(readUserBytes(file));
+    try {
+      this.loadFromString(text);
+    } catch (thrown) {
+      // After its first line, the parser's message quotes the file, which has keys and tokens.
+      const [reason] = QuorateError.from(thrown).message.split("\n");
+      throw new QuorateError("configuration", `${file}: ${reason}`);
+    }
+    this.makePathsAbsolute(dirname(file));
+  }
+
+  /** The library would read all but the first file of KUBECONFIG with its own class. */
+  override loadFromDefault(): void {
+    const [first, ...others] = (process.env["KUBECONFIG"] ?? "").split(delimiter).filter(Boolean);
+    if (first === undefined) return super.loadFromDefault();
+    this.loadFromFile(first);
+    for (const file of others) {
+      const other = new RecordingConfig();
+      other.loadFromFile(file);
+      this.mergeConfig(other);
+    }
+  }
 
   override createDispatcherOptions(
     cluster: Cluster | null,
@@ -130,7 +157,7 @@ function load({ kubeconfig, context }: CredentialSource): RecordingConfig {
   } catch (thrown) {
     throw new QuorateError(
       "configuration",
-      `cannot read the kubeconfig: ${String(thrown)}`,
+      `cannot read the kubeconfig: ${QuorateError.from(thrown).message}`,
       thrown,
     );
   }

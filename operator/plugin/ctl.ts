@@ -11,6 +11,8 @@ import type { QuorateCluster } from "../api/gen/types.ts";
 import { textOf } from "../cluster/model/certificates.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 import { clusterNames } from "../cluster/model/names.ts";
+import { passwordsIn } from "../cluster/model/passwords.ts";
+import { rootPasswordIn } from "../cluster/plan/root-password.ts";
 import { SECRET } from "../kube/resources.ts";
 import type { Arguments } from "./arguments.ts";
 import { MemberProxy } from "./member-proxy.ts";
@@ -82,14 +84,23 @@ async function writeCertificates(
 /** Logs in as root if the cluster has authentication and the command names no user. */
 async function rootLogin(
   session: Session,
-  { spec }: QuorateCluster,
+  cluster: QuorateCluster,
   passed: readonly string[],
 ): Promise<Environment> {
-  const name = spec.auth?.rootSecretRef.name;
+  const name = cluster.spec.auth?.rootSecretRef.name;
   if (name === undefined || namesUser(passed, process.env)) return {};
-  const secret = await session.api.get<Secret>(SECRET, refOf(session, name));
-  const password = textOf(secret ?? undefined, "password");
-  if (password === null) throw usageError(`the Secret ${name} has no password of root: use --user`);
+  const secrets = new Map<string, Secret>();
+  const read = async (each: string): Promise<void> => {
+    const secret = await session.api.get<Secret>(SECRET, refOf(session, each));
+    if (secret !== null) secrets.set(each, secret);
+  };
+  await read(name);
+  // The operator's own Secret tells which of several was set. A user who may not read it gets the most likely one.
+  if (passwordsIn(secrets.get(name)).length > 1)
+    await read(clusterNames(cluster.metadata.name).operatorAuth).catch(() => {});
+  const { password, problem } = rootPasswordIn({ secrets, cluster }, name);
+  if (password === null)
+    throw usageError(problem ?? `the Secret ${name} has no password of root: use --user`);
   return { QUORATECTL_USER: "root", QUORATECTL_PASSWORD: password };
 }
 

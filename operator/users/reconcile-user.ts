@@ -16,6 +16,7 @@ import { isSameJson } from "../base/json.ts";
 import { textOf } from "../cluster/model/certificates.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 import { clusterNames } from "../cluster/model/names.ts";
+import { givenPassword, verbatimPassword } from "../cluster/model/passwords.ts";
 import { connectAsRoot } from "../cluster/observe/connect.ts";
 import { specOf } from "../cluster/plan/spec-acceptance.ts";
 import { type KubeApi, KubeError, type ObjectRef, type Recorder } from "../kube/api.ts";
@@ -184,11 +185,14 @@ async function loginFor(
       `the cluster ${cluster.metadata.name} asks clients for no certificate: set credential to Password`,
     );
   const given = spec.passwordSecretRef?.name;
-  const chosen = given === undefined ? null : textOf((await read(given)) ?? undefined, "password");
-  if (given !== undefined && (chosen ?? "") === "")
+  const { password: chosen, problem } = givenPassword(
+    given === undefined ? undefined : ((await read(given)) ?? undefined),
+    held === null ? [] : [verbatimPassword(held) ?? ""],
+  );
+  if (given !== undefined && chosen === null)
     return blocked(
       "SecretNotFound",
-      `there is no Secret ${given} with the key password: create it`,
+      problem ?? `there is no Secret ${given} with the key password: create it`,
     );
   const password = byCertificate ? null : passwordFor(held, chosen);
   const names = clusterNames(cluster.metadata.name);

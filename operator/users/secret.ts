@@ -7,6 +7,7 @@ import type { KubeObject } from "../kube/api.ts";
 import { type Pair, textOf } from "../cluster/model/certificates.ts";
 import { isOrphanOf } from "../cluster/model/drift.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
+import { verbatimPassword } from "../cluster/model/passwords.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 
 /** On the Secret of a user with a password: changes with the password, and says nothing about it. */
@@ -38,7 +39,7 @@ export function isOrphanOfUser(secret: Secret, cluster: KubeObject, userName: st
 
 /** The password in the Secret, or a new one. `given`: the user's own password; null to generate one. */
 export function passwordFor(held: Secret | null, given: string | null): Password {
-  const text = held === null ? null : textOf(held, "password");
+  const text = held === null ? null : verbatimPassword(held);
   const id = held?.metadata.annotations?.[CREDENTIAL_ANNOTATION];
   if (text !== null && id !== undefined && (given === null || given === text)) return { text, id };
   return { text: given ?? randomBytes(PASSWORD_BYTES).toString("base64url"), id: randomUUID() };

@@ -1,8 +1,9 @@
 /** The command line of a transfer, as the builders of Jobs in `../jobs/` write it. */
-import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import { parseTime } from "../../../src/base/time-text.ts";
+import { decodeLoosely } from "../../../src/base/text.ts";
+import { readUserBytes } from "../../../src/base/user-file.ts";
 import { parseDuration } from "../../api/duration.ts";
 import { azureCredentials, openAzure } from "../azure.ts";
 import { ClaimStore } from "../claim.ts";
@@ -79,6 +80,12 @@ const TEXTS = [
 ] as const;
 const S3_ENCRYPTIONS = ["AES256", "aws:kms", "aws:kms:dsse"] as const;
 const S3_LOCK_MODES = ["Governance", "Compliance"] as const;
+const KEY_VARIABLES = [
+  "AWS_ACCESS_KEY_ID",
+  "AWS_SECRET_ACCESS_KEY",
+  "AWS_SESSION_TOKEN",
+  "AZURE_STORAGE_KEY",
+];
 const FLAGS = ["s3-path-style", "verify", "in-place"] as const;
 
 export type TextName = (typeof TEXTS)[number];
@@ -122,7 +129,12 @@ export class TransferOptions {
   /** Content of the file that the flag names; null if the flag is absent. */
   file(name: TextName): string | null {
     const path = this.text(name);
-    return path === null ? null : readFileSync(path, "utf8");
+    if (path === null) return null;
+    try {
+      return decodeLoosely(readUserBytes(path, `--${name}=${path}`));
+    } catch (thrown) {
+      return misconfigured(thrown instanceof Error ? thrown.message : String(thrown));
+    }
   }
 
   count(name: TextName, fallback: number): number {
@@ -173,7 +185,19 @@ function timeOf(name: string, text: string): number {
 }
 
 export async function openStore(options: TransferOptions): Promise<ObjectStore> {
+  trimCredentials();
   return new SealedStore(await openPlainStore(options), options.text("encryption-key-file"));
+}
+
+/**
+ * A Secret that was made from a file gives a Job's variables the file's newline and byte-order mark. The operator's check of the
+ * store ignores those too. The variables themselves change, because Amazon's library reads them.
+ */
+function trimCredentials(): void {
+  for (const name of KEY_VARIABLES) {
+    const value = process.env[name];
+    if (value !== undefined) process.env[name] = value.trim();
+  }
 }
 
 async function openPlainStore(options: TransferOptions): Promise<ObjectStore> {

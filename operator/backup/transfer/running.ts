@@ -1,6 +1,7 @@
 /** A running cluster as the source of a restore: its newest state is read like a stored snapshot. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { Client } from "../../../src/client/client.ts";
+import { openWithPasswordFile } from "../../../src/client/passwords.ts";
 import type { ObjectStore } from "../store.ts";
 import type { TransferOptions } from "./options.ts";
 import { TransferError } from "./result.ts";
@@ -22,21 +23,24 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
   readonly #clusterId: string | null;
   readonly #client: Client;
 
-  constructor(options: TransferOptions) {
+  static async open(options: TransferOptions, signal: AbortSignal): Promise<RunningCluster> {
+    const endpoints = options.required("endpoints").split(",");
+    const common = { endpoints, timeoutMs: CALL_MS, ...tlsOf(options) };
+    const [name, path] = [options.text("user"), options.text("password-file")];
+    if (name === null || path === null) return new RunningCluster(options, new Client(common));
+    const build = (password: string): Client => new Client({ ...common, user: { name, password } });
+    try {
+      const client = await openWithPasswordFile(path, `--password-file=${path}`, build, signal);
+      return new RunningCluster(options, client);
+    } catch (thrown) {
+      throw toTransferError(thrown);
+    }
+  }
+
+  private constructor(options: TransferOptions, client: Client) {
     this.#endpoints = options.required("endpoints").split(",");
     this.#clusterId = options.text("cluster-id");
-    const user = options.text("user");
-    const password = options.text("password-file");
-    this.#client = new Client({
-      endpoints: this.#endpoints,
-      // HTTPS_PROXY is for the store of the backups.
-      useHttpsProxy: false,
-      timeoutMs: CALL_MS,
-      ...tlsOf(options),
-      ...(user === null || password === null
-        ? {}
-        : { user: { name: user, password: readFileSync(password, "utf8").replace(/\r?\n$/, "") } }),
-    });
+    this.#client = client;
   }
 
   uri(): string {

@@ -1,5 +1,7 @@
 /** Chooses the member to back up, and reads its snapshot. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
+import { readUserText } from "../../../src/base/user-file.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
 import {
   Client,
   ClientError,
@@ -141,7 +143,7 @@ export async function openClient({
 
 function readPasswords(path: string | null): readonly string[] {
   if (path === null || !existsSync(path)) return [];
-  return parsePasswords(readFileSync(path, "utf8"));
+  return parsePasswords(readUserText(path));
 }
 
 /** Fails if the snapshot stops arriving. The client itself notices a member that hangs, but not one whose disk does. */
@@ -313,6 +315,8 @@ function candidateOf(
 export function toTransferError(thrown: unknown): TransferError {
   if (thrown instanceof TransferError) return thrown;
   const text = thrown instanceof Error ? thrown.message : String(thrown);
+  if (thrown instanceof QuorateError && thrown.code === "configuration")
+    return new TransferError("Misconfigured", text, thrown);
   if (!(thrown instanceof ClientError)) return new TransferError("Failed", text, thrown);
   switch (thrown.code) {
     case "configuration":

@@ -207,7 +207,7 @@ async function copyRunning(
   io: TransferIo,
 ): Promise<TransferResult> {
   const follow = options.choice("follow", ["etcd", "quorate"], "etcd");
-  const running = new RunningCluster(options);
+  const running = await RunningCluster.open(options, signal);
   const describe = async (): Promise<SnapshotInfo> => {
     const sizeBytes = await running.size(signal);
     return { expected: { sha256: null, plainSha256: null }, sizeBytes };

@@ -24,7 +24,6 @@ import {
 } from "../../kube/api.ts";
 import { setFinalizer } from "../../kube/finalizer.ts";
 import type { Action, TaskProgress } from "../model/action.ts";
-import { textOf } from "../model/certificates.ts";
 import { metadataOf } from "../objects/owned.ts";
 import { FINALIZER } from "../plan/deletion.ts";
 import { belongsTo } from "../model/drift.ts";
@@ -41,6 +40,7 @@ import { type RestoreAction, performRestore } from "./restore-jobs.ts";
 import { taskStatus } from "../model/task-status.ts";
 import { isSameAddress } from "../model/transport.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { rootPasswordIn } from "../plan/root-password.ts";
 
 interface Actor {
   readonly kube: KubeApi;
@@ -139,8 +139,8 @@ async function actOnMembers(actor: Actor, action: MemberAction): Promise<void> {
       return await writeJournal(actor, action.afterwards);
     case "enableAuth": {
       const secret = observed.journal?.document.adopted.spec.auth?.rootSecretRef.name ?? "";
-      const password = textOf(observed.secrets.get(secret), "password");
-      if (password === null || password === "") return;
+      const { password } = rootPasswordIn(observed, secret);
+      if (password === null) return;
       await admin.enableAuth(password);
       return await writeJournal(actor, action.afterwards);
     }

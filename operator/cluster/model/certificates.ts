@@ -3,6 +3,7 @@
  * signs them.
  */
 import { X509Certificate } from "node:crypto";
+import { decodeLoosely } from "../../../src/base/text.ts";
 import type { TlsInUse } from "../../../src/api/boot.ts";
 import type { DefaultedClusterSpec, DefaultedIssuerSpec } from "../../api/gen/types.ts";
 import type { ObjectMeta } from "../../kube/api.ts";
@@ -147,9 +148,10 @@ export function secretNames(cluster: string, spec: DefaultedClusterSpec): readon
   return [authority, serverTls, peerTls, clientTls, operatorTls, operatorAuth, ...given];
 }
 
+/** A value, however the file was saved from which the Secret was made. For passwords see passwords.ts. */
 export function textOf(secret: Secret | undefined, key: string): string | null {
   const encoded = secret?.data?.[key];
-  return encoded === undefined ? null : Buffer.from(encoded, "base64").toString("utf8");
+  return encoded === undefined ? null : decodeLoosely(Buffer.from(encoded, "base64"));
 }
 
 /**

@@ -10,6 +10,7 @@ import { isFollowing } from "../model/followed.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { type Operation, revised } from "../model/journal.ts";
 import { clusterNames } from "../model/names.ts";
+import { type GivenPassword, givenPassword, passwordsIn } from "../model/passwords.ts";
 import type { Secret } from "../model/kube-types.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -24,7 +25,9 @@ export const PASSWORDS_KEY = "passwords";
 export function planPasswordRecord(view: ClusterView): Action | null {
   const given = suppliedPassword(view);
   if (given === null || given.saved.includes(given.password)) return null;
-  return { kind: "savePasswords", passwords: [...given.saved, given.password] };
+  // Data from a backup or from a followed cluster may have the password as an earlier release set it.
+  const passwords = [...new Set([...given.saved, ...passwordsIn(given.secret)])];
+  return { kind: "savePasswords", passwords };
 }
 
 export function planRootPassword(view: ClusterView): Action | null {
@@ -63,9 +66,17 @@ function suppliedPassword({
   if (auth === undefined || memberList === null) return null;
   const { secrets, cluster } = observed;
   const secret = secrets.get(auth.rootSecretRef.name);
-  const password = textOf(secret, "password");
-  if (secret === undefined || password === null || password === "") return null;
+  const { password } = rootPasswordIn(observed, auth.rootSecretRef.name);
+  if (secret === undefined || password === null) return null;
   return { secret, password, saved: savedPasswords(secrets, cluster.metadata.name) };
+}
+
+/** The password that root should have according to the Secret `name`. */
+export function rootPasswordIn(
+  { secrets, cluster }: Pick<ObservedState, "secrets" | "cluster">,
+  name: string,
+): GivenPassword {
+  return givenPassword(secrets.get(name), savedPasswords(secrets, cluster.metadata.name));
 }
 
 /** Passwords that root may have, the most likely first: the saved ones, then the one in the user's Secret. */
@@ -75,9 +86,8 @@ export function rootPasswords(
   spec: DefaultedClusterSpec | undefined,
 ): readonly string[] {
   const name = spec?.auth?.rootSecretRef.name;
-  const given = name === undefined ? null : textOf(secrets.get(name), "password");
-  const all = [...savedPasswords(secrets, cluster), given ?? ""];
-  return [...new Set(all)].filter((password) => password !== "");
+  const given = name === undefined ? [] : passwordsIn(secrets.get(name));
+  return [...new Set([...savedPasswords(secrets, cluster), ...given])];
 }
 
 function savedPasswords(secrets: ReadonlyMap<string, Secret>, cluster: string): readonly string[] {
@@ -99,8 +109,7 @@ export function parsePasswords(text: string): readonly string[] {
 export function refusedAuth(view: ClusterView): string | null {
   const name = view.spec.auth?.rootSecretRef.name;
   if (name === undefined) return null;
-  const password = textOf(view.observed.secrets.get(name), "password");
-  return password === null || password === ""
-    ? `the Secret ${name} has no key "password": ${REMEDIES.addPassword()}`
-    : null;
+  const { password, problem } = rootPasswordIn(view.observed, name);
+  if (password !== null) return null;
+  return problem ?? `the Secret ${name} has no key "password": ${REMEDIES.addPassword()}`;
 }

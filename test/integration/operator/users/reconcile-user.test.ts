@@ -261,11 +261,15 @@ describe("a QuorateUser", () => {
     await make(SECRET, "chosen", { data: { password: base64("first") } });
     assert.equal((await settle("own")).reason, "CanLogIn");
     await withLogin("own", async ({ kv }) => void (await kv.put("web/3", "x")));
-    const data = { password: base64("second") };
+    const data = { password: base64("\ufeffsecond\r\n") };
     await api.as("person").mergePatch(SECRET, at("chosen"), { data });
     await settle("own");
     assert.equal((await secretOf("own"))["password"], "second");
     await withLogin("own", async ({ kv }) => void (await kv.put("web/3", "y")));
+    // An earlier release has copied the value verbatim, and applications have it so.
+    await api.as("person").mergePatch(SECRET, at("own"), { data });
+    await settle("own");
+    assert.equal((await secretOf("own"))["password"], "\ufeffsecond\r\n");
   });
 
   it("leaves the cluster with its object, unless it is retained", async () => {

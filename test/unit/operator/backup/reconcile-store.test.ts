@@ -78,6 +78,13 @@ describe("a QuorateBackupStore", () => {
     assert.match(message, /AWS_SECRET_ACCESS_KEY/);
   });
 
+  it("rejects a key in UTF-16, with which no Job would start", async () => {
+    const found = await StoreCase.open();
+    const data = { AWS_ACCESS_KEY_ID: Buffer.from("\ufeffid", "utf16le").toString("base64") };
+    await found.sandbox.make(SECRET, "keys", { data });
+    assert.match((await found.look()).message, /AWS_ACCESS_KEY_ID of the Secret keys is not UTF-8/);
+  });
+
   it("reports each kind of error with its own reason, and the recovery", async () => {
     const table: readonly [StoreErrorKind, string][] = [
       ["unreachable", "Unreachable"],

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { ClaimStore } from "../../../../operator/backup/claim.ts";
 import { SealedStore } from "../../../../operator/backup/sealed-store.ts";
+import { savedForms } from "../../../support/saved-forms.ts";
 
 const [NEW, OLD] = ["ab".repeat(32), Buffer.alloc(32, 7).toString("base64")];
 
@@ -68,6 +69,15 @@ describe("a store with a key file", () => {
     const bytes = readFileSync(join(root, "a/secret"));
     writeFileSync(join(root, "a/secret"), bytes.subarray(0, -1));
     await assert.rejects(get(open(), "a/secret"), { reason: "SnapshotDamaged" });
+  });
+
+  it("reads the same key from every form of its file", async () => {
+    writeFileSync(keyFile, OLD);
+    await put(open(), "a/secret", "x");
+    for (const [form, bytes] of savedForms(`# clé\n${OLD}\n`)) {
+      writeFileSync(keyFile, bytes);
+      assert.equal(String(await get(open(), "a/secret")), "x", form);
+    }
   });
 
   it("is not opened with a key file that is wrong or missing", () => {

@@ -12,7 +12,7 @@ import { next } from "../../../../unit/operator/cluster/next-action.ts";
 import { NOW } from "../../../../unit/operator/cluster/observed.ts";
 import { NAMESPACE } from "../../../../operator-model/world.ts";
 
-function put({ api }: Sandbox, password: string): void {
+function put({ api }: Sandbox, password: string | Buffer): void {
   const data = { password: Buffer.from(password).toString("base64") };
   const metadata = { name: "kv-root", namespace: NAMESPACE };
   const object = { apiVersion: "v1", kind: "Secret", metadata, data };
@@ -41,6 +41,39 @@ describe("root's password", () => {
       assert.equal(sandbox.condition("Ready"), "True", "and the operator is root all the time");
       assert.doesNotMatch(JSON.stringify(sandbox.journal), /first|second/);
       assert.deepEqual(savedPasswords(sandbox), ["second"]);
+    });
+  });
+
+  it("is the text of a Secret that was made from a file, and must be text", async () => {
+    await settled(35, async (sandbox) => {
+      const { world, time } = sandbox;
+      put(sandbox, Buffer.from("café", "latin1"));
+      sandbox.edit({ auth: { rootSecretRef: { name: "kv-root" } } });
+      await time.run(MINUTE);
+      assert.equal(sandbox.condition("Stalled"), "True");
+      put(sandbox, Buffer.from("\ufeffcafé\r\n", "utf16le"));
+      await time.run(2 * MINUTE);
+      assert.deepEqual(world.care, ["root café"]);
+      assert.deepEqual(savedPasswords(sandbox), ["café"]);
+    });
+  });
+
+  it("stays as an earlier release set it, with its newline, until the Secret has another one", async () => {
+    await settled(36, async (sandbox) => {
+      const { api, world, time } = sandbox;
+      const data = { passwords: Buffer.from(JSON.stringify(["old\n"])).toString("base64") };
+      put(sandbox, "old");
+      sandbox.edit({ auth: { rootSecretRef: { name: "kv-root" } } });
+      await time.run(2 * MINUTE);
+      const metadata = { name: "kv-operator-auth", namespace: NAMESPACE };
+      api.store.apply(SECRET, { apiVersion: "v1", kind: "Secret", metadata, data }, "person");
+      world.rootPassword = "old\n";
+      put(sandbox, "old\n");
+      await time.run(2 * MINUTE);
+      assert.equal(world.rootPassword, "old\n");
+      put(sandbox, "new\n");
+      await time.run(2 * MINUTE);
+      assert.equal(world.rootPassword, "new");
     });
   });
 

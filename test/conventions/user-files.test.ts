@@ -1,0 +1,36 @@
+/** Files that users bring are read by src/base/user-file.ts, which knows their encodings and pipes. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { readTree, withoutComments } from "./scan.ts";
+
+/** Folders and files that read only what Quorate, its build or the system wrote. */
+const OWN_FILES: readonly string[] = [
+  "node/boot/boot-disk.ts",
+  "node/cli/offline/archived-log.ts",
+  "node/collectors/",
+  "node/dev/",
+  "node/integrity/",
+  "node/runtime/",
+  "node/storage/",
+  "node/tls/self-signed.ts",
+  "operator/backup/claim.ts",
+  "operator/backup/transfer/restore.ts",
+  "operator/deploy/",
+  "operator/process.ts",
+  "src/api/generate/",
+  "src/backend/",
+];
+
+it("only the reader of users' files reads a file that Quorate did not write", () => {
+  const readers = readTree(["src", "node", "operator"], /\.ts$/)
+    .filter(({ text }) =>
+      /import \{[^}]*\b(readFile|readFileSync|createReadStream)\b|\bfs\.readFile|"node:readline/.test(
+        withoutComments(text),
+      ),
+    )
+    .map(({ path }) => path);
+  assert.deepEqual(
+    readers.filter((path) => !OWN_FILES.some((own) => path.startsWith(own))),
+    ["src/base/user-file.ts"],
+  );
+});
