@@ -115,6 +115,9 @@ const OPTIONS = {
   tail: { type: "string" },
 } as const;
 
+/** What users try here, although it belongs to `quorate ctl`. */
+const CTL_COMMANDS = ["get", "put", "del", "watch", "txn", "lease", "endpoint", "alarm"];
+
 const TIMEOUT_SECONDS = "600";
 const REVISION_DIGITS = 15;
 
@@ -131,18 +134,23 @@ export function helpText(): string {
   ].join("");
 }
 
+function names(usage: string, flag: string): boolean {
+  return new RegExp(`--${flag}(?![a-z-])`).test(usage);
+}
+
+function isSpecific(flag: string): boolean {
+  return Object.values(COMMANDS).some(([usage]) => names(usage, flag));
+}
+
 /** Commands and flags for the completion of shells. A flag that no synopsis names belongs to every command. */
 export function commandWords(): readonly CommandWords[] {
-  const names = (usage: string, flag: string): boolean =>
-    new RegExp(`--${flag}(?![a-z-])`).test(usage);
-  const usages = Object.values(COMMANDS).map(([usage]) => usage);
   const flags = Object.entries(OPTIONS).map(([name, option]) => ({
     name,
     short: "short" in option ? option.short : undefined,
     takesValue: option.type === "string",
     help: "",
   }));
-  const general = flags.filter(({ name }) => !usages.some((usage) => names(usage, name)));
+  const general = flags.filter(({ name }) => !isSpecific(name));
   return [
     { name: "", help: "", flags: general },
     ...Object.entries(COMMANDS).map(([name, [usage]]) => ({
@@ -162,8 +170,12 @@ export function takesMembers(command: string): boolean {
 export function readArguments(args: readonly string[]): Arguments {
   const { values, positionals } = parse(args);
   const [word = "", ...rest] = positionals;
-  if (!Object.hasOwn(COMMANDS, word))
-    throw usageError(`unknown command "${word}": see kubectl quorate --help`);
+  if (!Object.hasOwn(COMMANDS, word)) {
+    const hint = CTL_COMMANDS.includes(word)
+      ? `did you mean kubectl quorate ctl CLUSTER -- ${word}?`
+      : "see kubectl quorate --help";
+    throw usageError(`unknown command "${word}": ${hint}`);
+  }
   const command = word as Command;
   const [usage, least, most] = COMMANDS[command];
   const end = command === "ctl" ? args.indexOf("--") : -1;
@@ -171,6 +183,14 @@ export function readArguments(args: readonly string[]): Arguments {
   const operands = rest.slice(0, rest.length - passed.length);
   if (operands.length < least || operands.length > most)
     throw usageError(`usage: kubectl quorate ${command} ${usage}`);
+  // Such a flag names a member, a backup or a time, and the command would act on another one. -o is also the format.
+  const [foreign] =
+    Object.entries(values).find(
+      ([name, value]) =>
+        typeof value === "string" && name !== "output" && isSpecific(name) && !names(usage, name),
+    ) ?? [];
+  if (foreign !== undefined)
+    throw usageError(`${command} has no --${foreign}; usage: kubectl quorate ${command} ${usage}`);
   return {
     command,
     operands,

@@ -5,7 +5,7 @@ import type { QuorateCluster } from "../api/gen/types.ts";
 import { sleep } from "../base/time.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { Arguments } from "./arguments.ts";
-import { type Session, clusterOf, refOf, usageError } from "./session.ts";
+import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
 
@@ -32,6 +32,8 @@ function follows({ status }: QuorateCluster): boolean {
 
 /** A merge patch removes only what it names. */
 async function setFollowed(session: Session, name: string, to: string): Promise<void> {
+  if (to === name) throw usageError(`${name} cannot follow itself: name the other cluster`);
+  await clusterOf(session, to);
   const others = { endpoints: null, tlsSecretRef: null, serverName: null, userSecretRef: null };
   const follow = { etcd: null, cluster: { clusterRef: { name: to }, ...others } };
   await session.api.mergePatch(QUORATE_CLUSTER, refOf(session, name), { spec: { follow } });
@@ -43,7 +45,7 @@ async function awaitFollowing(session: Session, args: Arguments): Promise<void> 
   const end = time.now() + args.timeoutMs;
   let printed = "";
   while (time.now() < end && !signal.aborted) {
-    const cluster = await clusterOf(session, name);
+    const cluster = await changedCluster(session, name);
     if (follows(cluster)) return;
     const { message = "" } = findCondition(cluster.status?.conditions, "Ready") ?? {};
     if (message !== printed) session.note(message);

@@ -6,14 +6,16 @@ import { FENCE_ANNOTATION, cannotFence, fencedMembers } from "../cluster/plan/fe
 import { KubeError } from "../kube/api.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { Arguments } from "./arguments.ts";
-import { type Session, clusterOf, refOf, usageError } from "./session.ts";
+import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
 
 export async function setFence(session: Session, args: Arguments, fenced: boolean): Promise<void> {
   const [name = "", member = ""] = args.operands;
   const cluster = await clusterOf(session, name);
-  if (fenced && memberOf(cluster, member) === undefined)
+  // The annotation may name a member that is gone.
+  const isStale = !fenced && fencedMembers(cluster.metadata.annotations).includes(member);
+  if (!isStale && memberOf(cluster, member) === undefined)
     throw usageError(`${name} has no member ${member}`);
   await annotate(session, name, member, fenced);
   const done = fenced ? "is fenced: its pod and volume stay" : "serves again";
@@ -29,7 +31,7 @@ async function annotate(
   fenced: boolean,
 ): Promise<void> {
   for (;;) {
-    const { metadata } = await clusterOf(session, name);
+    const { metadata } = await changedCluster(session, name);
     const others = fencedMembers(metadata.annotations).filter((each) => each !== member);
     const names = fenced ? [...others, member] : others;
     const annotations = { [FENCE_ANNOTATION]: names.length === 0 ? null : names.join(",") };
@@ -50,7 +52,7 @@ async function awaitMember(session: Session, args: Arguments, fenced: boolean): 
   const { time, signal } = session;
   const end = time.now() + args.timeoutMs;
   while (time.now() < end && !signal.aborted) {
-    const cluster = await clusterOf(session, name);
+    const cluster = await changedCluster(session, name);
     const { phase, ready } = memberOf(cluster, member) ?? {};
     if (fenced ? phase === "Fenced" : ready === true) return;
     const refusal = fenced ? refusalOf(cluster, member) : null;

@@ -1,4 +1,5 @@
 /** `logs`: prints the members' logs, each line after its pod's name if there are several pods. */
+import { QuorateError } from "../../src/base/errors.ts";
 import { POD } from "../kube/resources.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import { KubeError, type KubeObject, type LogOptions } from "../kube/api.ts";
@@ -17,12 +18,16 @@ export async function showLogs(session: Session, args: Arguments): Promise<void>
     ...(args.tailLines === null ? {} : { tailLines: args.tailLines }),
   };
   const prefixed = pods.length > 1;
+  let failures = 0;
   const one = async (pod: string): Promise<void> => {
     const prefix = prefixed ? `${pod} ` : "";
-    for await (const line of logLines(session, pod, options)) session.out(`${prefix}${line}\n`);
+    for await (const line of logLines(session, pod, options, () => failures++))
+      session.out(`${prefix}${line}\n`);
   };
   if (args.follow) await Promise.all(pods.map(one));
   else for (const pod of pods) await one(pod);
+  if (failures === pods.length)
+    throw new QuorateError("unavailable", "no log could be read to its end");
 }
 
 /** Names of the cluster's pods, ordered by ordinal. */
@@ -39,6 +44,7 @@ export async function* logLines(
   session: Session,
   pod: string,
   options: LogOptions,
+  onFailure: () => void = () => {},
 ): AsyncGenerator<string, void, undefined> {
   const decoder = new TextDecoder();
   let rest = "";
@@ -51,6 +57,7 @@ export async function* logLines(
   } catch (thrown) {
     if (session.signal.aborted) return;
     if (!(thrown instanceof KubeError)) throw thrown;
+    onFailure();
     yield `(${thrown.message})`;
   }
   if (rest !== "") yield rest;

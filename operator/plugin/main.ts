@@ -2,6 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { constants } from "node:os";
 import { QuorateError } from "../../src/base/errors.ts";
+import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { systemTime } from "../base/time.ts";
 import { helpText, readArguments } from "./arguments.ts";
@@ -15,8 +16,8 @@ const words = process.argv.slice(2);
 const end = words.indexOf("--");
 /** Without the arguments that `ctl` passes on. */
 const own = end < 0 ? words : words.slice(0, end);
-if (words.length === 0 || own.includes("--help") || own.includes("-h"))
-  process.stdout.write(helpText());
+if (words.length === 0 || words[0] === "help" || own.includes("--help") || own.includes("-h"))
+  process.stdout.write(fitText(helpText(), columnsOf(process.stdout)));
 else if (own.includes("--version")) process.stdout.write(`kubectl-quorate ${QUORATE_VERSION}\n`);
 else await main();
 
@@ -34,6 +35,7 @@ async function main(): Promise<void> {
       time: systemTime,
       signal: stop.signal,
       out: (text: string): void => void process.stdout.write(text),
+      columns: columnsOf(process.stdout),
       note: (line: string): void => void process.stderr.write(`${line}\n`),
       endAs,
       writeFile,

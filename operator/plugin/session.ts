@@ -13,6 +13,8 @@ export interface Session {
   readonly signal: AbortSignal;
   /** Writes the result to standard output. */
   readonly out: (text: string) => void;
+  /** The width of standard output; null if it is not a terminal. */
+  readonly columns: number | null;
   /** Writes progress to standard error. */
   readonly note: (line: string) => void;
   /** Ends the process with this exit code, or by this signal. */
@@ -33,5 +35,12 @@ export async function clusterOf(session: Session, name: string): Promise<Quorate
   const found = await session.api.get<QuorateCluster>(QUORATE_CLUSTER, refOf(session, name));
   if (found === null)
     throw usageError(`there is no QuorateCluster ${name} in the namespace ${session.namespace}`);
+  return found;
+}
+
+/** For a command that has changed the cluster and waits for the effect: a missing cluster is no usage error anymore. */
+export async function changedCluster(session: Session, name: string): Promise<QuorateCluster> {
+  const found = await session.api.get<QuorateCluster>(QUORATE_CLUSTER, refOf(session, name));
+  if (found === null) throw new QuorateError("aborted", `QuorateCluster ${name} was deleted`);
   return found;
 }

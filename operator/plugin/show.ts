@@ -1,4 +1,5 @@
 /** `status` and `members`: print what the operator wrote into the status of clusters. */
+import { fitText } from "../../src/base/terminal-text.ts";
 import type { Condition, MemberStatus, OperationStatus, QuorateCluster } from "../api/gen/types.ts";
 import { OPERATION_DOCS } from "../api/reasons.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
@@ -18,7 +19,7 @@ export async function showStatus(session: Session, args: Arguments): Promise<voi
   session.out(
     args.json
       ? json(cluster)
-      : describeCluster(cluster, await operatorOf(session, cluster), session.time.wall()),
+      : describeCluster(session, cluster, await operatorOf(session, cluster)),
   );
 }
 
@@ -27,7 +28,7 @@ export async function showMembers(session: Session, args: Arguments): Promise<vo
   const members = cluster.status?.members ?? [];
   const operator = await operatorOf(session, cluster);
   if (operator.isAbsent) session.note(`operator: ${operator.text}`);
-  session.out(args.json ? json(members) : memberTable(members));
+  session.out(args.json ? json(members) : memberTable(members, session.columns));
 }
 
 async function listClusters(session: Session, args: Arguments): Promise<void> {
@@ -59,7 +60,9 @@ async function listClusters(session: Session, args: Arguments): Promise<void> {
     ];
     return args.allNamespaces ? [metadata.namespace ?? "", ...cells] : cells;
   });
-  session.out(columns(args.allNamespaces ? ["NAMESPACE", ...titles] : titles, rows));
+  session.out(
+    columns(args.allNamespaces ? ["NAMESPACE", ...titles] : titles, rows, session.columns),
+  );
 }
 
 /** The state of a cluster in a word or two. */
@@ -76,7 +79,12 @@ function headline({ metadata, spec, status }: QuorateCluster, isOutdated: boolea
   return ready?.reason ?? "Unknown";
 }
 
-function describeCluster(cluster: QuorateCluster, operator: OperatorState, now: number): string {
+function describeCluster(
+  session: Session,
+  cluster: QuorateCluster,
+  operator: OperatorState,
+): string {
+  const now = session.time.wall();
   const { metadata, spec, status } = cluster;
   const { operation, backup, alarms = [] } = status ?? {};
   const quota = status?.dbQuota === undefined ? "" : ` of ${sizeText(status.dbQuota, "")}`;
@@ -113,9 +121,11 @@ function describeCluster(cluster: QuorateCluster, operator: OperatorState, now: 
     message ?? "",
   ]);
   return [
-    ...rows.map(([title, text]) => `${title.padEnd(10)} ${text.trim()}\n`),
-    `\n${columns(["CONDITION", "STATUS", "REASON", "MESSAGE"], conditions)}`,
-    `\n${memberTable(status?.members ?? [])}`,
+    ...rows.map(([title, text]) =>
+      fitText(`${title.padEnd(10)} ${text.trim()}\n`, session.columns),
+    ),
+    `\n${columns(["CONDITION", "STATUS", "REASON", "MESSAGE"], conditions, session.columns)}`,
+    `\n${memberTable(status?.members ?? [], session.columns)}`,
   ].join("");
 }
 
@@ -136,7 +146,7 @@ function versionText({ status }: QuorateCluster): string {
   return version === targetVersion ? version : `${version}, updating to ${targetVersion}`;
 }
 
-function memberTable(members: readonly MemberStatus[]): string {
+function memberTable(members: readonly MemberStatus[], width: number | null): string {
   // The status has the ends of the logs only while there is no leader.
   const hasLogs = members.some(({ raftIndex }) => raftIndex !== undefined);
   const titles = [
@@ -163,7 +173,7 @@ function memberTable(members: readonly MemberStatus[]): string {
     member.zone ?? "",
     member.reason ?? "",
   ]);
-  return columns(titles, rows);
+  return columns(titles, rows, width);
 }
 
 function logText({ raftTerm, raftIndex }: MemberStatus): string {

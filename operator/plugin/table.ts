@@ -1,14 +1,25 @@
 /** Formats text for terminals like kubectl. */
+import { fitTable } from "../../src/base/terminal-text.ts";
 
-/** A table with three spaces between columns, and one line for each row. Without rows: the titles alone. */
-export function columns(titles: readonly string[], rows: readonly (readonly string[])[]): string {
-  const lines = [
-    titles,
-    ...rows.map((row) => row.map((cell) => cell.replaceAll(/\s*\n\s*/g, " "))),
-  ];
+const GAP = "   ";
+
+/** One line for each row, unless that is wider than the terminal; `width` is null for a pipe. Without rows: the titles alone. */
+export function columns(
+  titles: readonly string[],
+  rows: readonly (readonly string[])[],
+  width: number | null,
+): string {
+  const flat = rows.map((row) => row.map((cell) => cell.replaceAll(/\s*\n\s*/g, " ")));
+  return fitTable(titles, flat, width, GAP.length)
+    .map(({ head, body }) => aligned([...head, ...body]))
+    .join("\n");
+}
+
+function aligned(lines: readonly (readonly string[])[]): string {
+  const [titles = []] = lines;
   const widths = titles.map((_, at) => Math.max(...lines.map((line) => line[at]?.length ?? 0)));
   return lines
-    .map((line) => line.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join("   "))
+    .map((line) => line.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(GAP))
     .map((line) => `${line.trimEnd()}\n`)
     .join("");
 }

@@ -18,6 +18,7 @@ describe("kubectl quorate demote", () => {
   it("names the other cluster in the spec, and waits until this one follows it", async () => {
     const endpoints = ["http://10.0.0.1:2379"];
     await stage.addCluster("kv", { follow: { etcd: { endpoints } } }, { conditions: [FROZEN] });
+    await stage.addCluster("west");
     const running = stage.run("demote", "kv", "--to", "west");
     while (!stage.noted.includes("not yet")) await new Promise((resolve) => setTimeout(resolve, 5));
     assert.deepEqual(await followed(), { cluster: { clusterRef: { name: "west" } } });

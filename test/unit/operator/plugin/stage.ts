@@ -73,6 +73,8 @@ export class Stage {
   readonly printed: string[] = [];
   readonly noted: string[] = [];
   readonly files: Map<string, Uint8Array> = new Map();
+  /** The width of the terminal; null for a pipe. */
+  columns: number | null = null;
   readonly #time: Time = { ...systemTime, wall: () => NOW };
 
   constructor() {
@@ -107,6 +109,7 @@ export class Stage {
       time: this.#time,
       signal: new AbortController().signal,
       out: (text: string): void => void this.printed.push(text),
+      columns: this.columns,
       note: (line: string): void => void this.noted.push(line),
       endAs: (): void => {},
       writeFile: (path: string, bytes: Uint8Array): Promise<void> => {

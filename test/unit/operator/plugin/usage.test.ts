@@ -1,0 +1,83 @@
+/** A command of the plugin that reports a usage error has changed nothing, and one that did nothing fails. */
+import assert from "node:assert/strict";
+import { beforeEach, describe, it } from "node:test";
+import { KubeError } from "../../../../operator/kube/api.ts";
+import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
+import { commandWords } from "../../../../operator/plugin/arguments.ts";
+import { NAMESPACE, Stage } from "./stage.ts";
+
+const FROZEN = { type: "Ready", status: "False", reason: "Frozen", message: "not yet" };
+
+describe("usage errors of kubectl quorate", () => {
+  let stage: Stage;
+  beforeEach(async () => {
+    stage = new Stage();
+    await stage.addCluster("kv", {}, { conditions: [FROZEN] });
+  });
+
+  /** Rises with each change of any object. */
+  const version = async (): Promise<string> =>
+    (await stage.admin.list(QUORATE_CLUSTER, { namespace: NAMESPACE })).resourceVersion;
+
+  it("come before any change, in every command", async () => {
+    const names = commandWords().flatMap(({ name }) => (name === "" ? [] : [name]));
+    const wrong = ["absent", "absent kv-1", "kv --bogus", "kv kv-1 --timeout=soon"];
+    const lines = [
+      ...names.flatMap((name) => wrong.map((rest) => `${name} ${rest}`)),
+      "backup kv",
+      "restore kv --backup=b",
+      "restore kv --revision=5 --acknowledge-data-loss",
+      "recover kv --survivor=kv-1",
+      "recover kv --survivor=kv-1 --backup=b --acknowledge-data-loss",
+      "move-leader kv --to=kv-0",
+      "demote kv --to=absent",
+      "demote kv --to=kv",
+      "fence kv kv-7",
+      "unfence kv kv-7",
+    ];
+    const before = await version();
+    for (const line of lines) {
+      const words = [...line.split(" "), "--no-wait"];
+      await assert.rejects(stage.run(...words), { code: "configuration" }, line);
+      assert.deepEqual([await version(), stage.files.size], [before, 0], line);
+    }
+  });
+
+  it("a cluster that is deleted after the change is a failure, and no usage error", async () => {
+    await stage.addCluster("west");
+    const running = stage.run("demote", "kv", "--to=west");
+    while (!stage.noted.includes("not yet")) await new Promise(setImmediate);
+    await stage.admin.delete(QUORATE_CLUSTER, { namespace: NAMESPACE, name: "kv" });
+    await assert.rejects(running, { code: "aborted", message: "QuorateCluster kv was deleted" });
+  });
+
+  it("logs fails if it can read no log", async () => {
+    stage.fake.faults.plan({
+      on: { manager: "kubectl-quorate", verb: "logs" },
+      error: new KubeError("notFound", 'pods "kv-7" not found'),
+    });
+    await assert.rejects(stage.run("logs", "kv", "kv-7"), /no log could be read/);
+  });
+
+  it("a command of etcdctl gets the hint to use ctl", async () => {
+    await assert.rejects(stage.run("put", "a", "b"), /kubectl quorate ctl CLUSTER -- put/);
+  });
+});
+
+describe("kubectl quorate on a narrow terminal", () => {
+  it("fits its tables, and keeps every word", async () => {
+    const stage = new Stage();
+    await stage.addCluster();
+    for (const words of [["status"], ["status", "kv"], ["members", "kv"]]) {
+      stage.columns = null;
+      const piped = await stage.run(...words);
+      stage.columns = 60;
+      const fitted = await stage.run(...words);
+      assert.deepEqual(
+        fitted.split("\n").filter(({ length }) => length > 60),
+        [],
+      );
+      assert.deepEqual(new Set(fitted.split(/\s+/)), new Set(piped.split(/\s+/)));
+    }
+  });
+});
