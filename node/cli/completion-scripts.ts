@@ -1,4 +1,5 @@
 /** The scripts by which shells complete `quorate`. At each Tab they run `quorate completion next` with the words so far. */
+import { needsNpx, shellWord } from "./greeting.ts";
 
 const BASH = `# Load it in ~/.bashrc: source <(quorate completion bash)
 _quorate() {
@@ -52,7 +53,17 @@ complete -c quorate -f -a '(__quorate_complete)'
 
 export const SCRIPTS: Readonly<Record<string, string>> = { bash: BASH, zsh: ZSH, fish: FISH };
 
+/** A shell completes only a command that it can run, so this defines `quorate` where it is missing. That is faster than npx too. */
+function definitionFor(shell: string): string {
+  const program = [process.execPath, process.argv[1] ?? ""].map(shellWord).join(" ");
+  return shell === "fish"
+    ? `if not type -q quorate; function quorate; ${program} $argv; end; end\n`
+    : `command -v quorate >/dev/null || quorate() { ${program} "$@"; }\n`;
+}
+
 /** Null if there is none for this shell. */
 export function scriptOf(shell: string): string | null {
-  return (Object.hasOwn(SCRIPTS, shell) ? SCRIPTS[shell] : undefined) ?? null;
+  const script = Object.hasOwn(SCRIPTS, shell) ? SCRIPTS[shell] : undefined;
+  if (script === undefined) return null;
+  return needsNpx() ? script + definitionFor(shell) : script;
 }

@@ -30,12 +30,16 @@ function exampleText(url: string, flags: readonly string[]): string {
 /** TypeScript sources run only in a checkout, where `npx quorate` works. */
 const IN_CHECKOUT = import.meta.url.endsWith(".ts");
 
-/** A shell command that runs this program with these arguments. */
-export function commandLine(args: readonly string[]): string {
-  const isNpx = IN_CHECKOUT || process.env["npm_command"] === "exec";
-  return [isNpx ? "npx quorate" : "quorate", ...args.map(shellWord)].join(" ");
+/** Whether the program is not on the user's PATH. */
+export function needsNpx(): boolean {
+  return IN_CHECKOUT || process.env["npm_command"] === "exec";
 }
 
-function shellWord(text: string): string {
+/** A shell command that runs this program with these arguments. */
+export function commandLine(args: readonly string[]): string {
+  return [needsNpx() ? "npx quorate" : "quorate", ...args.map(shellWord)].join(" ");
+}
+
+export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -49,6 +49,23 @@ describe("completion", () => {
       }
     });
 
+  for (const [shell, { start, load }] of Object.entries(SHELLS))
+    it(`${shell} completes and runs quorate in a checkout, where it is not on the PATH`, async () => {
+      const program = `"${join(folder, "quorate")}"`;
+      const line = `"${tool(shell)}" ${start.replace(/^\S+ /, "")}`;
+      const terminal = new Terminal(line, { ...environment, PATH: "/usr/bin:/bin" });
+      try {
+        terminal.type(`${load.replace("quorate", program)}; echo load""ed\r`);
+        await terminal.shows("loaded");
+        terminal.type("quorate ctl versi\t");
+        await terminal.shows("on");
+        terminal.type("\r");
+        await terminal.shows("API version");
+      } finally {
+        await terminal.close();
+      }
+    });
+
   it("kubectl asks for the commands of the plugin", async () => {
     const { stdout } = await run([tool("kubectl"), "__complete", "quorate", "def"], {
       env: environment,
