@@ -1,5 +1,6 @@
 /** The process of `quorate-operator archive`. */
 import { Counter, Gauge, Registry, collectDefaultMetrics } from "prom-client";
+import { columnsOf, fitText } from "../src/base/terminal-text.ts";
 import { systemTime } from "./base/time.ts";
 import { openLog } from "./base/logger.ts";
 import { archiveHelp, isOneTime, openAgent, runArchive } from "./backup/archive/commands.ts";
@@ -15,7 +16,7 @@ const STOP_MS_MAX = 20_000;
 export async function main(args: readonly string[]): Promise<void> {
   const [command = "--help", ...rest] = args;
   if (args.includes("--help") || args.includes("-h") || command === "help") {
-    process.stdout.write(archiveHelp());
+    process.stdout.write(fitText(archiveHelp(), columnsOf(process.stdout)));
     return;
   }
   const abort = new AbortController();
@@ -23,12 +24,16 @@ export async function main(args: readonly string[]): Promise<void> {
   for (const name of ["SIGINT", "SIGTERM"] as const)
     process.once(name, () => abort.abort(new Error(`received ${name}`)));
   const code = isOneTime(command)
-    ? await runArchive(args, {
-        print: (line) => void process.stdout.write(`${line}\n`),
-        log: (line) => void process.stderr.write(`${line}\n`),
-        signal: abort.signal,
-        now: () => Date.now(),
-      })
+    ? await runArchive(
+        args,
+        {
+          print: (line) => void process.stdout.write(`${line}\n`),
+          log: (line) => void process.stderr.write(`${line}\n`),
+          signal: abort.signal,
+          now: () => Date.now(),
+        },
+        columnsOf(process.stdout) !== null,
+      )
     : await serve(rest, abort.signal);
   process.exit(code);
 }

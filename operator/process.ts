@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { QuorateError } from "../src/base/errors.ts";
 import type { Logger } from "../src/base/ports.ts";
 import { Prng } from "../src/base/prng.ts";
+import { columnsOf, fitText } from "../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../src/base/version.ts";
 import {
   type OperatorConfig,
@@ -25,8 +26,8 @@ const EXIT_USAGE = 2;
 const STOP_MS_MAX = 20_000;
 
 export async function main(args: readonly string[]): Promise<void> {
-  if (args.includes("--help") || args.includes("-h")) {
-    process.stdout.write(helpText());
+  if (args[0] === "help" || args.includes("--help") || args.includes("-h")) {
+    process.stdout.write(fitText(helpText(), columnsOf(process.stdout)));
     return;
   }
   if (args.includes("--version")) {

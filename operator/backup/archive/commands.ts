@@ -22,6 +22,7 @@ import { Bases } from "./bases.ts";
 import { fetchArchive } from "./fetch.ts";
 import { clusterIdOf, findSpans } from "./find-restore.ts";
 import { archiveFolder } from "./layout.ts";
+import { outcomeText } from "./outcome-text.ts";
 import { proveArchive } from "./prove.ts";
 import { ArchiveState, type ArchiveStatus } from "./state.ts";
 import { Upkeep } from "./upkeep.ts";
@@ -67,8 +68,9 @@ Which archive:
   --path=FOLDER               folder of all archives in the store
   --cluster=NAME              name of the cluster
   --cluster-id=ID             status, fetch, extract: only this cluster and those that it has replaced
-  --store=s3|gcs|azure|claim  kind of the store (s3)
-  --claim-root=DIR            with --store=claim: a directory
+  --store-dir=DIR             the store is this existing directory
+  --store=s3|gcs|azure|claim  kind of any other store (s3)
+  --claim-root=DIR            with --store=claim: where a Kubernetes volume is mounted
   --s3-bucket, --s3-region, --s3-endpoint, --s3-path-style, --s3-ca-file
                               credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or those of the machine
   --gcs-bucket, --gcs-key-file
@@ -98,8 +100,15 @@ Other:
 `;
 }
 
-/** Runs a one-time command. Resolves with the exit code: 0, 1, or 2 if a retry cannot help. `args`: those after "archive". */
-export async function runArchive(args: readonly string[], io: TransferIo): Promise<number> {
+/**
+ * Runs a one-time command. Resolves with the exit code: 0, 1, or 2 if a retry cannot help. `args`: those after "archive". The
+ * result is JSON unless it is printed to a terminal.
+ */
+export async function runArchive(
+  args: readonly string[],
+  io: TransferIo,
+  isTerminal = false,
+): Promise<number> {
   const [name = "", ...rest] = args;
   let resultFile: string | null = null;
   let outcome: Outcome;
@@ -112,9 +121,9 @@ export async function runArchive(args: readonly string[], io: TransferIo): Promi
   }
   if (outcome === null) return 0;
   const text = "kind" in outcome ? encodeResult(outcome) : JSON.stringify(outcome);
-  // The output of this command is for another one.
-  if (name === "extract" && "message" in outcome) io.log(outcome.message);
-  else io.print(text);
+  // The output of extract is for another command.
+  if ("message" in outcome && (isTerminal || name === "extract")) io.log(outcome.message);
+  else io.print(isTerminal ? outcomeText(outcome) : text);
   if (resultFile !== null) writeFileSync(resultFile, text);
   return "kind" in outcome ? exitCodeOf(outcome, "archive") : 0;
 }
@@ -242,15 +251,15 @@ async function fetch({ options, archive, io }: Call): Promise<Outcome> {
 }
 
 async function extract({ options, archive, io }: Call): Promise<null> {
+  const wanted = {
+    archive,
+    target: restoreTargetOf(options),
+    clusterId: clusterIdOf(options),
+    ...io,
+  };
   const parent = options.text("dir") ?? tmpdir();
   const folder = await mkdtemp(join(parent, "extract-"));
   try {
-    const wanted = {
-      archive,
-      target: restoreTargetOf(options),
-      clusterId: clusterIdOf(options),
-      ...io,
-    };
     const { base, log } = await fetchArchive(wanted, join(folder, "archive"));
     const flags = (["prefix", "to-time", "to-revision"] as const).flatMap((name) => {
       const text = options.text(name);

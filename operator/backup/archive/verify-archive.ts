@@ -13,7 +13,7 @@ import { gapsBetween } from "./state.ts";
 /** In a message. */
 const PROBLEMS_MAX = 10;
 
-/** Rejects with "SnapshotDamaged", naming what is damaged, after everything was read. */
+/** Rejects with "SnapshotDamaged", naming what is damaged, after everything was read; with "NotFound" if nothing is stored. */
 export async function verifyArchive(
   archive: ArchiveStore,
   signal: AbortSignal,
@@ -55,6 +55,11 @@ export async function verifyArchive(
     const text = [...problems.slice(0, PROBLEMS_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
     throw new TransferError("SnapshotDamaged", text.join("; "));
   }
+  if (bases + segments === 0)
+    throw new TransferError(
+      "NotFound",
+      `there is no archive in ${archive.objects.uri(archive.folder)}: check --cluster and --path`,
+    );
   const gaps = gapsBetween(await restorableSpans(archive, histories, signal));
   return { kind: "archiveVerify", segments, bases, bytes, gaps };
 }

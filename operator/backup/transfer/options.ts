@@ -18,6 +18,7 @@ const TEXTS = [
   "result",
   "deadline-seconds",
   "store",
+  "store-dir",
   "claim-root",
   "s3-bucket",
   "s3-region",
@@ -201,6 +202,16 @@ function trimCredentials(): void {
 }
 
 async function openPlainStore(options: TransferOptions): Promise<ObjectStore> {
+  const directory = options.text("store-dir");
+  if (directory !== null) {
+    if (options.text("store") !== null)
+      misconfigured("--store-dir and --store exclude each other: leave one out");
+    return new ClaimStore(directory);
+  }
+  if (options.text("store") === null && options.text("s3-bucket") === null)
+    misconfigured(
+      "--s3-bucket is missing: name a bucket, a directory with --store-dir, or another --store",
+    );
   switch (options.choice("store", ["s3", "gcs", "azure", "claim"], "s3")) {
     case "s3":
       return await openS3(s3Settings(options));

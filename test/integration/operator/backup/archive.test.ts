@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
+import { Terminal } from "../../../support/terminal.ts";
 import { runArchive } from "../../../../operator/backup/archive/commands.ts";
 import { runTransfer } from "../../../../operator/backup/transfer/transfer.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
@@ -30,7 +32,7 @@ describe("an archive", () => {
     const printed: string[] = [];
     const lines: string[] = [];
     const [command = "", ...rest] = name.split(" ");
-    const common = ["--store=claim", `--claim-root=${root}`, ...rest];
+    const common = [`--store-dir=${root}`, ...rest];
     const code = await runArchive([command, ...common, ...flags], {
       print: (line) => printed.push(line),
       log: (line) => lines.push(line),
@@ -94,6 +96,46 @@ describe("an archive", () => {
         provedAt: null,
         problem: null,
       });
+    });
+
+    it("is described in sentences on a terminal", async () => {
+      const main = fileURLToPath(new URL("../../../../operator/main.ts", import.meta.url));
+      const line = (name: string): string =>
+        `"${process.execPath}" "${main}" archive ${name} --store-dir=${root} --cluster=two`;
+      const terminal = new Terminal(`${line("status")} && ${line("verify")} 2>/dev/null`);
+      assert.equal((await terminal.end()).code, 0);
+      assert.deepEqual(terminal.screen.slice(0, 3), [
+        `Restorable from 2026-12-19T12:00:10Z to 2026-12-19T12:01:40Z, revision ${revisions[6]}.`,
+        "Never proved.",
+        "Nothing is damaged. Snapshots: 2. Segments of the log: 6.",
+      ]);
+    });
+
+    it("is not verified under a misspelled name", async () => {
+      const { code, result } = await archive("verify --cluster=tow");
+      assert.deepEqual([code, result["reason"]], [1, "NotFound"]);
+    });
+
+    it("stays as it is after a usage error of any command", async () => {
+      const files = (): string[] =>
+        readdirSync(root, { recursive: true, encoding: "utf8" }).toSorted();
+      const stored = files();
+      const dir = `--dir=${join(root, "never")}`;
+      for (const line of [
+        ...["status", "verify", "fetch", "extract", "prove"].flatMap((name) =>
+          ["--bogus", "--store=s3", "--deadline-seconds=soon", "--cluster="].map(
+            (flag) => `${name} ${flag}`,
+          ),
+        ),
+        "fetch --to-time=noon",
+        "extract --to-time=noon",
+        "prove",
+        "restore",
+      ]) {
+        const [name = "", ...flags] = line.split(" ");
+        assert.equal((await archive(`${name} --cluster=two`, dir, ...flags)).code, 2, line);
+        assert.deepEqual(files(), stored, line);
+      }
     });
 
     it("is restored from the last snapshot before the target, with the log after it", async () => {
