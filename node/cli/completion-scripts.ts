@@ -53,7 +53,7 @@ complete -c quorate -f -a '(__quorate_complete)'
 
 export const SCRIPTS: Readonly<Record<string, string>> = { bash: BASH, zsh: ZSH, fish: FISH };
 
-/** A shell completes only a command that it can run, so this defines `quorate` where it is missing. That is faster than npx too. */
+/** A shell completes only a command that it can run, so this defines `quorate` where it is missing. */
 function definitionFor(shell: string): string {
   const program = [process.execPath, process.argv[1] ?? ""].map(shellWord).join(" ");
   return shell === "fish"
