@@ -267,7 +267,9 @@ export class MemberAdmin implements Admin {
     const { tls, members } = this.#access;
     return new Client({
       endpoints: members.map(({ client }) => client),
-      ...(tls === null ? {} : { tls: { ...tls, serverName: tls.serverNames } }),
+      ...(tls === null
+        ? {}
+        : { tls: { ca: tls.ca, cert: tls.cert, key: tls.key, serverName: tls.serverNames } }),
       ...(password === null ? {} : { user: { name: "root", password } }),
       // The members are in the same Kubernetes cluster.
       useHttpsProxy: false,

@@ -1,5 +1,6 @@
 /** Keys, values and ranges in the form that callers use. */
 import { EMPTY, fromKey, prefixEnd, toKey } from "../base/bytes.ts";
+import { type Rule, check, isByteArray, isRecord, object, optional, rule } from "./check.ts";
 
 /** Bytes, or a string that is encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
@@ -19,19 +20,36 @@ export interface WireRange {
   readonly rangeEnd: Uint8Array;
 }
 
+export const BYTES: Rule<Bytes> = rule(
+  "a string or a Uint8Array",
+  (value) => typeof value === "string" || isByteArray(value),
+);
+
+/** The range of a read, which ignores other fields unless they are meant as bounds. */
+export const RANGE: Rule<KeyRange> = rangeRule((name) =>
+  /^(from|end|to|until|rangeEnd)$/.test(name),
+);
+
+/** A range that decides what is written or deleted. With a misspelled `end`, it would reach to the last key. */
+export const EXACT_RANGE: Rule<KeyRange> = rangeRule(() => true);
+
+const VIEW = rule<Uint8Array>("a Uint8Array", (value) => ArrayBuffer.isView(value));
+
 const ZERO = new Uint8Array(1);
 
 export function toBytes(value: Bytes): Uint8Array {
+  check("value", value, BYTES);
   return typeof value === "string" ? Buffer.from(value) : value;
 }
 
 /** Decodes UTF-8. Invalid bytes become U+FFFD. */
 export function toText(bytes: Uint8Array): string {
+  check("bytes", bytes, VIEW);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString();
 }
 
 export function toWireRange(range: KeyRange): WireRange {
-  if (typeof range === "string" || range instanceof Uint8Array)
+  if (typeof range === "string" || isByteArray(range))
     return { key: toBytes(range), rangeEnd: EMPTY };
   if ("prefix" in range) {
     const key = toBytes(range.prefix);
@@ -47,6 +65,22 @@ export function keyAfter(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
+}
+
+function rangeRule(matters: (name: string) => boolean): Rule<KeyRange> {
+  const prefix = object<Extract<KeyRange, { prefix: Bytes }>>({ prefix: BYTES }, matters);
+  const bounds = object<Extract<KeyRange, { from: Bytes }>>(
+    { from: BYTES, end: optional(BYTES) },
+    matters,
+  );
+  const key = rule(
+    "a string, a Uint8Array, { prefix } or { from, end }",
+    (value) => BYTES(value) === null,
+  );
+  return (value) => {
+    if (isRecord(value) && "prefix" in value) return prefix(value);
+    return isRecord(value) && "from" in value ? bounds(value) : key(value);
+  };
 }
 
 function endOfPrefix(prefix: Uint8Array): Uint8Array {

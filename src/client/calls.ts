@@ -10,6 +10,18 @@ import { API_ERRORS } from "../api/api-errors.ts";
 import { Auth } from "../api/gen/methods.ts";
 import type { MethodSpec } from "../api/method.ts";
 import { assert } from "../base/assert.ts";
+import {
+  BOOLEAN,
+  type Fields,
+  MILLISECONDS,
+  type Rule,
+  SIGNAL,
+  STRING,
+  exactly,
+  nullable,
+  object,
+  optional,
+} from "./check.ts";
 import type { Endpoint } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { ClientError, CompactedError, abortedError, codeOfStatus } from "./error.ts";
@@ -33,6 +45,23 @@ const HEALTH_CHECK_AT = 1 / 3;
 export interface MemberCallOptions extends CallOptions {
   /** The member to call: one of the client's endpoints or another address. The default is any member. */
   readonly endpoint?: string | undefined;
+}
+
+/** What a program may pass to all its calls, reads and writes alike. None of it changes what is written. */
+export type SharedOptions = MemberCallOptions & { readonly serializable?: boolean | undefined };
+
+export const SHARED_FIELDS: Fields<SharedOptions> = {
+  signal: optional(SIGNAL),
+  timeoutMs: nullable(MILLISECONDS),
+  attemptTimeoutMs: nullable(MILLISECONDS),
+  endpoint: optional(STRING),
+  serializable: nullable(BOOLEAN),
+};
+export const READ_OPTIONS: Rule<SharedOptions> = object(SHARED_FIELDS);
+export const WRITE_OPTIONS: Rule<SharedOptions> = exactly(SHARED_FIELDS);
+
+export function optionsOf(kind: CallKind): Rule<SharedOptions> {
+  return kind === "write" ? WRITE_OPTIONS : READ_OPTIONS;
 }
 
 export interface StreamHandlers<Response> {

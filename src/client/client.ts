@@ -4,7 +4,25 @@
  */
 import { Auth } from "./auth.ts";
 import type { KeyRange } from "./bytes.ts";
-import { type CallDefaults, Calls, type MemberCallOptions } from "./calls.ts";
+import { type CallDefaults, Calls, type MemberCallOptions, optionsOf } from "./calls.ts";
+import {
+  BOOLEAN,
+  FUNCTION,
+  MILLISECONDS,
+  type Rule,
+  STRING,
+  arrayOf,
+  check,
+  exactly,
+  isObject,
+  isByteArray,
+  isRecord,
+  nullable,
+  object,
+  oneOf,
+  optional,
+  rule,
+} from "./check.ts";
 import { Cluster } from "./cluster.ts";
 import { Election, type ElectionOptions } from "./election.ts";
 import type { EndpointSettings } from "./endpoint.ts";
@@ -18,7 +36,7 @@ import { Maintenance } from "./maintenance.ts";
 import type { MethodSpec } from "../api/method.ts";
 import type { CallKind } from "./retry.ts";
 import type { CallOptions } from "./time.ts";
-import { type TlsOptions, readCredentials } from "./tls.ts";
+import { type Pem, type TlsOptions, readCredentials } from "./tls.ts";
 import type { UserPassword } from "./token.ts";
 import { Watch, type WatchOptions } from "./watch.ts";
 
@@ -77,6 +95,67 @@ export interface ClientOptions {
   readonly attemptTimeoutMs?: number | undefined;
 }
 
+const ENDPOINT_LIST = arrayOf(STRING);
+const ENDPOINTS: Rule<readonly string[]> = (value) =>
+  ENDPOINT_LIST(value instanceof Set ? [...value] : value);
+
+const PEM_CONTENT = rule<Pem>(
+  "PEM text, a Uint8Array or { file }",
+  (value) => typeof value === "string" || isByteArray(value),
+);
+const PEM_FILE = exactly<Extract<Pem, { file: string }>>({
+  file: rule("a path", (value) => typeof value === "string" || value instanceof URL),
+});
+const PEM: Rule<Pem | undefined> = optional((value) =>
+  isRecord(value) ? PEM_FILE(value) : PEM_CONTENT(value),
+);
+
+/** OpenSSL takes any other text, such as a path, for an empty list of CAs. */
+const CA_TEXT: Rule<unknown> = (value) =>
+  typeof value === "string" && value !== "" && !value.includes("-----BEGIN")
+    ? " is not PEM text: for a path, use { file }"
+    : null;
+
+const TLS_OPTIONS = exactly<TlsOptions>({
+  ca: (value) => PEM(value) ?? CA_TEXT(value),
+  cert: PEM,
+  key: PEM,
+  serverName: optional((value) => (Array.isArray(value) ? arrayOf(STRING)(value) : STRING(value))),
+  insecureSkipVerify: nullable(
+    rule("true or false", (value) => typeof value === "boolean" || value === 0),
+  ),
+});
+
+/** `true` means the same as `{}`. */
+const TLS: Rule<TlsOptions | undefined> = nullable((value) =>
+  value === true ? null : TLS_OPTIONS(value),
+);
+
+/** What other clients call credentials, TLS settings and a prefix for all keys. */
+const SENSITIVE =
+  /user|pass|pwd|auth|login|cred|token|jwt|secret|tls|ssl|secur|cert|^ca(file)?$|key|servername|prefix|namespace/i;
+
+/** A program may pass its whole configuration. So only those unknown fields are rejected that must not be dropped. */
+const CLIENT_OPTIONS = object<ClientOptions>(
+  {
+    endpoints: ENDPOINTS,
+    tls: TLS,
+    user: nullable(object<UserPassword>({ name: STRING, password: STRING })),
+    token: nullable(STRING),
+    timeoutMs: nullable(MILLISECONDS),
+    attemptTimeoutMs: nullable(MILLISECONDS),
+    useHttpsProxy: nullable(BOOLEAN),
+  },
+  (name, value) =>
+    [name, ...(isRecord(value) ? Object.keys(value) : [])].some((each) => SENSITIVE.test(each)),
+);
+
+const METHOD = object<
+  Pick<MethodSpec<never, unknown>, "path" | "encodeRequest" | "decodeResponse">
+>({ path: STRING, encodeRequest: FUNCTION, decodeResponse: FUNCTION });
+const REQUEST = rule<unknown>("an object", isObject);
+const KIND = oneOf<CallKind>({ read: true, local: true, write: true });
+
 const TIMEOUT_MS = 10_000;
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const PROBE_SHARE = 1 / 3;
@@ -99,6 +178,7 @@ export class Client implements AsyncDisposable {
 
   /** Starts to connect. Throws a "configuration" error for invalid options. */
   constructor(options: ClientOptions) {
+    check("options", options, CLIENT_OPTIONS, "configuration");
     this.#defaults = {
       timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
       attemptTimeoutMs: options.attemptTimeoutMs ?? ATTEMPT_TIMEOUT_MS,
@@ -114,7 +194,7 @@ export class Client implements AsyncDisposable {
     this.#useHttpsProxy = options.useHttpsProxy ?? true;
     this.#endpoints = new Endpoints(options.endpoints, this.#settings());
     const { user = null, token } = options;
-    const identity = token === undefined ? user : { token };
+    const identity = token ? { token } : user;
     this.#calls = new Calls(this.#endpoints, identity, this.#defaults, this.#closer.signal);
     this.kv = new Kv(this.#calls);
     this.leases = new Leases(this.#calls);
@@ -129,6 +209,7 @@ export class Client implements AsyncDisposable {
   }
 
   setEndpoints(endpoints: readonly string[]): void {
+    check("endpoints", endpoints, ENDPOINTS, "configuration");
     this.#endpoints.replace(endpoints);
   }
 
@@ -145,6 +226,7 @@ export class Client implements AsyncDisposable {
    * continue on the old connections. Throws, and changes nothing, if a file cannot be read.
    */
   reloadTls(tls?: TlsOptions): void {
+    check("tls", tls, TLS, "configuration");
     const old = this.#tls;
     this.#tls = tls ?? old;
     try {
@@ -181,6 +263,10 @@ export class Client implements AsyncDisposable {
     kind: CallKind,
     options: MemberCallOptions = {},
   ): Promise<Response> {
+    check("method", method, METHOD);
+    check("request", request, REQUEST);
+    check("kind", kind, KIND);
+    check("options", options, optionsOf(kind));
     return await this.#calls.unary(method, request, kind, options);
   }
 

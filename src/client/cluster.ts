@@ -1,11 +1,26 @@
 /** The members of the cluster. If the response to a change is lost, the error has `outcomeUnknown` set. */
 import type { Member } from "../api/gen/cluster.ts";
 import { Cluster as ClusterService } from "../api/gen/methods.ts";
+import { BOOLEAN, ID, STRING, arrayOf, check, exactly, nullable } from "./check.ts";
 import { ClientError } from "./error.ts";
-import type { Calls, MemberCallOptions } from "./calls.ts";
+import {
+  type Calls,
+  READ_OPTIONS,
+  SHARED_FIELDS,
+  type SharedOptions,
+  WRITE_OPTIONS,
+} from "./calls.ts";
 import type { CallOptions } from "./time.ts";
 
 export type { Member };
+
+type AddOptions = CallOptions & { readonly learner?: boolean | undefined };
+
+const ADD_OPTIONS = exactly<AddOptions & SharedOptions>({
+  learner: nullable(BOOLEAN),
+  ...SHARED_FIELDS,
+});
+const URLS = arrayOf(STRING);
 
 export class Cluster {
   readonly #calls: Calls;
@@ -15,20 +30,18 @@ export class Cluster {
   }
 
   /** With `serializable`, returns the list of one member, which may be outdated, without a quorum. */
-  async list(
-    options: MemberCallOptions & { readonly serializable?: boolean | undefined } = {},
-  ): Promise<readonly Member[]> {
-    const linearizable = options.serializable !== true;
+  async list(options: SharedOptions = {}): Promise<readonly Member[]> {
+    check("options", options, READ_OPTIONS);
+    const linearizable = !options.serializable;
     const kind = linearizable ? "read" : "local";
     const request = { linearizable };
     return (await this.#calls.unary(ClusterService.memberList, request, kind, options)).members;
   }
 
   /** Adds a member, which can then be started. Returns it with its id. */
-  async add(
-    peerUrls: readonly string[],
-    options: CallOptions & { readonly learner?: boolean | undefined } = {},
-  ): Promise<Member> {
+  async add(peerUrls: readonly string[], options: AddOptions = {}): Promise<Member> {
+    check("peerUrls", peerUrls, URLS);
+    check("options", options, ADD_OPTIONS);
     const request = { peerUrls, isLearner: options.learner ?? false };
     const response = await this.#calls.unary(ClusterService.memberAdd, request, "write", options);
     if (response.member === null)
@@ -38,6 +51,8 @@ export class Cluster {
 
   /** Returns the members after the change, as `update` and `promote` do. */
   async remove(id: bigint, options: CallOptions = {}): Promise<readonly Member[]> {
+    check("id", id, ID);
+    check("options", options, WRITE_OPTIONS);
     const response = await this.#calls.unary(ClusterService.memberRemove, { id }, "write", options);
     return response.members;
   }
@@ -47,6 +62,9 @@ export class Cluster {
     peerUrls: readonly string[],
     options: CallOptions = {},
   ): Promise<readonly Member[]> {
+    check("id", id, ID);
+    check("peerUrls", peerUrls, URLS);
+    check("options", options, WRITE_OPTIONS);
     const request = { id, peerUrls };
     const response = await this.#calls.unary(
       ClusterService.memberUpdate,
@@ -59,6 +77,8 @@ export class Cluster {
 
   /** Makes a learner a voter. Fails with "learnerNotReady" until the learner has caught up with the leader. */
   async promote(id: bigint, options: CallOptions = {}): Promise<readonly Member[]> {
+    check("id", id, ID);
+    check("options", options, WRITE_OPTIONS);
     const response = await this.#calls.unary(
       ClusterService.memberPromote,
       { id },

@@ -5,7 +5,8 @@ import {
   CompareTarget,
   type CompareTargetUnion,
 } from "../api/gen/kv.ts";
-import { type Bytes, type KeyRange, toBytes, toWireRange } from "./bytes.ts";
+import { type Bytes, EXACT_RANGE, type KeyRange, toBytes, toWireRange } from "./bytes.ts";
+import { ID, INTEGER, check, oneOf } from "./check.ts";
 
 export type { Compare };
 
@@ -18,13 +19,18 @@ const RESULTS: Readonly<Record<Comparison, number>> = {
   ">": CompareResult.greater,
 };
 
+const COMPARISON = oneOf(RESULTS, "==", "===");
+
 function build(
   range: KeyRange,
   comparison: Comparison,
   target: number,
   targetUnion: CompareTargetUnion,
 ): Compare {
-  return { ...toWireRange(range), result: RESULTS[comparison], target, targetUnion };
+  check("range", range, EXACT_RANGE);
+  check("comparison", comparison, COMPARISON);
+  const result = comparison.startsWith("=") ? CompareResult.equal : RESULTS[comparison];
+  return { ...toWireRange(range), result, target, targetUnion };
 }
 
 /**
@@ -34,14 +40,17 @@ function build(
 export const compare = {
   /** Compares the number of writes since the key was created, including the first. */
   version(range: KeyRange, comparison: Comparison, value: number): Compare {
+    check("value", value, INTEGER);
     return build(range, comparison, CompareTarget.version, { kind: "version", value });
   },
 
   createRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
+    check("value", value, INTEGER);
     return build(range, comparison, CompareTarget.create, { kind: "createRevision", value });
   },
 
   modRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
+    check("value", value, INTEGER);
     return build(range, comparison, CompareTarget.mod, { kind: "modRevision", value });
   },
 
@@ -52,10 +61,12 @@ export const compare = {
   },
 
   lease(range: KeyRange, comparison: Comparison, value: bigint): Compare {
+    check("value", value, ID);
     return build(range, comparison, CompareTarget.lease, { kind: "lease", value });
   },
 
   exists(key: Bytes): Compare {
+    check("key", key, EXACT_RANGE);
     return compare.createRevision(key, ">", 0);
   },
 

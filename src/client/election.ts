@@ -1,10 +1,12 @@
 /** Elections. An election has one leader at a time, with a value that all clients can read. Compatible with etcd's clients. */
-import type { Bytes } from "./bytes.ts";
+import { BYTES, type Bytes } from "./bytes.ts";
+import { READ_OPTIONS, SHARED_FIELDS, type SharedOptions, WRITE_OPTIONS } from "./calls.ts";
+import { INTEGER, check, exactly, nullable } from "./check.ts";
 import { compare } from "./compare.ts";
 import { ClientError, CompactedError } from "./error.ts";
 import type { KeyValue } from "./key-value.ts";
 import type { KeptLease } from "./lease.ts";
-import { anySignal, causeOf, releaseQuietly, TTL_SECONDS } from "./lock.ts";
+import { anySignal, causeOf, NAME, releaseQuietly, TTL_SECONDS } from "./lock.ts";
 import { op } from "./op.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
 import { awaitPredecessors, type QueueEntry, enqueue } from "./queue.ts";
@@ -15,6 +17,11 @@ export interface ElectionOptions {
   /** If the leader disappears, another one can follow after this time in seconds. The default is 10. */
   readonly ttl?: number | undefined;
 }
+
+const ELECTION_OPTIONS = exactly<ElectionOptions & SharedOptions>({
+  ttl: nullable(INTEGER),
+  ...SHARED_FIELDS,
+});
 
 export class Leadership implements AsyncDisposable {
   readonly #client: CoordinationClient;
@@ -69,6 +76,8 @@ export class Election {
   readonly #ttl: number;
 
   constructor(client: CoordinationClient, name: string, options: ElectionOptions) {
+    check("name", name, NAME);
+    check("options", options, ELECTION_OPTIONS);
     this.#client = client;
     this.#name = name;
     this.#ttl = options.ttl ?? TTL_SECONDS;
@@ -79,6 +88,8 @@ export class Election {
     value: Bytes,
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<Leadership> {
+    check("value", value, BYTES);
+    check("options", options, WRITE_OPTIONS);
     const lease = await this.#client.leases.keep(this.#ttl, { signal: options.signal });
     const signal = anySignal(lease.lost, options.signal);
     try {
@@ -94,6 +105,7 @@ export class Election {
 
   /** Returns the row of the leader's key, which has its value; null if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | null> {
+    check("options", options, READ_OPTIONS);
     return (await this.#first(options)).leader;
   }
 
@@ -101,6 +113,7 @@ export class Election {
   async *observe(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<KeyValue, void, undefined> {
+    check("options", options, READ_OPTIONS);
     const { signal } = options;
     const isOver = (): boolean => signal?.aborted === true;
     let seen = 0;

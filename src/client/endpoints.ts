@@ -120,5 +120,9 @@ function unreached(endpoints: readonly Endpoint[]): ClientError {
   const each = endpoints.map(({ name, connectError }) =>
     connectError === "" ? name : `${name}: ${connectError}`,
   );
-  return new ClientError("unavailable", `no connection to ${each.join(", ")}`);
+  const isRefused = endpoints.every(({ connectError }) => connectError.includes("ECONNREFUSED"));
+  const hint = isRefused
+    ? " (nothing listens there: start a member, or correct the endpoints)"
+    : "";
+  return new ClientError("unavailable", `no connection to ${each.join(", ")}${hint}`);
 }

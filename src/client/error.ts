@@ -49,6 +49,11 @@ export class ClientError extends Error {
 
   /** Compares with an error of etcd: `error.is("leaseNotFound")`. */
   is(name: ApiErrorName): boolean {
+    if (!Object.hasOwn(API_ERRORS, name))
+      throw new ClientError(
+        "invalidArgument",
+        'name must be the name of an error, such as "noSpace"',
+      );
     return this.message === API_ERRORS[name].text;
   }
 }
@@ -65,10 +70,18 @@ export class CompactedError extends ClientError {
   }
 }
 
-/** The error for a call whose signal was aborted, or whose client was closed. `cause` is the signal's reason. */
-export function abortedError(signal: AbortSignal, details: ClientErrorDetails = {}): ClientError {
+/**
+ * The error for a call whose signal was aborted, or whose client was closed. `cause` is the signal's reason. `last` is why the
+ * call had not succeeded until then.
+ */
+export function abortedError(
+  signal: AbortSignal,
+  details: ClientErrorDetails = {},
+  last: ClientError | null = null,
+): ClientError {
   if (signal.reason instanceof ClientError) return signal.reason;
-  return new ClientError("cancelled", "the call was aborted", {
+  const why = last === null ? "" : `: ${last.message}`;
+  return new ClientError("cancelled", `the call was aborted${why}`, {
     ...details,
     cause: signal.reason,
   });

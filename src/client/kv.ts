@@ -1,8 +1,25 @@
 /** Keys and values. */
 import type { RangeRequest, RangeResponse } from "../api/gen/kv.ts";
 import { KV } from "../api/gen/methods.ts";
-import { type Bytes, type KeyRange, keyAfter, toWireRange } from "./bytes.ts";
-import type { Calls, MemberCallOptions } from "./calls.ts";
+import { type Bytes, type KeyRange, RANGE, keyAfter, toWireRange } from "./bytes.ts";
+import {
+  type Calls,
+  type MemberCallOptions,
+  READ_OPTIONS,
+  SHARED_FIELDS,
+  type SharedOptions,
+} from "./calls.ts";
+import {
+  BOOLEAN,
+  INTEGER,
+  LIMIT,
+  check,
+  exactly,
+  isByteArray,
+  nullable,
+  object,
+  rule,
+} from "./check.ts";
 import { KeyValue } from "./key-value.ts";
 import {
   type DeleteOptions,
@@ -10,6 +27,7 @@ import {
   type GetOptions,
   type PutOptions,
   type PutResult,
+  RANGE_OPTIONS,
   type RangeOptions,
   type RangeResult,
   toDeleteRequest,
@@ -44,6 +62,38 @@ export interface Listing {
   readonly revision: number;
 }
 
+type CompactOptions = CallOptions & { readonly physical?: boolean | undefined };
+
+const PAGE_OPTIONS = object<PageOptions>({
+  pageSize: nullable(LIMIT),
+  revision: nullable(INTEGER),
+  keysOnly: nullable(BOOLEAN),
+  ...SHARED_FIELDS,
+});
+
+const COMPACT_OPTIONS = exactly<CompactOptions & SharedOptions>({
+  physical: nullable(BOOLEAN),
+  ...SHARED_FIELDS,
+});
+
+const BYTE_ARRAY = rule<Uint8Array>("a Uint8Array", isByteArray);
+
+const RANGE_REQUEST = object<RangeRequest>({
+  key: BYTE_ARRAY,
+  rangeEnd: BYTE_ARRAY,
+  limit: nullable(LIMIT),
+  revision: nullable(INTEGER),
+  sortOrder: nullable(INTEGER),
+  sortTarget: nullable(INTEGER),
+  serializable: nullable(BOOLEAN),
+  keysOnly: nullable(BOOLEAN),
+  countOnly: nullable(BOOLEAN),
+  minModRevision: nullable(INTEGER),
+  maxModRevision: nullable(LIMIT),
+  minCreateRevision: nullable(INTEGER),
+  maxCreateRevision: nullable(LIMIT),
+});
+
 const PAGE_SIZE = 1_000;
 /** After this many broken streams, the rest of a range is read with single requests. */
 const BROKEN_MAX = 3;
@@ -59,6 +109,7 @@ export class Kv {
 
   /** Returns the key's row, or null. */
   async get(key: Bytes, options: GetOptions & CallOptions = {}): Promise<KeyValue | null> {
+    check("key", key, RANGE);
     return (await this.range(key, options)).rows[0] ?? null;
   }
 
@@ -67,13 +118,15 @@ export class Kv {
     range: KeyRange,
     options: RangeOptions & MemberCallOptions = {},
   ): Promise<RangeResult> {
-    const kind = options.serializable === true ? "local" : "read";
     const request = toRangeRequest(range, options);
+    const kind = request.serializable ? "local" : "read";
     return toRangeResult(await this.#calls.unary(KV.range, request, kind, options));
   }
 
   /** Reads a range in pages, sorted by key, at one revision. Fails with a CompactedError if that is compacted meanwhile. */
   async *pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<Page, void, undefined> {
+    check("range", range, RANGE);
+    check("options", options, PAGE_OPTIONS);
     const { rangeEnd: end } = toWireRange(range);
     const limit = options.pageSize ?? PAGE_SIZE;
     let revision = options.revision ?? 0;
@@ -81,7 +134,7 @@ export class Kv {
     let broken = 0;
     for (;;) {
       const page = await this.range(next, { ...options, limit, revision });
-      if (revision === 0) revision = page.revision;
+      if (revision <= 0) revision = page.revision;
       yield { rows: page.rows, revision };
       const last = page.rows.at(-1);
       if (!page.more || last === undefined) return;
@@ -124,6 +177,8 @@ export class Kv {
    * server.
    */
   async answer(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
+    check("request", request, RANGE_REQUEST);
+    check("options", options, READ_OPTIONS);
     const kind = request.serializable ? "local" : "read";
     const streamed = await this.#streams.whole(request, options);
     return streamed ?? (await this.#calls.unary(KV.range, request, kind, options));
@@ -131,6 +186,8 @@ export class Kv {
 
   /** Like `answer`, but always with a stream. Rejects if the server does not know RangeStream, or not for this request. */
   async streamedAnswer(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
+    check("request", request, RANGE_REQUEST);
+    check("options", options, READ_OPTIONS);
     return await this.#streams.merged(request, options);
   }
 
@@ -155,6 +212,7 @@ export class Kv {
 
   /** Returns the number of keys in the range. */
   async count(range: KeyRange, options: GetOptions & CallOptions = {}): Promise<number> {
+    check("options", options, RANGE_OPTIONS);
     return (await this.range(range, { ...options, countOnly: true })).count;
   }
 
@@ -176,10 +234,9 @@ export class Kv {
   }
 
   /** Deletes versions of keys that were overwritten or deleted before `revision`. With `physical`, waits until that is done. */
-  async compact(
-    revision: number,
-    options: CallOptions & { readonly physical?: boolean | undefined } = {},
-  ): Promise<void> {
+  async compact(revision: number, options: CompactOptions = {}): Promise<void> {
+    check("revision", revision, INTEGER);
+    check("options", options, COMPACT_OPTIONS);
     const physical = options.physical ?? false;
     await this.#calls.unary(KV.compact, { revision, physical }, "write", options);
   }

@@ -3,7 +3,24 @@ import { API_ERRORS } from "../api/api-errors.ts";
 import type { LeaseKeepAliveResponse } from "../api/gen/lease.ts";
 import { Lease as LeaseService } from "../api/gen/methods.ts";
 import { deferred } from "../base/deferred.ts";
-import type { Calls } from "./calls.ts";
+import {
+  type Calls,
+  READ_OPTIONS,
+  SHARED_FIELDS,
+  type SharedOptions,
+  WRITE_OPTIONS,
+} from "./calls.ts";
+import {
+  BOOLEAN,
+  FUNCTION,
+  type Fields,
+  ID,
+  INTEGER,
+  check,
+  nullable,
+  object,
+  rule,
+} from "./check.ts";
 import { ClientError } from "./error.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { isStreamRetryable, REPEATABLE } from "./retry.ts";
@@ -33,6 +50,25 @@ export interface TimeToLive {
   readonly keys: readonly Uint8Array[];
 }
 
+type TimeToLiveOptions = CallOptions & { readonly keys?: boolean | undefined };
+
+const KEEP_FIELDS: Fields<KeepOptions & SharedOptions> = {
+  id: nullable(ID),
+  onLost: nullable(FUNCTION),
+  ...SHARED_FIELDS,
+};
+const HOLD_OPTIONS = object<Pick<KeepOptions, "onLost">>({ onLost: KEEP_FIELDS.onLost });
+const TIME_TO_LIVE_OPTIONS = object<TimeToLiveOptions>({
+  keys: nullable(BOOLEAN),
+  ...SHARED_FIELDS,
+});
+
+/** Renewals are matched by the id in the response, so no other form of an id will do. */
+const LEASE = object<GrantedLease>({
+  id: rule("a bigint of 64 bits", (value) => typeof value === "bigint" && ID(value) === null),
+  ttl: INTEGER,
+});
+
 /** A lease that the client renews until it is revoked, abandoned or lost. */
 export class KeptLease implements AsyncDisposable {
   readonly id: bigint;
@@ -60,6 +96,7 @@ export class KeptLease implements AsyncDisposable {
 
   /** Ends the lease and deletes its keys. Does not fail if the lease has already ended. */
   async revoke(options: CallOptions = {}): Promise<void> {
+    check("options", options, WRITE_OPTIONS);
     this.abandon();
     try {
       await this.#calls.unary(LeaseService.leaseRevoke, { id: this.id }, REPEATABLE, options);
@@ -90,6 +127,13 @@ export class Leases {
 
   /** Creates a lease that ends after `ttl` seconds unless it is renewed. */
   async grant(ttl: number, options: GrantOptions = {}): Promise<GrantedLease> {
+    check("ttl", ttl, INTEGER);
+    // An earlier lease can serve as the options, to grant it again.
+    check(
+      "options",
+      options,
+      object(KEEP_FIELDS, (name, value) => name !== "ttl" || value !== ttl),
+    );
     const request = { ttl, id: options.id ?? 0n };
     // If the server chooses the id, a lost response leaves only a lease without keys, which expires.
     const kind = request.id === 0n ? REPEATABLE : "write";
@@ -109,6 +153,8 @@ export class Leases {
    * left.
    */
   hold(lease: GrantedLease, options: Pick<KeepOptions, "onLost"> = {}): KeptLease {
+    check("lease", lease, LEASE);
+    check("options", options, HOLD_OPTIONS);
     return this.#hold(lease, performance.now(), options);
   }
 
@@ -119,6 +165,8 @@ export class Leases {
 
   /** Like `keepAliveOnce`, but returns the whole response. */
   async renew(id: bigint, options: CallOptions = {}): Promise<LeaseKeepAliveResponse> {
+    check("id", id, ID);
+    check("options", options, READ_OPTIONS);
     const deadline = this.#calls.deadline(options);
     for (;;) {
       deadline.check(null);
@@ -129,13 +177,14 @@ export class Leases {
   }
 
   async revoke(id: bigint, options: CallOptions = {}): Promise<void> {
+    check("id", id, ID);
+    check("options", options, WRITE_OPTIONS);
     await this.#calls.unary(LeaseService.leaseRevoke, { id }, "write", options);
   }
 
-  async timeToLive(
-    id: bigint,
-    options: CallOptions & { readonly keys?: boolean | undefined } = {},
-  ): Promise<TimeToLive> {
+  async timeToLive(id: bigint, options: TimeToLiveOptions = {}): Promise<TimeToLive> {
+    check("id", id, ID);
+    check("options", options, TIME_TO_LIVE_OPTIONS);
     const request = { id, keys: options.keys ?? false };
     const response = await this.#calls.unary(
       LeaseService.leaseTimeToLive,
@@ -147,6 +196,7 @@ export class Leases {
   }
 
   async list(options: CallOptions = {}): Promise<bigint[]> {
+    check("options", options, READ_OPTIONS);
     const { leases } = await this.#calls.unary(LeaseService.leaseLeases, {}, "read", options);
     return leases.map(({ id }) => id);
   }

@@ -2,6 +2,8 @@
  * Distributed locks. A lock lasts as long as its lease. A holder that was paused may continue for a moment after it has lost the
  * lock. To be safe, the protected resource should reject a `revision` that is smaller than one that it has seen.
  */
+import { SHARED_FIELDS, type SharedOptions } from "./calls.ts";
+import { INTEGER, type Rule, check, exactly, nullable, rule } from "./check.ts";
 import { ClientError } from "./error.ts";
 import type { KeptLease } from "./lease.ts";
 import { assertHeld, awaitPredecessors, type QueueEntry, enqueue } from "./queue.ts";
@@ -15,6 +17,21 @@ export interface LockOptions {
 }
 
 export const TTL_SECONDS = 10;
+
+/** The name of a lock or an election. It becomes text, so a job's number or a row's key will also do. */
+export const NAME: Rule<string> = rule(
+  "a string",
+  (value) =>
+    typeof value === "string" ||
+    typeof value === "bigint" ||
+    Number.isFinite(value) ||
+    Buffer.isBuffer(value),
+);
+
+const LOCK_OPTIONS = exactly<LockOptions & SharedOptions>({
+  ttl: nullable(INTEGER),
+  ...SHARED_FIELDS,
+});
 
 /** A lock that is held. */
 export class Lock implements AsyncDisposable {
@@ -55,6 +72,8 @@ export async function lock(
   name: string,
   options: LockOptions,
 ): Promise<Lock> {
+  check("name", name, NAME);
+  check("options", options, LOCK_OPTIONS);
   const lease = await client.leases.keep(options.ttl ?? TTL_SECONDS, { signal: options.signal });
   const signal = anySignal(lease.lost, options.signal);
   try {
@@ -74,6 +93,8 @@ export async function tryLock(
   name: string,
   options: LockOptions,
 ): Promise<Lock | null> {
+  check("name", name, NAME);
+  check("options", options, LOCK_OPTIONS);
   const lease = await client.leases.keep(options.ttl ?? TTL_SECONDS, { signal: options.signal });
   const signal = anySignal(lease.lost, options.signal);
   try {

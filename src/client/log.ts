@@ -13,6 +13,17 @@ import {
 import { Log as LogService } from "../api/gen/methods.ts";
 import { type Deferred, deferred } from "../base/deferred.ts";
 import type { Calls, OpenStream } from "./calls.ts";
+import {
+  ID,
+  INTEGER,
+  MILLISECONDS,
+  SIGNAL,
+  STRING,
+  check,
+  nullable,
+  object,
+  optional,
+} from "./check.ts";
 import { ClientError, toClientError } from "./error.ts";
 import { backoffMs, isStreamRetryable } from "./retry.ts";
 import { onAborted } from "./time.ts";
@@ -62,6 +73,16 @@ export class LogGoneError extends ClientError {
   }
 }
 
+const LOG_READ_OPTIONS = object<LogReadOptions>({
+  reader: nullable(STRING),
+  clusterId: nullable(ID),
+  fromIndex: nullable(INTEGER),
+  previousTerm: nullable(INTEGER),
+  maxDelayMs: nullable(MILLISECONDS),
+  endpoint: optional(STRING),
+  signal: optional(SIGNAL),
+});
+
 /** After this many rejected tokens in a row, opening a reader fails. */
 const REJECTIONS_MAX = 3;
 /** Numbers of unread batches at which the stream is paused and resumed. A batch has 1 MiB, or one larger entry. */
@@ -84,6 +105,7 @@ export class Log {
    * Rejects with a LogGoneError if no member that can be reached has the first entry.
    */
   async read(options: LogReadOptions = {}): Promise<LogReader> {
+    check("options", options, LOG_READ_OPTIONS);
     const deadline = this.#calls.deadline({ signal: options.signal });
     let last: ClientError | null = null;
     let rejections = 0;
@@ -244,8 +266,9 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
    * Repeat the last index while nothing more can be stored: the cluster forgets a silent reader after ten minutes.
    */
   ack(index: number): void {
+    check("index", index, INTEGER);
     if (index < this.#acknowledged || this.#end !== null) return;
-    this.#acknowledged = index;
+    this.#acknowledged = Number(index);
     const waitMs = this.#acknowledgedAtMs + ACK_INTERVAL_MS - performance.now();
     if (waitMs <= 0) this.#sendAck();
     else this.#ackTimer ??= setTimeout(() => this.#sendAck(), waitMs).unref();

@@ -8,7 +8,15 @@ import {
   type StatusResponse,
 } from "../api/gen/maintenance.ts";
 import { Maintenance as MaintenanceService } from "../api/gen/methods.ts";
-import type { Calls, MemberCallOptions } from "./calls.ts";
+import {
+  type Calls,
+  type MemberCallOptions,
+  READ_OPTIONS,
+  SHARED_FIELDS,
+  WRITE_OPTIONS,
+  optionsOf,
+} from "./calls.ts";
+import { ID, INTEGER, STRING, check, nullable, object, oneOf } from "./check.ts";
 import { ClientError } from "./error.ts";
 import { readServerStream } from "./server-stream.ts";
 import type { CallOptions } from "./time.ts";
@@ -26,6 +34,12 @@ export interface SnapshotPiece {
   readonly logTerm: number;
 }
 
+type HashOptions = MemberCallOptions & { readonly revision?: number | undefined };
+
+const HASH_OPTIONS = object<HashOptions>({ revision: nullable(INTEGER), ...SHARED_FIELDS });
+const ALARM = object<AlarmMember>({ memberId: ID, alarm: INTEGER });
+const ACTION = oneOf(DowngradeAction);
+
 /** For calls whose duration depends on the amount of data. */
 const LONG: CallOptions = {
   timeoutMs: Number.POSITIVE_INFINITY,
@@ -41,30 +55,38 @@ export class Maintenance {
 
   /** Returns the status of one member. Works without a leader or a quorum. */
   async status(options: MemberCallOptions = {}): Promise<StatusResponse> {
+    check("options", options, READ_OPTIONS);
     return await this.#calls.unary(MaintenanceService.status, {}, "local", options);
   }
 
   async alarms(options: CallOptions = {}): Promise<readonly AlarmMember[]> {
+    check("options", options, READ_OPTIONS);
     const request = { action: AlarmAction.get, memberId: 0n, alarm: AlarmType.none };
     return (await this.#calls.unary(MaintenanceService.alarm, request, "read", options)).alarms;
   }
 
   /** Clears an alarm, and returns the cleared ones. */
   async disarm(alarm: AlarmMember, options: CallOptions = {}): Promise<readonly AlarmMember[]> {
-    const request = { action: AlarmAction.deactivate, ...alarm };
+    check("alarm", alarm, ALARM);
+    check("options", options, WRITE_OPTIONS);
+    const request = {
+      action: AlarmAction.deactivate,
+      memberId: alarm.memberId,
+      alarm: alarm.alarm,
+    };
     return (await this.#calls.unary(MaintenanceService.alarm, request, "write", options)).alarms;
   }
 
   /** Returns free space to the file system. Has no timeout unless `timeoutMs` is set. */
   async defragment(options: MemberCallOptions = {}): Promise<void> {
+    check("options", options, WRITE_OPTIONS);
     const long = { ...LONG, ...options };
     await this.#calls.unary(MaintenanceService.defragment, {}, "local", long);
   }
 
   /** Returns the hash of the history up to `revision`, by default the latest. Members with the same data return the same hash. */
-  async hashKv(
-    options: MemberCallOptions & { readonly revision?: number | undefined } = {},
-  ): Promise<HashKVResponse> {
+  async hashKv(options: HashOptions = {}): Promise<HashKVResponse> {
+    check("options", options, HASH_OPTIONS);
     const request = { revision: options.revision ?? 0 };
     const long = { ...LONG, ...options };
     return await this.#calls.unary(MaintenanceService.hashKv, request, "local", long);
@@ -72,6 +94,8 @@ export class Maintenance {
 
   /** Transfers the leadership to this member. Sends the request to the leader, unless `endpoint` is set. */
   async moveLeader(targetId: bigint, options: MemberCallOptions = {}): Promise<void> {
+    check("targetId", targetId, ID);
+    check("options", options, WRITE_OPTIONS);
     const endpoint = options.endpoint ?? (await this.leader(options));
     const request = { targetId };
     const there = { ...options, endpoint };
@@ -80,6 +104,7 @@ export class Maintenance {
 
   /** Returns the endpoint of the leader. Fails with "unavailable" if it is not among the client's endpoints. */
   async leader(options: CallOptions = {}): Promise<string> {
+    check("options", options, READ_OPTIONS);
     const checks = this.#calls.endpoints.names.map(async (endpoint) => {
       const { leader, header } = await this.status({ ...options, endpoint });
       if (leader !== 0n && header?.memberId === leader) return endpoint;
@@ -99,6 +124,7 @@ export class Maintenance {
    * SHA-256 of everything before it. If the stream breaks, the call fails and must be started again.
    */
   async *snapshot(options: MemberCallOptions = {}): AsyncGenerator<SnapshotPiece, void, undefined> {
+    check("options", options, READ_OPTIONS);
     const pieces = readServerStream(this.#calls, MaintenanceService.snapshot, {}, options);
     for await (const { blob: bytes, ...about } of pieces) {
       const { remainingBytes, version, logIndex, logTerm } = about;
@@ -112,8 +138,11 @@ export class Maintenance {
     version: string,
     options: CallOptions = {},
   ): Promise<string> {
+    check("action", action, ACTION);
+    check("version", version, STRING);
     const request = { action: DowngradeAction[action], version };
     const kind = action === "validate" ? "read" : "write";
+    check("options", options, optionsOf(kind));
     return (await this.#calls.unary(MaintenanceService.downgrade, request, kind, options)).version;
   }
 }

@@ -18,7 +18,29 @@ import {
   rangeRequest,
 } from "../api/gen/kv.ts";
 import { EMPTY } from "../base/bytes.ts";
-import { type Bytes, type KeyRange, toBytes, toWireRange } from "./bytes.ts";
+import {
+  BYTES,
+  type Bytes,
+  EXACT_RANGE,
+  type KeyRange,
+  RANGE,
+  toBytes,
+  toWireRange,
+} from "./bytes.ts";
+import { SHARED_FIELDS, type SharedOptions } from "./calls.ts";
+import {
+  BOOLEAN,
+  ID,
+  INTEGER,
+  LIMIT,
+  type Rule,
+  check,
+  exactly,
+  nullable,
+  object,
+  oneOf,
+  optional,
+} from "./check.ts";
 import { ClientError } from "./error.ts";
 import { KeyValue, toKeyValue } from "./key-value.ts";
 
@@ -95,7 +117,42 @@ export interface DeleteResult {
   readonly previous: readonly KeyValue[];
 }
 
+export const RANGE_OPTIONS: Rule<RangeOptions & SharedOptions> = object<
+  RangeOptions & SharedOptions
+>({
+  revision: nullable(INTEGER),
+  limit: nullable(LIMIT),
+  keysOnly: nullable(BOOLEAN),
+  countOnly: nullable(BOOLEAN),
+  sort: optional(
+    object<NonNullable<RangeOptions["sort"]>>({
+      by: nullable(oneOf(SortTarget)),
+      order: nullable(oneOf(SortOrder)),
+    }),
+  ),
+  minModRevision: nullable(INTEGER),
+  maxModRevision: nullable(LIMIT),
+  minCreateRevision: nullable(INTEGER),
+  maxCreateRevision: nullable(LIMIT),
+  ...SHARED_FIELDS,
+});
+
+const PUT_OPTIONS = exactly<PutOptions & SharedOptions>({
+  lease: nullable(ID),
+  previous: nullable(BOOLEAN),
+  keepValue: nullable(BOOLEAN),
+  keepLease: nullable(BOOLEAN),
+  ...SHARED_FIELDS,
+});
+
+const DELETE_OPTIONS = exactly<DeleteOptions & SharedOptions>({
+  previous: nullable(BOOLEAN),
+  ...SHARED_FIELDS,
+});
+
 export function toRangeRequest(range: KeyRange, options: RangeOptions = {}): RangeRequest {
+  check("range", range, RANGE);
+  check("options", options, RANGE_OPTIONS);
   const { sort } = options;
   return rangeRequest({
     ...toWireRange(range),
@@ -123,9 +180,13 @@ export function toRangeResult(response: RangeResponse): RangeResult {
 }
 
 export function toPutRequest(key: Bytes, value: Bytes, options: PutOptions = {}): PutRequest {
+  check("key", key, BYTES);
+  // A row can serve as the options: the key then gets the row's lease.
+  const isRow: boolean = options instanceof KeyValue;
+  if (!isRow) check("options", options, PUT_OPTIONS);
   return putRequest({
     key: toBytes(key),
-    value: options.keepValue === true ? EMPTY : toBytes(value),
+    value: options.keepValue ? EMPTY : toBytes(value),
     lease: options.lease ?? 0n,
     prevKv: options.previous ?? false,
     ignoreValue: options.keepValue ?? false,
@@ -138,6 +199,8 @@ export function toPutResult(response: PutResponse): PutResult {
 }
 
 export function toDeleteRequest(range: KeyRange, options: DeleteOptions = {}): DeleteRangeRequest {
+  check("range", range, EXACT_RANGE);
+  check("options", options, DELETE_OPTIONS);
   return deleteRangeRequest({ ...toWireRange(range), prevKv: options.previous ?? false });
 }
 
@@ -153,17 +216,24 @@ export function mismatched(): ClientError {
   return new ClientError("internal", "the responses of a transaction do not match its operations");
 }
 
+/** In `keys.map(op.delete)`, the second argument is an index and the third is the array. */
+function unlessMapped<Options>(options: Options, all: IArguments): Options | undefined {
+  return typeof options === "number" && Array.isArray(all[2]) ? undefined : options;
+}
+
 /** The operations of a transaction. */
 export const op = {
   /** Results in the key's row, or null. */
   get(key: Bytes, options: GetOptions = {}): Op<KeyValue | null> {
-    const { request, isRead, read } = op.range(key, options);
+    check("key", key, RANGE);
+    const { request, isRead, read } = op.range(key, unlessMapped(options, arguments));
     return { request, isRead, read: (response) => read(response).rows[0] ?? null };
   },
 
   range(range: KeyRange, options: RangeOptions = {}): Op<RangeResult> {
+    const value = toRangeRequest(range, unlessMapped(options, arguments));
     return {
-      request: { request: { kind: "requestRange", value: toRangeRequest(range, options) } },
+      request: { request: { kind: "requestRange", value } },
       isRead: true,
       read: ({ response }) => {
         if (response?.kind !== "responseRange") throw mismatched();
@@ -184,8 +254,9 @@ export const op = {
   },
 
   delete(range: KeyRange, options: DeleteOptions = {}): Op<DeleteResult> {
+    const value = toDeleteRequest(range, unlessMapped(options, arguments));
     return {
-      request: { request: { kind: "requestDeleteRange", value: toDeleteRequest(range, options) } },
+      request: { request: { kind: "requestDeleteRange", value } },
       isRead: false,
       read: ({ response }) => {
         if (response?.kind !== "responseDeleteRange") throw mismatched();

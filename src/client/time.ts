@@ -29,7 +29,7 @@ export class Deadline {
   /** Throws if a signal was aborted, or if no more than `neededMs` are left. `last` is the error of the latest attempt. */
   check(last: ClientError | null, neededMs = 0): void {
     for (const signal of this.#signals) {
-      if (signal.aborted) throw abortedError(signal);
+      if (signal.aborted) throw abortedError(signal, {}, last);
     }
     if (this.leftMs > neededMs) return;
     const { text } = API_ERRORS.deadlineExceeded;

@@ -11,7 +11,8 @@
  */
 import { KV } from "../api/gen/methods.ts";
 import type { RequestOp, TxnRequest, TxnResponse } from "../api/gen/kv.ts";
-import type { Calls } from "./calls.ts";
+import { type Calls, optionsOf } from "./calls.ts";
+import { arrayOf, check, isByteArray, isObject, rule } from "./check.ts";
 import type { Compare } from "./compare.ts";
 import { type Op, mismatched } from "./op.ts";
 import type { CallOptions } from "./time.ts";
@@ -24,6 +25,24 @@ export type Results<Ops extends readonly Op<unknown>[]> = {
 export type TxnResult<Done extends readonly Op<unknown>[], Else extends readonly Op<unknown>[]> =
   | { readonly succeeded: true; readonly revision: number; readonly responses: Results<Done> }
   | { readonly succeeded: false; readonly revision: number; readonly responses: Results<Else> };
+
+const COMPARES = arrayOf(
+  rule<Compare>(
+    "a condition from `compare`",
+    (value) =>
+      isObject(value) &&
+      isByteArray(value["key"]) &&
+      isByteArray(value["rangeEnd"]) &&
+      "targetUnion" in value,
+  ),
+);
+
+const OPS = arrayOf(
+  rule<Op<unknown>>(
+    "an operation from `op` or `asOp()`",
+    (value) => isObject(value) && isObject(value["request"]) && typeof value["read"] === "function",
+  ),
+);
 
 /** A transaction is immutable: each method returns a new one. */
 export class Txn<
@@ -44,22 +63,26 @@ export class Txn<
 
   /** Adds conditions. All must hold. */
   if(...compares: readonly Compare[]): Txn<Done, Else> {
+    check("compares", compares, COMPARES);
     return new Txn(this.#calls, [...this.#compares, ...compares], this.#done, this.#else);
   }
 
   /** Sets the operations for the case that all conditions hold. It is not named `then`, because `await` would call that. */
   do<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Ops, Else> {
+    check("ops", ops, OPS);
     return new Txn(this.#calls, this.#compares, ops, this.#else);
   }
 
   /** Sets the operations for the case that a condition does not hold. */
   else<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Done, Ops> {
+    check("ops", ops, OPS);
     return new Txn(this.#calls, this.#compares, this.#done, ops);
   }
 
   /** Applies all operations in one revision, or none. */
   async commit(options: CallOptions = {}): Promise<TxnResult<Done, Else>> {
     const kind = this.#isRead() ? "read" : "write";
+    check("options", options, optionsOf(kind));
     return this.#read(await this.#calls.unary(KV.txn, this.#request(), kind, options));
   }
 

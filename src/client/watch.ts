@@ -15,8 +15,20 @@ import {
   watchCreateRequest,
 } from "../api/gen/watch.ts";
 import { type Deferred, deferred } from "../base/deferred.ts";
-import { type KeyRange, toWireRange } from "./bytes.ts";
+import { type KeyRange, RANGE, toWireRange } from "./bytes.ts";
 import type { Calls, OpenStream } from "./calls.ts";
+import {
+  BOOLEAN,
+  FUNCTION,
+  INTEGER,
+  SIGNAL,
+  STRING,
+  check,
+  nullable,
+  object,
+  oneOf,
+  optional,
+} from "./check.ts";
 import { ClientError, CompactedError, statusTextError, toClientError } from "./error.ts";
 import { KeyValue, toKeyValue } from "./key-value.ts";
 import { backoffMs, isStreamRetryable } from "./retry.ts";
@@ -59,6 +71,16 @@ export interface WatchBatch {
   readonly header: ResponseHeader;
 }
 
+const WATCH_OPTIONS = object<WatchOptions>({
+  fromRevision: nullable(INTEGER),
+  previous: nullable(BOOLEAN),
+  progress: nullable(BOOLEAN),
+  only: optional(oneOf({ puts: true, deletes: true }, "delete")),
+  signal: optional(SIGNAL),
+  fragments: nullable(BOOLEAN),
+  endpoint: optional(STRING),
+});
+
 /** Numbers of unread batches at which the stream is paused and resumed, and the size of their keys and values. */
 const QUEUE_MAX = 64;
 const QUEUE_RESUME = 16;
@@ -95,6 +117,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   #rejections = 0;
 
   constructor(calls: Calls, range: KeyRange, options: WatchOptions) {
+    check("range", range, RANGE);
+    check("options", options, WATCH_OPTIONS);
     this.#calls = calls;
     this.#range = range;
     this.#options = options;
@@ -128,6 +152,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   /** Calls `onBatch` for one batch after the other. Resolves when the watch is closed; rejects if it fails or `onBatch` does. */
   async run(onBatch: (batch: WatchBatch) => void | Promise<void>): Promise<void> {
+    check("onBatch", onBatch, FUNCTION);
     for await (const batch of this) await onBatch(batch);
   }
 
@@ -270,7 +295,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   #onProgress(header: ResponseHeader): void {
     this.#next = Math.max(this.#next, header.revision + 1);
-    if (this.#options.progress !== true && !this.#isProgressWanted) return;
+    if (!this.#options.progress && !this.#isProgressWanted) return;
     this.#isProgressWanted = false;
     this.#push({ events: [], nextRevision: this.#next, header });
   }
