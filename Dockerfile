@@ -5,6 +5,7 @@
 FROM docker.io/library/node:24-bookworm-slim AS build
 WORKDIR /opt/quorate
 COPY package.json package-lock.json .npmrc ./
+COPY node/bin node/bin
 RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci
 COPY tsconfig.json ./
 COPY src src
@@ -15,7 +16,8 @@ RUN npm run build && rm -r dist/node dist/operator && find dist -name '*.map' -d
 FROM docker.io/library/node:24-bookworm-slim AS assemble
 WORKDIR /opt/quorate
 COPY package.json package-lock.json .npmrc ./
-RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --omit=optional && rm package-lock.json .npmrc
+COPY node/bin node/bin
+RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --omit=optional --workspaces=false && rm package-lock.json .npmrc
 # What nothing reads at run time: types, maps, the builds for bundlers, sources in C++, other platforms' and libcs' binaries.
 RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' -o -name '*.map' -o -name '*.md' \) -delete \
   && find node_modules -depth -type d \( -name dist-types -o -name dist-es -o -name dist-browser \
@@ -25,7 +27,6 @@ RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' 
     ! -path "*/classic-level/prebuilds/linux-$(node -p process.arch)/*[0-9l].node" -delete \
   && find node_modules -type f -name '*.musl.node' -delete && find node_modules -type d -empty -delete
 COPY LICENSE ./
-COPY node/bin node/bin
 RUN chmod 755 node/bin/*.js
 COPY --from=build /opt/quorate/dist dist
 # Compiled code that every start reads. Node keys it by version, flags and user, so the user of the image makes it, by running

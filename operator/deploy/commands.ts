@@ -35,7 +35,7 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
     run: undeploy,
   },
   release: {
-    does: "Builds image, chart, install manifest, npm package, SBOM and checksums for --registry. Publishes nothing.",
+    does: "Builds image, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
     flags: ["registry", "builder", "output"],
     run: release,
   },

@@ -55,6 +55,7 @@ export function release(options: ReleaseOptions): void {
   // The build deletes nothing, so files of earlier builds would be packed.
   rmSync(join(ROOT, "dist"), { recursive: true, force: true });
   show(["npm", "pack", "--loglevel=warn", `--pack-destination=${output}`], "Run `npm ci` first.");
+  show(["npm", "run", "pack:client", "--", `--pack-destination=${output}`], "Run `npm ci` first.");
   const sbom = capture([
     "npm",
     "sbom",

@@ -9,7 +9,7 @@
  * - A page that continues with the three members of docs/running.md begins with the commands that start them.
  * - YAML that begins with the name of a file is saved there.
  *
- * test/process/package.test.ts runs the programs of docs/client-library.md.
+ * install.test.ts runs the programs of docs/client-library.md.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -47,6 +47,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 const SHOWN = new Set(["", "ini", "js", "json", "text", "ts", "yaml"]);
 
 const NEEDS_REGISTRY = /^npm install\b/;
+const PACKS = /^npm run pack:/;
 const SERVES = /^npm start|^(\w+=\S+ )*npx quorate --/;
 const UNTIL_CTRL_C = /Ctrl-C/;
 const READY = /ready\. Clients connect to/;
@@ -153,7 +154,7 @@ describe("the commands of the manual", { timeout: 1_200_000 }, () => {
     for (const command of commandsIn(code)) {
       if (main.isWithinCommand) await typeInto(main, command);
       else if (/^(#|$)/.test(command)) continue;
-      else if (leftOut(command) !== undefined) continue;
+      else if (leftOut(command) !== undefined && !PACKS.test(command)) continue;
       else if (NEEDS_REGISTRY.test(command)) await typeOnline(command);
       else if (SERVES.test(command) || UNTIL_CTRL_C.test(command)) {
         const shell = await open();

@@ -22,6 +22,7 @@ import { helm } from "./support/helm.ts";
 const SOURCES = [
   "package.json",
   "package-lock.json",
+  "LICENSE",
   "tsconfig.json",
   "src",
   "node",
@@ -79,6 +80,7 @@ describe("npm run release", () => {
       `quorate-${VERSION}-image.tar`,
       `quorate-${VERSION}.cdx.json`,
       `quorate-${VERSION}.tgz`,
+      `quorate-client-${VERSION}.tgz`,
       `quorate-operator-${VERSION}.tgz`,
     ];
     assert.deepEqual(readdirSync(output).toSorted(), ["SHA256SUMS", ...files]);
@@ -107,6 +109,7 @@ describe("npm run release", () => {
     };
     const names = components.map(({ name }) => name);
     assert.ok(names.includes("classic-level") && !names.includes("oxlint"));
+    assert.ok(names.includes("@kubernetes/client-node"), "it is part of the build");
   });
 
   it("gives the build npm's configuration, and the CAs apart, since they may be too long for a setting", () => {

@@ -114,6 +114,7 @@ const MEMBER: Program = {
   only: {
     "@grpc/grpc-js": ["peer/", "integrity/", "cli/"],
     bcryptjs: ["auth/"],
+    esbuild: [],
     pino: ["runtime/"],
     "prom-client": ["collectors/", "metrics/"],
     ws: ["http/gateway/"],

@@ -1,7 +1,9 @@
 /** Installs the npm package without the sources, and with its declared dependencies only. Needs no network. */
+import assert from "node:assert/strict";
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ROOT } from "../conventions/scan.ts";
+import { codeBlocks } from "./markdown.ts";
 import { succeed } from "./tools.ts";
 
 const PACKAGE = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
@@ -29,6 +31,16 @@ export async function installPackage(home: string): Promise<void> {
     chmodSync(join(installed, path), 0o755);
     link(join(installed, path), join(modules, ".bin", name));
   }
+}
+
+/** The programs of a page that talk to the cluster of `npm start`, changed to talk to `endpoint`. */
+export function clientPrograms(page: string, endpoint: string): string[] {
+  const local = /\["127\.0\.0\.1:2379".*?\]/;
+  const programs = codeBlocks(readFileSync(join(ROOT, page), "utf8"))
+    .filter(({ code }) => local.test(code))
+    .map(({ code }) => code.replace(local, `["${endpoint}"]`));
+  assert.notEqual(programs.length, 0, `${page} has programs`);
+  return programs;
 }
 
 function link(target: string, path: string): void {

@@ -1,0 +1,23 @@
+/** npm reads each package.json by itself, so what two of them share stands in both. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { ROOT } from "./scan.ts";
+
+interface Manifest {
+  readonly version: string;
+  readonly license: string;
+  readonly engines: object;
+  readonly dependencies: Readonly<Record<string, string>>;
+}
+
+const read = (folder: string): Manifest =>
+  JSON.parse(readFileSync(join(ROOT, folder, "package.json"), "utf8")) as Manifest;
+
+it("quorate-client has the version, license, Node and @grpc/grpc-js of quorate, and no other dependency", () => {
+  const [whole, client] = [read("."), read("src/client")];
+  for (const field of ["version", "license", "engines"] as const)
+    assert.deepEqual(client[field], whole[field], field);
+  assert.deepEqual(client.dependencies, { "@grpc/grpc-js": whole.dependencies["@grpc/grpc-js"] });
+});
