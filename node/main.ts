@@ -37,8 +37,21 @@ const MALLOC: Readonly<Record<string, string>> = {
  */
 const THREAD_POOL = { UV_THREADPOOL_SIZE: "8" };
 
+/** Node.js lets the descriptors 3 to 15 close at the restart, and then uses their numbers itself: reading one might never end. */
+function rejectLostFiles(): void {
+  const variables = Object.entries(process.env).filter(([name]) => /^(ETCD|QUORATE)_/.test(name));
+  const given = [...process.argv, ...variables.flat()].join(" ");
+  const [path] = /\/(?:dev|proc\/self)\/fd\/(?:[3-9]|1[0-5])\b/.exec(given) ?? [];
+  if (path === undefined) return;
+  process.stderr.write(
+    `quorate: ${path} cannot be read, because Node.js closes the descriptors 3 to 15: use - for standard input, a named pipe, or a higher descriptor\n`,
+  );
+  process.exit(2);
+}
+
 function restartTuned(): void {
   if (process.env[TUNED] !== undefined || process.execve === undefined) return;
+  rejectLostFiles();
   const environment: NodeJS.ProcessEnv = {
     ...MALLOC,
     ...THREAD_POOL,

@@ -36,5 +36,8 @@ export async function openWithPasswordFile(
 ): Promise<Client> {
   const bytes = readUserBytes(path, where);
   const accepted = await firstAccepted(possiblePasswords(bytes), build, signal);
-  return accepted ?? build(decodePassword(where, bytes));
+  if (accepted !== null) return accepted;
+  const password = decodePassword(where, bytes);
+  if (password === "") throw new ClientError("configuration", `${where} has no password in it`);
+  return build(password);
 }

@@ -47,10 +47,10 @@ const INTERACTIVE: Flag = {
 
 async function newPassword(ctl: Context, user: string): Promise<string> {
   if (!ctl.flags.bool("interactive")) return await ctl.input.word();
-  const first = await ctl.input.password(`Password of ${user}: `);
+  const first = await ctl.input.password(`Password of ${user}: `, "new");
   if (first === "") throw badArgs("empty password");
   const prompt = `Type password of ${user} again for confirmation: `;
-  const second = await ctl.input.password(prompt);
+  const second = await ctl.input.password(prompt, "new");
   if (first !== second) throw badArgs("given passwords are different");
   return first;
 }

@@ -1,12 +1,13 @@
 /** Each kind of file that users bring, as editors save it and from pipes. */
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { createHmac, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { delimiter } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
 import { openTokens } from "../../../../node/config/auth-token.ts";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { areEqual, readFiles } from "../../../../node/tls/material.ts";
@@ -131,6 +132,14 @@ describe("a pipe", () => {
     const { code, stderr } = await command(["snapshot", "status", pipeWith("")]);
     assert.equal(code, 2);
     assert.match(stderr, /pipe is a pipe, .*save it to a file first/);
+  });
+
+  it("is rejected by a member if its descriptor would be closed, as that of zsh is", () => {
+    const main = fileURLToPath(new URL("../../../../node/main.ts", import.meta.url));
+    const args = [main, "--config-file=/proc/self/fd/11"];
+    const { status, stderr } = spawnSync(process.execPath, args, { env: {}, timeout: 60_000 });
+    assert.equal(status, 2);
+    assert.match(String(stderr), /fd\/11 cannot be read, because .* use - for standard input/);
   });
 
   it("may be standard input, also a socket that does not block and is written late", async () => {

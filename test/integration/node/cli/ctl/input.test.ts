@@ -110,6 +110,9 @@ describe("the input of quorate ctl", () => {
     await logIn("latin", latin);
     assert.equal((await ctl("user get latin --user=latin", latin)).code, 0);
     await assert.rejects(logIn("root", latin), /FILE is neither UTF-8 nor UTF-16/);
+    await assert.rejects(logIn("root", Buffer.from("\n")), /FILE has no password/);
+    const added = await ctl("user add other", Buffer.concat([latin, latin]));
+    assert.match(added.stderr, /standard input is neither UTF-8 nor UTF-16/);
     await assert.rejects(logIn("root", Buffer.from("wrong\n")), /authentication failed/);
   });
 });
