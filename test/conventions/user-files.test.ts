@@ -9,6 +9,7 @@ const OWN_FILES: readonly string[] = [
   "node/cli/offline/archived-log.ts",
   "node/collectors/",
   "node/dev/",
+  "node/discovery/srv.ts",
   "node/integrity/",
   "node/runtime/",
   "node/storage/",

@@ -161,7 +161,7 @@ describe("quorate ctl on a terminal", () => {
     const ended = ctl("txn -i");
     await ended.shows("compares:");
     ended.type(CTRL_D);
-    await ended.shows("Error: EOF");
+    await ended.shows("Error: EOF: standard input needs compares");
     assert.equal((await ended.end()).code, 3);
   });
 

@@ -30,6 +30,10 @@ const RESULTS: Readonly<Record<string, number>> = {
   "<": CompareResult.less,
 };
 
+/** Scripts get only the first word, as from etcdctl. */
+const CUT_OFF =
+  "EOF: standard input needs compares, success requests and failure requests, and an empty line after each of the three";
+
 async function txn(ctl: Context): Promise<void> {
   if (ctl.args.length > 0) throw badArgs("txn command does not accept argument");
   const client = await ctl.client();
@@ -59,7 +63,7 @@ async function readList(ctl: Context): Promise<string[]> {
   const lines: string[] = [];
   for (;;) {
     const line = await ctl.input.line();
-    if (line === null) throw new CtlError(Exit.invalidInput, "EOF");
+    if (line === null) throw new CtlError(Exit.invalidInput, ctl.io.isTerminal ? CUT_OFF : "EOF");
     if (line.trim() === "") return lines;
     lines.push(line.trim());
   }
