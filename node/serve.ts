@@ -38,7 +38,7 @@ import { buildRouter } from "./rpc/router.ts";
 import { StreamWatchdog } from "./rpc/stream-watchdog.ts";
 import { toPlainUrl } from "./config/flag-reader.ts";
 import { SlowRequests } from "./metrics/slow-requests.ts";
-import { type MemberTls, openTls } from "./tls/open.ts";
+import { type MemberTls, openTls, requirePeerCertificates } from "./tls/open.ts";
 
 /** One message of the peer protocol carries everything that a turn has for the peer. */
 const PEER_MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
@@ -198,6 +198,7 @@ async function startServing(
     return buildMetrics({ member, calls, clients: server, received, tls, slow });
   });
   late.clients = clients;
+  requirePeerCertificates(tls.peer, config, member.identity.memberId, () => member.machine.members);
   await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer);
   await member.integrity.checkAtStart();
   member.start();

@@ -4,6 +4,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { Client, toText } from "../../src/client/client.ts";
 import type { Discovery } from "../config/discovery.ts";
+import { withMachineAuthorities } from "../tls/machine-authorities.ts";
 
 export interface Registered {
   /** Member id in hexadecimal. */
@@ -78,7 +79,7 @@ export class ClusterRegistry implements Registry {
   readonly #prefix: string;
 
   constructor({ client, token }: Extract<Discovery, { kind: "cluster" }>) {
-    this.#client = new Client(client);
+    this.#client = new Client(withMachineAuthorities(client));
     this.#prefix = `/_etcd/registry/${token}`;
   }
 

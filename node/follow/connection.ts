@@ -7,6 +7,7 @@ import { openWithPasswordFile } from "../../src/client/passwords.ts";
 import type { FollowConfig } from "../config/follow.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
+import { withMachineAuthorities } from "../tls/machine-authorities.ts";
 import { compareHashes, type Comparison, differentRevisions } from "./compare-hashes.ts";
 import { clearAbandonedFreeze, findFreeze } from "./freeze.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -206,7 +207,11 @@ export async function openOther(
       "the leader of this cluster does not know where the other one is: add --follow-endpoints to all members",
     );
   }
-  const options = { endpoints, tls: tls ?? undefined, timeoutMs: TIMEOUT_MS };
+  const options = withMachineAuthorities({
+    endpoints,
+    tls: tls ?? undefined,
+    timeoutMs: TIMEOUT_MS,
+  });
   if (user === null) return new Client(options);
   const { name, passwordFile } = user;
   const build = (password: string): Client => new Client({ ...options, user: { name, password } });

@@ -24,6 +24,7 @@ import {
 } from "./material.ts";
 import { PlaintextUse } from "./plaintext.ts";
 import type { TlsSettings } from "../config/tls.ts";
+import { findFlaws, type Flaw, flawOf } from "./trial.ts";
 import { watchFiles } from "./watch-files.ts";
 
 /** Certificate and key are rarely written at the same moment, so events within this time are one change. */
@@ -41,6 +42,8 @@ export class Credentials {
   readonly #expiry: ExpiryWatch;
   #material: Material;
   #files: FileSet;
+  /** What the trial handshake has found in the current material. */
+  #tried: readonly Flaw[] = [];
   #stopWatching: () => void = () => {};
   #settleTimer: NodeJS.Timeout | null = null;
   #checking = false;
@@ -56,13 +59,16 @@ export class Credentials {
   /** How often changed files were loaded, and how often they were invalid. */
   reloads = 0;
   failures = 0;
+  /** The certificate must be for one of these hosts, unless there is none. */
+  hosts: () => readonly string[] = () => [];
 
   /** Reads all files and begins to watch them. Rejects with a "configuration" error that names the file and the reason. */
   static async open(settings: TlsSettings, logger: Logger): Promise<Credentials> {
     const files = await readFiles(settings);
     const material = buildMaterial(settings, files, new Date());
-    for (const warning of material.warnings) logger.warn({}, warning);
     const credentials = new Credentials(settings, logger, material, files);
+    credentials.#tried = await findFlaws(settings, material);
+    credentials.#warn();
     const paths = filesOf(settings).map(({ path }) => path);
     if (paths.length > 0) {
       credentials.#stopWatching = watchFiles(paths, () => credentials.#onMaybeChanged());
@@ -82,6 +88,25 @@ export class Credentials {
 
   get material(): Material {
     return this.#material;
+  }
+
+  /** What other members or clients have against the current certificates. */
+  get flaws(): readonly Flaw[] {
+    return [...this.#tried, ...this.#nameFlaws(this.#material)];
+  }
+
+  #nameFlaws({ leaf }: Material): Flaw[] {
+    const { pair, selfSigned } = this.settings;
+    if (pair === null || leaf === null || selfSigned !== null) return [];
+    const reasons = this.hosts().map((host) => findNameError(leaf, host));
+    const [first = null] = reasons;
+    if (first === null || reasons.includes(null)) return [];
+    return [flawOf(pair.certificate, "server", "verified", first)];
+  }
+
+  #warn(): void {
+    const flaws = this.#tried.map(({ message }) => message);
+    for (const text of new Set([...this.#material.warnings, ...flaws])) this.#logger.warn({}, text);
   }
 
   /**
@@ -175,7 +200,10 @@ export class Credentials {
     try {
       const files = await readFiles(this.settings);
       if (!areEqual(files, this.#files)) {
-        this.#adopt(buildMaterial(this.settings, files, now));
+        const material = buildMaterial(this.settings, files, now);
+        const tried = await findFlaws(this.settings, material);
+        this.#rejectIfWorse(material, tried);
+        this.#adopt(material, tried);
         this.#files = files;
       }
       this.#invalid = null;
@@ -184,12 +212,29 @@ export class Credentials {
     }
   }
 
-  #adopt(material: Material): void {
+  /** Throws if connections would fail that succeed now. A CA can always be removed, since its key may have been stolen. */
+  #rejectIfWorse(material: Material, tried: readonly Flaw[]): void {
+    const isSure = ({ fails }: Flaw): boolean => fails !== "sameTrust";
+    const failing = new Set(this.flaws.filter(isSure).map(({ role }) => role));
+    // Clients verify with their own CAs, so an unchanged certificate is as good for them as before.
+    const isSame =
+      this.settings.side === "client" &&
+      material.inUse?.certificate === this.#material.inUse?.certificate;
+    const worse = [...tried, ...this.#nameFlaws(material)].find((flaw) =>
+      flaw.fails === "all"
+        ? !this.#tried.some(({ fails }) => fails === "all")
+        : isSure(flaw) && !isSame && !failing.has(flaw.role),
+    );
+    if (worse !== undefined) throw new QuorateError("configuration", worse.message);
+  }
+
+  #adopt(material: Material, tried: readonly Flaw[]): void {
     const { server } = material;
     if (server !== null) for (const each of this.#servers) each.setSecureContext(server);
     this.#material = material;
+    this.#tried = tried;
     this.reloads++;
-    for (const warning of material.warnings) this.#logger.warn({}, warning);
+    this.#warn();
     for (const { use, path, serial, notAfter } of material.loaded) {
       this.#logger.info(
         { use, path, serial, notAfter: notAfter.toISOString() },

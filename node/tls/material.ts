@@ -5,9 +5,11 @@ import type { TlsInUse } from "../../src/api/boot.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { decodePemFile } from "../../src/base/text.ts";
 import { rereadUserBytes } from "../../src/base/user-file.ts";
+import { openSslReason } from "../../src/x509/chain.ts";
 import { decodePem } from "../../src/x509/pem.ts";
 import { readRevocationList } from "../../src/x509/revocation.ts";
 import type { NamedFile, NamedPair, TlsSettings } from "../config/tls.ts";
+import { machineAuthorities } from "./machine-authorities.ts";
 
 /** A certificate in use, for the log and the metric about expiry. */
 export interface LoadedCertificate {
@@ -25,6 +27,8 @@ export interface Material {
   readonly server: SecureContextOptions | null;
   /** For connections to other members; null for Node's default: no certificate, and the public CAs. */
   readonly client: SecureContext | null;
+  /** The certificate of the listeners. */
+  readonly leaf: X509Certificate | null;
   /** The CAs of the trusted file; empty without one. */
   readonly trusted: readonly X509Certificate[];
   /** Serials as `toSerial` writes them. */
@@ -67,7 +71,10 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     clientPair === null ? presented : readPair(clientPair, files, now, loaded);
   const authorities =
     trusted === null ? null : readAuthorities(trusted, files, now, loaded, warnings);
-  if (pair !== null && presented !== null) warnOfUse(settings, pair, presented, warnings);
+  if (pair !== null && presented?.leaf.subjectAltName === undefined) {
+    const { flag, path } = pair.certificate;
+    warnings.push(`--${flag}=${path}: names no host, so that clients cannot verify it`);
+  }
   // Without `ca`, Node trusts the public CAs. An empty list trusts none.
   const trust =
     authorities !== null ? { ca: authorities } : settings.clientsMustProve ? {} : { ca: [] };
@@ -83,7 +90,8 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     revocations === null ? new Set<string>() : readRevocations(revocations, files, now, warnings);
   const certificates = (authorities ?? []).map((text) => new X509Certificate(text));
   const inUse = presented === null ? null : toInUse(presented.leaf, certificates);
-  return { server, client, trusted: certificates, revoked, loaded, inUse, warnings };
+  const leaf = presented?.leaf ?? null;
+  return { server, client, leaf, trusted: certificates, revoked, loaded, inUse, warnings };
 }
 
 function toInUse(leaf: X509Certificate, authorities: readonly X509Certificate[]): TlsInUse {
@@ -99,7 +107,7 @@ function fingerprintOf(certificate: X509Certificate): string {
 }
 
 function outgoing(
-  { protocol, pair, clientPair, trusted }: TlsSettings,
+  { protocol, pair, clientPair, trusted, selfSigned }: TlsSettings,
   authorities: readonly string[] | null,
   presented: PresentedCertificate | null,
 ): SecureContext | null {
@@ -107,7 +115,7 @@ function outgoing(
   if (file === null) return null;
   return tryContext(file, {
     ...protocol,
-    ...(authorities === null ? {} : { ca: [...authorities] }),
+    ca: authorities?.join("") ?? (selfSigned === null ? machineAuthorities() : []),
     ...(presented === null ? {} : { cert: presented.text, key: presented.keyText }),
   });
 }
@@ -183,28 +191,6 @@ function readAuthorities(
   return certificates.map((each) => each.toString());
 }
 
-const SERVER_USE = "1.3.6.1.5.5.7.3.1";
-const CLIENT_USE = "1.3.6.1.5.5.7.3.2";
-
-/** Warns of certificates that other members and clients will not accept. */
-function warnOfUse(
-  settings: TlsSettings,
-  pair: NamedPair,
-  { leaf }: PresentedCertificate,
-  warnings: string[],
-): void {
-  const { flag, path } = pair.certificate;
-  const uses = leaf.keyUsage as readonly string[] | undefined;
-  if (uses !== undefined && uses.length > 0) {
-    if (!uses.includes(SERVER_USE)) warnings.push(`--${flag}=${path}: is not for servers`);
-    const connects = settings.side === "peer" && settings.clientPair === null;
-    if (connects && settings.clientsMustProve && !uses.includes(CLIENT_USE))
-      warnings.push(`--${flag}=${path}: is not for clients, and members connect to each other`);
-  }
-  if (leaf.subjectAltName === undefined)
-    warnings.push(`--${flag}=${path}: names no host, so that clients cannot verify it`);
-}
-
 function readRevocations(
   file: NamedFile,
   files: FileSet,
@@ -243,9 +229,7 @@ function tryContext(file: NamedFile, options: SecureContextOptions): SecureConte
   try {
     return createSecureContext({ ...options, allowPartialTrustChain: true });
   } catch (error) {
-    const reason =
-      error instanceof Error && "reason" in error ? String(error.reason) : String(error);
-    throw wrong(file, `is rejected by OpenSSL: ${reason}`, error);
+    throw wrong(file, `is rejected by OpenSSL: ${openSslReason(error)}`, error);
   }
 }
 

@@ -1,8 +1,11 @@
 /** Opens the certificates of a member. */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
+import { hostUrl } from "../../src/base/urls.ts";
+import type { Members } from "../../src/state-machine/members.ts";
 import type { Config } from "../config/config.ts";
 import { isSecure } from "../config/flag-reader.ts";
+import { DEFAULT_PEER_URL } from "../config/flags.ts";
 import { DataDir } from "../storage/data-dir.ts";
 import { Credentials } from "./credentials.ts";
 import { withOwnCertificate } from "./self-signed.ts";
@@ -39,6 +42,12 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
     const none = { pair: null, clientPair: null, trusted: null, revocations: null };
     return await open({ ...config.clientTls, ...none, selfSigned: null });
   });
+  const urls = [...config.listenClientUrls, ...config.listenClientHttpUrls];
+  const flaw = client.flaws.find(({ fails }) => fails === "all");
+  if (flaw !== undefined && urls.every(isSecure) && !config.clientTls.allowPlaintext) {
+    client.close();
+    throw new QuorateError("configuration", `no client could connect: ${flaw.message}`);
+  }
   const peer = await open(config.peerTls);
   return {
     client,
@@ -48,4 +57,36 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
       peer.close();
     },
   };
+}
+
+/**
+ * Throws a "configuration" error if the member needs others for a quorum, and its certificates keep it from working with them.
+ * From then on, a reloaded certificate must be for the member's peer URL.
+ */
+export function requirePeerCertificates(
+  peer: Credentials,
+  { advertisePeerUrls }: Config,
+  id: bigint,
+  members: () => Members,
+): void {
+  const usesTls = (url: string): boolean => isSecure(hostUrl(url));
+  const voterUrls = (): string[] =>
+    members()
+      .list()
+      .flatMap((each) => (each.id === id || each.isLearner ? [] : each.peerUrls.slice(0, 1)));
+  const ownUrls = (): string[] => {
+    const stored = members().get(id);
+    if (stored !== null && voterUrls().length === 0) return [];
+    // A member that has moved, or has only just joined, is reached at the URLs of its flags.
+    const advertised = advertisePeerUrls.filter((url) => url !== DEFAULT_PEER_URL);
+    const urls = [...(stored?.peerUrls ?? []), ...advertised];
+    return urls.every(usesTls) ? urls : [];
+  };
+  peer.hosts = () => ownUrls().map((url) => hostUrl(url).hostname);
+  const isServer = ownUrls().length > 0;
+  const others = voterUrls();
+  const needs = { server: isServer, client: others.length > 0 ? others.every(usesTls) : isServer };
+  const flaw = peer.flaws.find(({ role, fails }) => needs[role] && fails !== "sameTrust");
+  if (flaw !== undefined)
+    throw new QuorateError("configuration", `members could not connect: ${flaw.message}`);
 }

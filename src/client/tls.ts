@@ -4,7 +4,7 @@ import { checkServerIdentity, createSecureContext, TLSSocket } from "node:tls";
 import { ChannelCredentials, credentials, type VerifyOptions } from "@grpc/grpc-js";
 import { decodePemFile } from "../base/text.ts";
 import { readUserPem } from "../base/user-file.ts";
-import { findRejection, parseCertificates } from "../x509/chain.ts";
+import { findRejection, openSslReason, parseCertificates } from "../x509/chain.ts";
 import { ClientError } from "./error.ts";
 
 /** PEM as text, as bytes, or in a file. */
@@ -40,7 +40,7 @@ export function secureChannel(
     rejectUnauthorized: false,
   });
   if (options.rejectUnauthorized === false) return lenient;
-  const trusted = parseCertificates(ca.toString("latin1"));
+  let trusted: readonly X509Certificate[] | undefined;
   const checkName = options.checkServerIdentity ?? checkServerIdentity;
   return new VerifyingChannel(lenient, (socket) => {
     if (socket.authorized) return null;
@@ -48,6 +48,7 @@ export function secureChannel(
     const { servername } = socket;
     if (typeof servername !== "string") return String(socket.authorizationError);
     const wrongName = checkName(servername, socket.getPeerCertificate());
+    trusted ??= parseCertificates(ca.toString("latin1"));
     return wrongName?.message ?? findRejection(socket, trusted, "server")?.reason ?? null;
   });
 }
@@ -79,7 +80,9 @@ class VerifyingChannel extends ChannelCredentials {
     const inner = this.#inner._createSecureConnector(...parameters);
     return {
       connect: async (plain) => {
-        const result = await inner.connect(plain);
+        const result = await inner.connect(plain).catch((cause: unknown) => {
+          throw new Error(openSslReason(cause), { cause });
+        });
         const { socket } = result;
         try {
           const reason = socket instanceof TLSSocket ? this.#findError(socket) : "TLS is off";
@@ -111,7 +114,7 @@ export function readCredentials(tls: TlsOptions): ChannelCredentials {
     ...(names.length > 0 ? { checkServerIdentity: identityCheck(names) } : {}),
     ...(tls.insecureSkipVerify === true ? { checkServerIdentity: () => undefined } : {}),
   };
-  const [ca, key, cert] = [read(tls.ca), read(tls.key), read(tls.cert)];
+  const [ca, key, cert] = [readPem(tls.ca), readPem(tls.key), readPem(tls.cert)];
   try {
     return secureChannel(ca, key, cert, options);
   } catch (thrown) {
@@ -119,7 +122,7 @@ export function readCredentials(tls: TlsOptions): ChannelCredentials {
       typeof pem === "object" && "file" in pem ? [pem.file] : [],
     );
     const where = sources.length === 0 ? "" : ` in ${sources.join(", ")}`;
-    const why = thrown instanceof Error ? thrown.message : String(thrown);
+    const why = openSslReason(thrown);
     throw new ClientError("configuration", `tls: not usable${where}: ${why}`, { cause: thrown });
   }
 }
@@ -139,7 +142,7 @@ function identityCheck(
   };
 }
 
-function read(pem: Pem | undefined): Buffer | null {
+export function readPem(pem: Pem | undefined): Buffer | null {
   if (pem === undefined) return null;
   if (typeof pem === "string" || pem instanceof Uint8Array) return decodePemFile(Buffer.from(pem));
   try {

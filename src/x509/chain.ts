@@ -30,6 +30,15 @@ const SIGNATURES_MAX = 32;
 /** Of a name in a message. */
 const NAME_LENGTH_MAX = 200;
 
+/** The message of an error of OpenSSL without its codes, and what to do if a certificate is too weak. */
+export function openSslReason(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const reason = "reason" in error ? String(error.reason) : error.message;
+  if (!/key too small|md too weak/.test(reason)) return reason;
+  const what = reason === "ca key too small" ? "the CA" : "the certificate";
+  return `${what} is too weak (${reason}): reissue it with RSA of at least ${RSA_BITS_MIN} bits or with P-256, and with SHA-256`;
+}
+
 /** The certificates in PEM texts. Damaged ones are left out, so they are not trusted. */
 export function parseCertificates(pem: string): X509Certificate[] {
   return decodePem("CERTIFICATE", pem).flatMap((der) => {
@@ -77,7 +86,7 @@ export function findRejection(
 }
 
 /** `shown` begins with the leaf. Throws if a certificate is malformed. */
-export function verifyChain(
+function verifyChain(
   shown: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
   role: Role,
@@ -91,6 +100,9 @@ export function verifyChain(
     if (reason === null) return null;
     first ??= reason;
   }
+  // No other CA would help against a wrong usage.
+  const usage = findUsageError(leaf, role);
+  if (usage !== null) first ??= `the certificate ${quoted(leaf.subject)} ${usage}`;
   if (first !== null) return { reason: first, isUnknownIssuer: false };
   const top = others.at(-1) ?? leaf;
   return {
@@ -145,7 +157,7 @@ function findTimeError({ validFrom, validTo }: X509Certificate, nowMs: number): 
   return nowMs < Date.parse(validTo) ? null : `expired at ${validTo}: reissue it`;
 }
 
-function findKeyError({ publicKey }: X509Certificate): string | null {
+export function findKeyError({ publicKey }: X509Certificate): string | null {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details } = publicKey;
   const { modulusLength = 0, namedCurve = "" } = details ?? {};
   if (type === "ed25519" || (type === "ec" && CURVES.has(namedCurve))) return null;

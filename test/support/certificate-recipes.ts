@@ -30,7 +30,7 @@ const pem = (key: KeyObject, type: "pkcs8" | "pkcs1" | "sec1" = "pkcs8"): string
   key.export({ type, format: "pem" }).toString();
 const ecKey = (namedCurve = "P-256"): KeyObject =>
   generateKeyPairSync("ec", { namedCurve }).privateKey;
-const rsaKey = (modulusLength: number): string =>
+export const rsaKey = (modulusLength: number): string =>
   pem(generateKeyPairSync("rsa", { modulusLength }).privateKey, "pkcs1");
 
 const CA = ["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"];

@@ -6,6 +6,8 @@ import type { StatusResponse } from "../../../src/api/gen/maintenance.ts";
 import { sizeText } from "../size-text.ts";
 import type { Context } from "./context.ts";
 import { Exit } from "./exit.ts";
+import { checkCertificates } from "./follow-certificates.ts";
+import { tlsOf } from "./globals.ts";
 import { durationText } from "./go-text.ts";
 
 const OLDEST = { major: 3, minor: 4 } as const;
@@ -44,6 +46,7 @@ export async function check(ctl: Context): Promise<number> {
     await alarmsOf(client),
     await contentOf(client),
     await usersOf(client),
+    ...(await certificatesOf(ctl, client, endpoints)),
     await historyOf(client, endpoints[0] ?? ""),
   ];
   const problems = findings.flatMap(({ problem }) => problem ?? []);
@@ -125,6 +128,27 @@ async function usersOf(client: Client): Promise<Finding> {
     const text = "etcd 3.4 does not tell when users change: change none until the switch";
     return { name: "users", text, problem: null };
   }
+}
+
+/** No finding for a cluster without TLS. */
+async function certificatesOf(
+  ctl: Context,
+  client: Client,
+  endpoints: readonly string[],
+): Promise<Finding[]> {
+  const members = await client.cluster.list();
+  // A single member never uses its peer certificate.
+  const peerUrls = members.length > 1 ? members.flatMap((each) => each.peerUrls.slice(0, 1)) : [];
+  const checks = await checkCertificates(tlsOf(ctl.flags, endpoints) ?? {}, peerUrls);
+  if (checks.length === 0) return [];
+  const texts = checks.map(({ source, result, reason }) =>
+    result === "not checked" ? `${source} ${result} (${reason})` : `${source} ${result}`,
+  );
+  const problems = checks.flatMap(({ source, result, reason }) =>
+    result === "rejected" ? [`${source}: ${reason}`] : [],
+  );
+  const problem = problems.length === 0 ? null : problems.join("; ");
+  return [{ name: "tls", text: texts.join(", "), problem }];
 }
 
 /** The new cluster goes on from the revision of the snapshot, which must not be compacted by then. */

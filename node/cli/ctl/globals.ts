@@ -1,5 +1,6 @@
 /** The flags that every command of `quorate ctl` takes: endpoints, credentials, output format. */
 import { Client, type ClientOptions, type TlsOptions } from "../../../src/client/client.ts";
+import { machineAuthorities } from "../../tls/machine-authorities.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import { type Flag, type Flags } from "./flags.ts";
 
@@ -124,7 +125,7 @@ export async function openClient(
   }
 }
 
-function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | undefined {
+export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | undefined {
   for (const name of ["cert", "key", "cacert"]) {
     if (flags.isSet(name) && flags.string(name) === "")
       throw badArgs(`empty string is passed to --${name} option`);
@@ -136,7 +137,7 @@ function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | undefin
   const isRequired =
     !flags.bool("insecure-transport") || endpoints.some((one) => one.startsWith("https:"));
   if (!isRequired && ca === undefined && cert === undefined && key === undefined) return undefined;
-  return { ca, cert, key, insecureSkipVerify };
+  return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify };
 }
 
 async function userOf(

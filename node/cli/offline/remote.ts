@@ -14,6 +14,7 @@ import { type ErrorCode, QuorateError } from "../../../src/base/errors.ts";
 import { readUserPem } from "../../../src/base/user-file.ts";
 import { type Route, routeTo } from "../../../src/client/route.ts";
 import { secureChannel } from "../../../src/client/tls.ts";
+import { machineAuthorities } from "../../tls/machine-authorities.ts";
 import { type Arguments, type Option, usageError } from "./arguments.ts";
 
 /** The names that etcd's tools use. */
@@ -186,5 +187,9 @@ function credentialsOf(parsed: Arguments, { secure }: Route): ChannelCredentials
   if (!isTls) return credentials.createInsecure();
   if ((key == null) !== (certificate == null))
     throw usageError("--cert and --key go together: add the other");
-  return secureChannel(authorities ?? null, key ?? null, certificate ?? null);
+  return secureChannel(
+    authorities ?? Buffer.from(machineAuthorities()),
+    key ?? null,
+    certificate ?? null,
+  );
 }

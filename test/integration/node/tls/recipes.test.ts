@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { type AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { get } from "node:https";
 import { text } from "node:stream/consumers";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
@@ -11,18 +11,21 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, Metadata, status } from "@grpc/grpc-js";
+import { loadConfig } from "../../../../node/config/config.ts";
 import { peerConnector } from "../../../../node/peer/dialer.ts";
+import { openTls } from "../../../../node/tls/open.ts";
 import { readCredentials, type TlsOptions } from "../../../../src/client/tls.ts";
 import {
   ACCEPTED,
   type Files,
   REJECTED,
+  rsaKey,
   TO_REISSUE,
   Workshop,
 } from "../../../support/certificate-recipes.ts";
 import { issueRevocationList } from "../../../support/revocation-list.ts";
 import { until } from "../../../support/tools.ts";
-import { HOUR_MS, Scene } from "../../../unit/node/tls/fixture.ts";
+import { HOUR_MS, Scene, URLS } from "../../../unit/node/tls/fixture.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-recipes-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -100,6 +103,60 @@ describe("a certificate is rejected by members and the library, with the reason,
   }
 });
 
+describe("a member tries its own certificates", () => {
+  const forClients = ["subjectAltName=IP:127.0.0.1", "extendedKeyUsage=clientAuth"];
+
+  it("and warns of an issuer that it does not trust, which others may", async () => {
+    install({ ...shop.member(), ca: scene.pki.trusted });
+    const { flaws } = await scene.opened(scene.peerSettings());
+    assert.deepEqual(new Set(flaws.map(({ fails }) => fails)), new Set(["sameTrust"]));
+    assert.ok(scene.logged(/--peer-cert-file=\S+ the certificate 'CN=member' is from 'CN=root'/));
+  });
+
+  it("and keeps them if the new ones would be rejected", async () => {
+    install(shop.member());
+    const credentials = await scene.opened(scene.peerSettings());
+    credentials.hosts = () => ["127.0.0.1"];
+    const url = await scene.served(credentials);
+    for (const [extensions, reason] of [
+      [forClients, /keeping the old ones.*with serverAuth/],
+      [["subjectAltName=DNS:elsewhere"], /keeping the old ones.*with 127.0.0.1 in its subjectAlt/],
+    ] as const) {
+      install(shop.member([], { extensions }));
+      await until("the error in the log", 30_000, () => scene.logged(reason));
+      (await peerConnector(credentials)([url])).destroy();
+    }
+    assert.equal(credentials.reloads, 0);
+    credentials.hosts = () => ["elsewhere"];
+    scene.pki.writeTrusted(shop.root.cert);
+    await until("the reload", 30_000, () => credentials.reloads === 1);
+  });
+
+  it("but gives up a CA that was removed, even its own", async () => {
+    const credentials = await scene.opened(scene.peerSettings());
+    scene.pki.writeTrusted(shop.root.cert);
+    await until("the reload", 30_000, () => credentials.reloads === 1);
+  });
+
+  it("and does not start if no client could connect, unless it also serves plaintext", async () => {
+    const open = async (...flags: string[]): Promise<void> => {
+      const config = loadConfig([...URLS, ...scene.pki.flags.slice(0, 3), ...flags], {});
+      (await openTls(config, scene.logger)).close();
+    };
+    const onlyRsa = "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256";
+    await assert.rejects(
+      open(onlyRsa, "--tls-max-version=TLS1.2"),
+      /no client could connect: --cert-file=\S+ no handshake succeeds with it \(no shared cipher/,
+    );
+    scene.pki.writeTrusted(shop.authority({ key: rsaKey(1024) }).cert);
+    await assert.rejects(
+      open(),
+      /--trusted-ca-file=\S+ the CA has an RSA key of 1024 bits: reissue/,
+    );
+    await open("--client-allow-plaintext");
+  });
+});
+
 describe("a certificate that only Go's rules accept", () => {
   it("must still be for the host", async () => {
     const extensions = ["subjectAltName=DNS:kv.example.org", "nsCertType=email"];
@@ -114,6 +171,13 @@ describe("a certificate that only Go's rules accept", () => {
     assert.match(String(await libraryError(url, files, "other.example.org")), /does not match/);
     assert.match(String(await libraryError(url, { ...files, serverName: ["a"] })), /none of a/);
     assert.equal(await libraryError(url, files, "kv.example.org"), null);
+  });
+
+  it("may be for a name that the URL ends with a dot", async () => {
+    install(shop.member(["nsCertType=email"]));
+    const credentials = await scene.opened(scene.peerSettings());
+    const { port } = await scene.listen(credentials);
+    (await credentials.connect("localhost.", connect(port, "127.0.0.1"))).destroy();
   });
 
   it("is rejected once its CA is no longer trusted", async () => {

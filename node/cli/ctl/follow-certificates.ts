@@ -1,0 +1,87 @@
+/** For `follow check`: whether members can go on with the certificates of the cluster at --endpoints. */
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { connect } from "node:net";
+import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
+import { dialHost, hostUrl } from "../../../src/base/urls.ts";
+import { readPem, type TlsOptions } from "../../../src/client/tls.ts";
+import {
+  findKeyError,
+  findRejection,
+  openSslReason,
+  parseCertificates,
+} from "../../../src/x509/chain.ts";
+import { portOf } from "../../config/flag-reader.ts";
+import { findNameError } from "../../tls/admission.ts";
+import { shakeHands } from "../../tls/handshake.ts";
+import { hasWeakKey, tryHandshake } from "../../tls/trial.ts";
+
+/** Firewalls often drop the packets to peer ports. */
+const CONNECT_MS_MAX = 2_000;
+
+export interface CertificateCheck {
+  /** A flag or a peer URL. */
+  readonly source: string;
+  readonly result: "accepted" | "rejected" | "not checked";
+  readonly reason: string;
+}
+
+type Outcome = Omit<CertificateCheck, "source">;
+const ACCEPTED: Outcome = { result: "accepted", reason: "" };
+const OTHER_CA: Outcome = { result: "not checked", reason: "its CA is not in --cacert" };
+
+/** Checks the certificate of --cert, and those at the peer URLs. The connection to the endpoints has checked theirs. */
+export async function checkCertificates(
+  tls: TlsOptions,
+  peerUrls: readonly string[],
+): Promise<CertificateCheck[]> {
+  const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((pem) => readPem(pem) ?? undefined);
+  const trusted = parseCertificates(ca?.toString("latin1") ?? "");
+  const context = createSecureContext({ ca, cert, key, allowPartialTrustChain: true });
+  const checks = peerUrls
+    .filter((url) => url.startsWith("https:"))
+    .map(async (source) => ({ source, ...(await checkPeer(source, context, trusted)) }));
+  const peers = await Promise.all(checks);
+  if (cert === undefined) return peers;
+  const own = await tryHandshake({ ca, cert, key }, context, trusted).then(
+    ({ client }): Outcome => {
+      if (client === null) return ACCEPTED;
+      return client.isUnknownIssuer ? OTHER_CA : { result: "rejected", reason: client.reason };
+    },
+    notChecked,
+  );
+  return [{ source: "--cert", ...own }, ...peers];
+}
+
+async function checkPeer(
+  peerUrl: string,
+  context: SecureContext,
+  trusted: readonly X509Certificate[],
+): Promise<Outcome> {
+  const url = hostUrl(peerUrl);
+  const host = dialHost(url.hostname);
+  const socket = connect({ host, port: portOf(url) });
+  try {
+    await once(socket, "connect", { signal: AbortSignal.timeout(CONNECT_MS_MAX) });
+    return judge(await shakeHands(socket, host, context, () => null), host, trusted);
+  } catch (error) {
+    return notChecked(error);
+  } finally {
+    socket.destroy();
+  }
+}
+
+function judge(socket: TLSSocket, host: string, trusted: readonly X509Certificate[]): Outcome {
+  const leaf = new X509Certificate(socket.getPeerCertificate().raw);
+  if (hasWeakKey(leaf))
+    return { result: "rejected", reason: `the certificate ${findKeyError(leaf)}` };
+  const rejection = findRejection(socket, trusted, "server");
+  if (rejection?.isUnknownIssuer === true) return OTHER_CA;
+  const reason = rejection?.reason ?? findNameError(leaf, host);
+  return reason === null ? ACCEPTED : { result: "rejected", reason };
+}
+
+function notChecked(error: unknown): Outcome {
+  const isLate = error instanceof Error && error.name === "AbortError";
+  return { result: "not checked", reason: isLate ? "no answer" : openSslReason(error) };
+}

@@ -1,0 +1,107 @@
+/** Finds what other members and clients will have against a member's certificates, by a handshake with itself in memory. */
+import type { X509Certificate } from "node:crypto";
+import { duplexPair } from "node:stream";
+import {
+  createSecureContext,
+  createServer,
+  type SecureContext,
+  type SecureContextOptions,
+} from "node:tls";
+import { setCertificates } from "../../src/grpc/tls.ts";
+import {
+  findKeyError,
+  findRejection,
+  openSslReason,
+  type Rejection,
+  type Role,
+} from "../../src/x509/chain.ts";
+import type { NamedFile, TlsSettings } from "../config/tls.ts";
+import { shakeHands } from "./handshake.ts";
+import type { Material } from "./material.ts";
+
+export interface Flaw {
+  /** The member's role in the connections that fail. */
+  readonly role: Role;
+  /**
+   * Which of them fail: all, those whose other end verifies like this member, or those whose other end also trusts no more CAs
+   * than this member.
+   */
+  readonly fails: "all" | "verified" | "sameTrust";
+  /** Names the flag, the cause, and what to do. */
+  readonly message: string;
+}
+
+export function flawOf(file: NamedFile, role: Role, fails: Flaw["fails"], reason: string): Flaw {
+  return { role, fails, message: `--${file.flag}=${file.path}: ${reason}` };
+}
+
+export async function findFlaws(settings: TlsSettings, material: Material): Promise<Flaw[]> {
+  const { side, pair, clientPair, trusted, selfSigned } = settings;
+  const { server, client } = material;
+  if (pair === null || server === null) return [];
+  let verdicts: Verdicts;
+  try {
+    verdicts = await tryHandshake(server, client, material.trusted);
+  } catch (error) {
+    const cause = openSslReason(error);
+    const reason = cause.includes("reissue")
+      ? cause
+      : `no handshake succeeds with it (${cause}): reissue it with an RSA or P-256 key and keyUsage digitalSignature, or change --cipher-suites`;
+    return [flawOf(pair.certificate, "server", "all", reason)];
+  }
+  if (selfSigned !== null) return [];
+  const flaws: Flaw[] = [];
+  const add = (file: NamedFile, role: Role): void => {
+    const rejection = verdicts[role];
+    // A member's CAs are those of its clients, which often differ from the CA that they expect of it.
+    if (rejection === null || (rejection.isUnknownIssuer && side === "client")) return;
+    const fails = rejection.isUnknownIssuer ? "sameTrust" : "verified";
+    flaws.push(flawOf(file, role, fails, rejection.reason));
+  };
+  add(pair.certificate, "server");
+  if (side === "peer" && settings.clientsMustProve) add((clientPair ?? pair).certificate, "client");
+  const [first] = material.trusted;
+  if (trusted !== null && first !== undefined && material.trusted.every(hasWeakKey))
+    flaws.push(flawOf(trusted, "server", "all", `the CA ${findKeyError(first)}`));
+  return flaws;
+}
+
+/** Whether OpenSSL rejects every chain with this certificate in it. */
+export function hasWeakKey(certificate: X509Certificate): boolean {
+  try {
+    createSecureContext({ cert: certificate.toString() });
+    return false;
+  } catch (error) {
+    return openSslReason(error).includes("key too small");
+  }
+}
+
+/** What each end has against the certificate of the other, by the role of that certificate. */
+type Verdicts = Readonly<Record<Role, Rejection | null>>;
+
+/** Without `client`, both ends have the same certificate. Rejects if the handshake itself fails. */
+export async function tryHandshake(
+  server: SecureContextOptions,
+  client: SecureContext | null,
+  trusted: readonly X509Certificate[],
+): Promise<Verdicts> {
+  const listener = createServer({ requestCert: true, rejectUnauthorized: false });
+  setCertificates(listener, server);
+  const ofClient = new Promise<Rejection | null>((resolve, reject) => {
+    listener.on("tlsClientError", reject).on("secureConnection", (socket) => {
+      socket.on("error", reject);
+      resolve(findRejection(socket, trusted, "client"));
+    });
+  });
+  const context = client ?? createSecureContext({ ...server, allowPartialTrustChain: true });
+  const [near, far] = duplexPair();
+  try {
+    listener.emit("connection", far);
+    const connected = shakeHands(near, "localhost", context, () => null);
+    const [socket, rejection] = await Promise.all([connected, ofClient]);
+    return { server: findRejection(socket, trusted, "server"), client: rejection };
+  } finally {
+    near.destroy();
+    far.destroy();
+  }
+}
