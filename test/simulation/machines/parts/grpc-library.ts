@@ -175,3 +175,8 @@ export const status = {
 } as const;
 export const credentials: { createInsecure(): null } = { createInsecure: () => null };
 export const experimental: object = { registerResolver() {} };
+
+/** The client library extends it. Simulated connections have no TLS. */
+export abstract class ChannelCredentials {
+  abstract _isSecure(): boolean;
+}
