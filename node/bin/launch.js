@@ -1,12 +1,16 @@
 // Starts a program under a Node of version 24 or newer: this one, or the one that came with the package.
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
 import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { OLDEST, bundledNode, isRecent } from "./bundled-node.js";
 
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"];
+/** The programs ignore these. The first would open the debugger of this process, and the second would end it. */
+const IGNORED = ["SIGUSR1", "SIGUSR2"];
+const F_SETFD = 2;
 const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
 
 /**
@@ -30,8 +34,12 @@ export async function launch(name, folder) {
     );
     process.exit(2);
   }
-  const child = spawn(node, [main, ...process.argv.slice(2)], { stdio: "inherit" });
-  for (const signal of FORWARDED) process.on(signal, () => child.kill(signal));
+  const args = [main, ...process.argv.slice(2)];
+  // systemd accepts the message that a service is ready only from the process that it has started.
+  if (process.env.NOTIFY_SOCKET) replaceProcess(node, args);
+  const child = spawn(node, args, { stdio: "inherit" });
+  for (const signal of IGNORED) process.on(signal, () => {});
+  for (const signal of [...FORWARDED, "SIGQUIT"]) process.on(signal, () => child.kill(signal));
   child.on("error", (error) => {
     console.error(
       `${name}: needs Node ${OLDEST} or newer, this is ${process.version}, and ${node}, which came with the packages, cannot run here (${error.code}): install Node ${OLDEST}`,
@@ -39,6 +47,19 @@ export async function launch(name, folder) {
     process.exit(2);
   });
   child.on("exit", endAs);
+}
+
+/** Returns only if it fails. `process.execve` is missing in Node 20, and aborts the process if the program cannot run. */
+function replaceProcess(program, args) {
+  try {
+    const libc = createRequire(import.meta.url)("koffi").load(null);
+    const control = libc.func("int fcntl(int, int, int)");
+    // Node marks the standard streams to be closed by exec.
+    for (const descriptor of [0, 1, 2]) control(descriptor, F_SETFD, 0);
+    libc.func("int execv(const char *, const char **)")(program, [program, ...args, null]);
+  } catch {
+    // koffi is optional. Without it, the member logs what the unit needs.
+  }
 }
 
 /** Ends as the program did, by the same signal if it was one: a shell then stops its loop or script as well. */

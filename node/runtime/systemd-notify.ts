@@ -1,15 +1,63 @@
 /** Notifies systemd that the service is ready (sd_notify), for units with `Type=notify`. */
 import { spawn } from "node:child_process";
+import { createRequire } from "node:module";
+import { endianness } from "node:os";
+import { getSystemErrorName } from "node:util";
+import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 
-/** Uses systemd's own tool, since Node cannot send datagrams to Unix sockets. */
+/** The part of the package koffi that is needed here. It is optional, so its own types may be missing. */
+interface Koffi {
+  load(library: null): { func(declaration: string): (...values: unknown[]) => number };
+  errno(): number;
+}
+
+const READY = Buffer.from("READY=1");
+/** The values of Linux. */
+const AF_UNIX = 1;
+const SOCK_DGRAM = 2;
+const MSG_DONTWAIT = 0x40;
+
+/** Unless the unit says `NotifyAccess=all`, systemd ignores a message that does not come from the main process. */
 export function notifyReady(logger: Logger): void {
-  if ((process.env["NOTIFY_SOCKET"] ?? "") === "") return;
-  const child = spawn("systemd-notify", ["--ready", `--pid=${process.pid}`], { stdio: "ignore" });
-  child.once("error", (error) =>
+  const path = process.env["NOTIFY_SOCKET"] ?? "";
+  if (path === "") return;
+  try {
+    sendDatagram(path, READY);
+  } catch (error) {
     logger.warn(
-      { reason: error.message },
-      "could not run systemd-notify, although NOTIFY_SOCKET is set",
-    ),
-  );
+      { socket: path, reason: QuorateError.from(error).message },
+      "could not notify systemd directly, will run systemd-notify, which needs NotifyAccess=all in the unit",
+    );
+    const child = spawn("systemd-notify", ["--ready", `--pid=${process.pid}`], { stdio: "ignore" });
+    child.once("error", ({ message }) =>
+      logger.warn(
+        { reason: message },
+        "could not run systemd-notify, although NOTIFY_SOCKET is set",
+      ),
+    );
+  }
+}
+
+/** Calls the C library, since Node has no datagrams for Unix sockets. A path that starts with `@` is an abstract name. */
+function sendDatagram(path: string, message: Buffer): void {
+  if (process.platform !== "linux") throw new Error("systemd exists only on Linux");
+  const koffi = createRequire(import.meta.url)("koffi") as Koffi;
+  const libc = koffi.load(null);
+  const checked = (call: string, result: number): number => {
+    if (result < 0) throw new Error(`${call}: ${getSystemErrorName(-koffi.errno())}`);
+    return result;
+  };
+  // A sockaddr_un: the family in two bytes, then the name.
+  const address = Buffer.from(`\0\0${path.replace(/^@/, "\0")}`);
+  address[endianness() === "LE" ? 0 : 1] = AF_UNIX;
+  const open = libc.func("int socket(int, int, int)");
+  const send = libc.func("long sendto(int, const void *, size_t, int, const void *, unsigned int)");
+  const close = libc.func("int close(int)");
+  const socket = checked("socket", open(AF_UNIX, SOCK_DGRAM, 0));
+  try {
+    checked("sendto", send(socket, message, message.length, MSG_DONTWAIT, address, address.length));
+  } finally {
+    close(socket);
+  }
 }

@@ -1,0 +1,110 @@
+/** A member under a service manager: the message that it is ready, and signals. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, describe, it, type TestContext } from "node:test";
+import { fileURLToPath } from "node:url";
+import { Client } from "../../src/client/client.ts";
+import { commandOf, freePorts } from "../support/cluster.ts";
+import { Running, until } from "../support/tools.ts";
+
+const LIFETIME_MS = 120_000;
+const LAUNCHER = fileURLToPath(new URL("../../node/bin/quorate.js", import.meta.url));
+const OLD_NODE = `--import=data:text/javascript,Object.defineProperty(process.versions, "node", { value: "20.0.0" });`;
+const WITHOUT_KOFFI = `--import=data:text/javascript,${encodeURIComponent(`
+  import { registerHooks } from "node:module";
+  registerHooks({ resolve: (name, context, next) => next(name === "koffi" ? "./missing" : name, context) });`)}`;
+/** Stands for systemd. Prints each message with the process that the kernel names as its sender. */
+const MANAGER = `
+import socket, struct, sys
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+s.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+s.bind(sys.argv[1].replace("@", "\\0", 1))
+print("listening")
+while True:
+    text, extra, _, _ = s.recvmsg(4096, 32)
+    print(struct.unpack("3i", extra[0][2])[0], text.decode())`;
+/** Stands for systemd-notify, which not every machine has. */
+const STAND_IN = `#!/usr/bin/env python3
+import os, socket, sys
+assert "--ready" in sys.argv
+socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"READY=1", os.environ["NOTIFY_SOCKET"])`;
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-service-"));
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+interface Service {
+  readonly member: Running;
+  readonly endpoint: string;
+  /** What the manager has printed. */
+  readonly messages: string;
+}
+
+/** Resolves once a process has said that the member is ready. */
+async function startService(
+  context: TestContext,
+  command: readonly string[],
+  socket: string,
+): Promise<Service> {
+  const manager = new Running(["python3", "-uc", MANAGER, socket], { timeoutMs: LIFETIME_MS });
+  context.after(() => manager.child.kill("SIGKILL"));
+  await until("the manager listens", 30_000, () => manager.stdout.includes("listening"));
+  const [endpoint = "", peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+  const flags = [
+    `--data-dir=${mkdtempSync(join(folder, "data-"))}`,
+    `--listen-client-urls=${endpoint}`,
+    `--advertise-client-urls=${endpoint}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
+  ];
+  const member = new Running(["env", `NOTIFY_SOCKET=${socket}`, ...command, ...flags], {
+    timeoutMs: LIFETIME_MS,
+  });
+  context.after(async () => {
+    member.child.kill("SIGTERM");
+    await member.finished;
+  });
+  await until("the member is ready", 60_000, () => {
+    assert.equal(member.child.exitCode, null, member.stderr);
+    return manager.stdout.includes("READY=1\n");
+  });
+  return { member, endpoint, messages: manager.stdout };
+}
+
+describe("a member that runs as a service", () => {
+  it("says from its main process that it is ready, and ignores the signals that etcd ignores", async (context) => {
+    const { member, endpoint, messages } = await startService(
+      context,
+      commandOf("quorate"),
+      join(folder, "notify"),
+    );
+    assert.equal(messages, `listening\n${member.child.pid} READY=1\n`);
+
+    for (const signal of ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGPIPE", "SIGHUP"] as const)
+      member.child.kill(signal);
+    await using client = new Client({ endpoints: [endpoint], timeoutMs: 30_000 });
+    await client.kv.put("still", "there");
+    member.child.kill("SIGTERM");
+    member.child.kill("SIGINT");
+    const { code, stderr } = await member.finished;
+    assert.equal(code, 0, stderr);
+    assert.doesNotMatch(stderr, /debugger|inspector/i);
+  });
+
+  it("is the main process also if the installed Node is too old, and reaches an abstract socket", async (context) => {
+    const command = [process.execPath, OLD_NODE, LAUNCHER];
+    const { member, messages } = await startService(context, command, `@${folder}`);
+    assert.equal(messages, `listening\n${member.child.pid} READY=1\n`);
+    await until("the log arrives", 30_000, () => member.stderr.includes("ready to serve"));
+  });
+
+  it("starts without the package that calls the C library, and says what the unit needs", async (context) => {
+    const tool = join(folder, "systemd-notify");
+    writeFileSync(tool, STAND_IN, { mode: 0o755 });
+    const variables = [`NODE_OPTIONS=${WITHOUT_KOFFI}`, `PATH=${folder}:${process.env["PATH"]}`];
+    const command = [...variables, process.execPath, OLD_NODE, LAUNCHER];
+    const { member } = await startService(context, command, join(folder, "fallback"));
+    await until("the member warns", 30_000, () => member.stderr.includes("NotifyAccess=all"));
+  });
+});
