@@ -167,6 +167,39 @@ describe("the addresses of a member", () => {
 });
 
 describe("members that know each other by name", () => {
+  it("are found by SRV records below a search domain, also by `ctl`", async (context) => {
+    const settings = join(folder, "search.conf");
+    writeFileSync(settings, "nameserver 127.0.0.1\nsearch test\noptions ndots:5\n");
+    const setup = `ip link set lo up && mount --bind ${settings} /etc/resolv.conf`;
+    const network = await Network.open(context, setup);
+    if (network === null) return;
+    const empty = ["server", "client"].flatMap((service) =>
+      ["kv", "kv.test"].map((domain) => `_etcd-${service}-ssl._tcp.${domain}=0`),
+    );
+    const records = ["_etcd-server._tcp.kv.test=0,2380", "_etcd-client._tcp.kv.test=0,2479"];
+    await network.serveNames(context, [...empty, ...records]);
+    await network.start(context, "m", [
+      "--discovery-srv=kv",
+      "--listen-client-urls=http://127.0.0.1:2479",
+      "--advertise-client-urls=http://127.0.0.1:2479",
+    ]);
+
+    const found = await network.ctl("-d", "kv", "--command-timeout=30s", "endpoint", "status");
+    assert.match(found.stdout, /^http:\/\/localhost:2479, /, found.stderr);
+    const strict = await network.ctl(
+      "-d",
+      "kv",
+      "--insecure-discovery=false",
+      "--command-timeout=1ms",
+      "get",
+      "k",
+    );
+    assert.match(
+      strict.stderr,
+      /^ignoring discovered insecure endpoint "http:\/\/localhost:2479"\n/,
+    );
+  });
+
   it("serve together if each lookup takes seconds, and those for two lost members hang", async (context) => {
     const settings = join(folder, "resolv.conf");
     writeFileSync(settings, "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n");

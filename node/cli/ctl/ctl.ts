@@ -27,6 +27,10 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
     }
     readEnvironment(flags, io.environment);
     context = new Context(flags, io, command.formats);
+    if (flags.string("discovery-srv") !== "") {
+      const { discoverEndpoints } = await import("./discover.ts");
+      await unlessAborted(discoverEndpoints(context), io.signal);
+    }
     // A signal may have arrived while the modules were loaded.
     io.signal.throwIfAborted();
     const running = command.run(context);

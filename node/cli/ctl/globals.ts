@@ -6,13 +6,15 @@ import { type Flag, type Flags } from "./flags.ts";
 
 export const HELP_FLAG: Flag = { name: "help", short: "h", kind: "bool", help: "print this" };
 
+export const ENDPOINTS_FLAG: Flag = {
+  name: "endpoints",
+  kind: "list",
+  initial: "127.0.0.1:2379",
+  help: "addresses of the members, comma-separated",
+};
+
 export const GLOBAL_FLAGS: readonly Flag[] = [
-  {
-    name: "endpoints",
-    kind: "list",
-    initial: "127.0.0.1:2379",
-    help: "addresses of the members, comma-separated",
-  },
+  ENDPOINTS_FLAG,
   {
     name: "write-out",
     short: "w",
@@ -66,10 +68,20 @@ export const GLOBAL_FLAGS: readonly Flag[] = [
   { name: "keepalive-timeout", kind: "duration", initial: "6s", help: "accepted, without effect" },
   { name: "max-request-bytes", kind: "int", initial: "0", help: "accepted; the server decides" },
   { name: "max-recv-bytes", kind: "int", initial: "0", help: "accepted, without effect" },
-  { name: "insecure-discovery", kind: "bool", initial: "true", help: "accepted, without effect" },
+  {
+    name: "insecure-discovery",
+    kind: "bool",
+    initial: "true",
+    help: "false: use only SRV records with TLS, and require the domain in certificates",
+  },
   { name: "debug", kind: "bool", help: "accepted, without effect" },
-  { name: "discovery-srv", short: "d", kind: "string", help: "not supported: use --endpoints" },
-  { name: "discovery-srv-name", kind: "string", help: "not supported: use --endpoints" },
+  {
+    name: "discovery-srv",
+    short: "d",
+    kind: "string",
+    help: "domain with SRV records that name the endpoints",
+  },
+  { name: "discovery-srv-name", kind: "string", help: "suffix of the names of the SRV records" },
 ];
 
 /** Sets flags that are not on the command line from `QUORATECTL_<NAME>` or else `ETCDCTL_<NAME>`. */
@@ -105,10 +117,6 @@ export async function openClient(
   endpoints: readonly string[],
   askPassword: (user: string) => Promise<string>,
 ): Promise<Client> {
-  for (const name of ["discovery-srv", "discovery-srv-name"]) {
-    if (flags.string(name) !== "")
-      throw badArgs(`--${name} is not supported: name the members with --endpoints`);
-  }
   const timeoutMs = flags.duration("command-timeout");
   const token = flags.string("auth-jwt-token");
   const options: ClientOptions = {
@@ -137,7 +145,10 @@ export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | 
   const isRequired =
     !flags.bool("insecure-transport") || endpoints.some((one) => one.startsWith("https:"));
   if (!isRequired && ca === undefined && cert === undefined && key === undefined) return undefined;
-  return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify };
+  // A forged record could name any host, so a certificate for that host would prove nothing.
+  const domain = flags.bool("insecure-discovery") ? "" : flags.string("discovery-srv");
+  const named = domain === "" ? {} : { serverName: domain };
+  return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify, ...named };
 }
 
 async function userOf(

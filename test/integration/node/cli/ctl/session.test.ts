@@ -140,7 +140,6 @@ describe("quorate ctl", () => {
       ["bogus", 1, /^Error: unknown command "bogus" for "quorate ctl"/],
       ["lease timetolive zz", 128, /expecting ID in Hex\n$/],
       ["txn", 3, /^Error: EOF\n$/],
-      ["get k --discovery-srv=x", 128, /name the members with --endpoints\n$/],
       ["get k --cert=/nowhere.pem --key=/nowhere.key", 128, /nowhere.* cannot be read/],
       [`get k --endpoints=${refusing.endpoint} --command-timeout=200ms`, 1, /no connection to 127/],
     ];
