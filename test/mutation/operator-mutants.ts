@@ -150,8 +150,8 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/root-password.ts",
-        "passwords: [...given.saved, given.password] }",
-        "passwords: [given.password] }",
+        "[...given.saved, ...passwordsIn(given.secret)]",
+        "passwordsIn(given.secret)",
       ],
     ],
     rule: /convergence/,
@@ -349,8 +349,8 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/root-password.ts",
-        'const all = [...savedPasswords(secrets, cluster), given ?? ""];',
-        "const all = given === null ? [] : savedPasswords(secrets, cluster);",
+        "[...savedPasswords(secrets, cluster), ...given]",
+        "given.length === 0 ? [] : savedPasswords(secrets, cluster)",
       ],
     ],
     rule: /convergence/,
