@@ -1,6 +1,5 @@
 /** The commands of `quorate ctl`, and the context in which they run: flags, clients and output. */
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
-import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import { assert, assertDefined } from "../../../src/base/assert.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -8,7 +7,7 @@ import type { CommandIo } from "../command-io.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import type { Flag, Flags } from "./flags.ts";
 import { type Format, FORMATS, formatOf, openClient } from "./globals.ts";
-import { messageJson } from "./go-json.ts";
+import type * as Messages from "./go-json.ts";
 import { Input } from "./input.ts";
 import { drawTable } from "./table.ts";
 
@@ -54,11 +53,20 @@ export class Context {
   readonly isHex: boolean;
   readonly #clients: Client[] = [];
   readonly #formats: readonly Format[] | undefined;
+  #messages: typeof Messages | undefined;
   #shared: Promise<Client> | null = null;
   #password: Promise<string> | null = null;
 
-  /** Throws if the flags ask for a format that is not among `formats`. */
-  constructor(flags: Flags, io: CommandIo, formats?: CtlCommand["formats"]) {
+  /** Rejects if the flags ask for a format that is not among `formats`. */
+  static async open(flags: Flags, io: CommandIo, formats: CtlCommand["formats"]): Promise<Context> {
+    const context = new Context(flags, io, formats);
+    // The description of all messages is the largest module of a command, and only these formats need it.
+    if (context.format === "json" || context.format === "protobuf")
+      context.#messages = await import("./go-json.ts");
+    return context;
+  }
+
+  private constructor(flags: Flags, io: CommandIo, formats: CtlCommand["formats"]) {
     this.flags = flags;
     this.io = io;
     this.input = new Input(io);
@@ -130,6 +138,7 @@ export class Context {
 
   #printer(shown: Shown, format: Format): (() => Output) | undefined {
     const { message, table, json } = shown;
+    const messages = (): typeof Messages => assertDefined(this.#messages, "open has loaded them");
     switch (format) {
       case "simple":
         return shown.simple;
@@ -139,16 +148,11 @@ export class Context {
         return table && (() => drawTable(...table, columnsOf(this.io.stdout)));
       case "json":
         if (json !== undefined) return () => `${json()}\n`;
-        return message && (() => `${messageJson(...message)}\n`);
+        return message && (() => `${messages().messageJson(...message)}\n`);
       case "protobuf":
-        return shown.protobuf ?? (message && (() => encode(...message)));
+        return shown.protobuf ?? (message && (() => messages().messageBytes(...message)));
     }
   }
-}
-
-function encode(name: string, value: object): Uint8Array {
-  const message = assertDefined(MESSAGES[name], "a message of the protocol");
-  return Buffer.from(message.encode(value));
 }
 
 /** The header in the format `fields`. */
@@ -160,12 +164,4 @@ export function headerFields(header: ResponseHeader | null, isHex: boolean): str
   );
   const line = revision > 0 ? `"Revision" : ${revision}\n` : "";
   return `"ClusterID" : ${id(clusterId)}\n"MemberID" : ${id(memberId)}\n${line}"RaftTerm" : ${raftTerm}\n`;
-}
-
-/** The header's fields as JSON without braces, for responses that contain them directly. */
-export function headerJson(header: ResponseHeader | null): string {
-  return messageJson("ResponseHeader", assertDefined(header, "an answer has a header")).slice(
-    1,
-    -1,
-  );
 }

@@ -26,7 +26,7 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
       return Exit.success;
     }
     readEnvironment(flags, io.environment);
-    context = new Context(flags, io, command.formats);
+    context = await Context.open(flags, io, command.formats);
     if (flags.string("discovery-srv") !== "") {
       const { discoverEndpoints } = await import("./discover.ts");
       await unlessAborted(discoverEndpoints(context), io.signal);

@@ -1,4 +1,5 @@
 /** Messages in the JSON of Go's encoding/json: field names from the .proto files, no zero values, bytes in base64. */
+import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { FieldSpec } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
@@ -19,6 +20,19 @@ export function messageJson(name: string, message: object): string {
     }
   }
   return `{${parts.join(",")}}`;
+}
+
+/** The header's fields as JSON without braces, for responses that contain them directly. */
+export function headerJson(header: ResponseHeader | null): string {
+  return messageJson("ResponseHeader", assertDefined(header, "an answer has a header")).slice(
+    1,
+    -1,
+  );
+}
+
+/** For the format protobuf. */
+export function messageBytes(name: string, message: object): Uint8Array {
+  return Buffer.from(assertDefined(MESSAGES[name], "a message of the protocol").encode(message));
 }
 
 /** In Go, a oneof is a struct field of its own, with a capital first letter. */

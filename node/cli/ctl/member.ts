@@ -3,11 +3,11 @@ import type { Member, MemberListResponse } from "../../../src/api/gen/cluster.ts
 import { Cluster } from "../../../src/api/gen/methods.ts";
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
-import { type Context, type CtlCommand, headerFields, headerJson } from "./context.ts";
+import { type Context, type CtlCommand, headerFields } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import type { Flag } from "./flags.ts";
 import { FORMATS, MESSAGE_FORMATS } from "./globals.ts";
-import { stringJson } from "./go-json.ts";
+import { headerJson, stringJson } from "./go-json.ts";
 import { parseUint64, quote } from "./go-text.ts";
 import { isSerializable } from "./kv-requests.ts";
 

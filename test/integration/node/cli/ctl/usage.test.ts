@@ -1,15 +1,17 @@
-/** A command of `quorate ctl` that reports a usage error has changed nothing. */
+/** What `quorate ctl` leaves undone: it sends nothing before a usage error, and deletes nothing in a dry run. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { fileURLToPath } from "node:url";
 import { ctlCommands } from "../../../../../node/cli/ctl/commands.ts";
 import { Exit } from "../../../../../node/cli/ctl/exit.ts";
 import { FORMATS } from "../../../../../node/cli/ctl/globals.ts";
 import { QUICK } from "../../../../process/support.ts";
 import { Cluster } from "../../../../support/cluster.ts";
+import { run } from "../../../../support/tools.ts";
 import { command, type CommandOutcome } from "../../../../unit/node/cli/command-io.ts";
 import { scratch } from "../../../../unit/node/cli/offline/fixture.ts";
 
@@ -55,7 +57,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
 /** These run until they are stopped. */
 const ENDLESS = /^(watch|lock|elect) /;
 
-describe("usage errors of quorate ctl", () => {
+describe("quorate ctl with a member", () => {
   const folder = scratch();
   const names = [...new Set([...Object.keys(ARGUMENTS), ...ctlCommands().map(([name]) => name)])];
   const lineOf = (name: string): string => `${name} ${ARGUMENTS[name] ?? ""}`.trimEnd();
@@ -146,6 +148,25 @@ describe("usage errors of quorate ctl", () => {
     const withValues = await ctl("del dry/ --prefix --prev-kv --dry-run");
     assert.equal(withValues.stdout, "2\ndry/a\nv\ndry/b\nv\n");
     assert.equal((await ctl("del dry/ --prefix --prev-kv")).stdout, withValues.stdout);
+  });
+
+  it("get loads neither the other commands nor the description of all messages", async () => {
+    const main = fileURLToPath(new URL("../../../../../node/main.ts", import.meta.url));
+    const hook = "registerHooks({ load: (url, c, next) => (console.error(url), next(url, c)) })";
+    const listing = `--import=data:text/javascript,import { registerHooks } from "node:module"; ${hook}`;
+    const endpoints = `--endpoints=${cluster.member(0).endpoint}`;
+    const { code, stderr } = await run([
+      process.execPath,
+      listing,
+      main,
+      "ctl",
+      "get",
+      "k",
+      endpoints,
+    ]);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /ctl\/kv\.ts/);
+    assert.doesNotMatch(stderr, /gen\/registry|ctl\/(commands|member)\.ts|node\/(storage|boot)\//);
   });
 
   it("asks for the password once, however many endpoints there are", async () => {
