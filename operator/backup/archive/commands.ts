@@ -1,9 +1,9 @@
 /** `quorate-operator archive`: the commands, and what they make of their flags. */
 import { spawn } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { accessSync, constants, existsSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { Logger } from "../../../src/base/ports.ts";
 import { type Time, systemTime } from "../../base/time.ts";
 import { TransferOptions, openStore, restoreTargetOf } from "../transfer/options.ts";
@@ -114,7 +114,7 @@ export async function runArchive(
   let outcome: Outcome;
   try {
     const options = new TransferOptions(rest);
-    resultFile = options.text("result");
+    resultFile = resultFileOf(options);
     outcome = await dispatch(name, options, io);
   } catch (thrown) {
     outcome = toFailure(thrown);
@@ -126,6 +126,20 @@ export async function runArchive(
   else io.print(isTerminal ? outcomeText(outcome) : text);
   if (resultFile !== null) writeFileSync(resultFile, text);
   return "kind" in outcome ? exitCodeOf(outcome, "archive") : 0;
+}
+
+/** Checked before the command runs: a wrong path must not fail it after its work. */
+function resultFileOf(options: TransferOptions): string | null {
+  const path = options.text("result");
+  try {
+    if (path !== null) accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
+    return path;
+  } catch (thrown) {
+    throw new TransferError(
+      "Misconfigured",
+      `--result=${path} cannot be written: ${toFailure(thrown).message}`,
+    );
+  }
 }
 
 async function dispatch(name: string, options: TransferOptions, io: TransferIo): Promise<Outcome> {

@@ -127,6 +127,7 @@ describe("an archive", () => {
             (flag) => `${name} ${flag}`,
           ),
         ),
+        `fetch --result=${join(root, "absent", "result")}`,
         "fetch --to-time=noon",
         "extract --to-time=noon",
         "prove",
