@@ -7,7 +7,10 @@ import type { HttpHandler, Limits } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import type { Clock } from "../src/base/ports.ts";
 import { AssertionError } from "../src/base/assert.ts";
+import { QuorateError } from "../src/base/errors.ts";
 import { Boot, type BootOptions, type BootStart } from "./boot/boot.ts";
+import { findEtcdData } from "./boot/etcd-data.ts";
+import { FirstStart } from "./boot/first-start.ts";
 import { BootStatus } from "./http/boot-status.ts";
 import { ProbeServer } from "./http/probe-server.ts";
 import { CallStats } from "./metrics/grpc-calls.ts";
@@ -77,7 +80,33 @@ interface LateParts {
 export async function serve(options: ServeOptions): Promise<Running> {
   const { config, logger } = options;
   for (const warning of config.warnings) logger.warn({}, warning);
-  const tls = await openTls(config, logger);
+  if (config.bootDir === null) await refuseBesideEtcd(options);
+  const first = FirstStart.of(config);
+  try {
+    const tls = await openTls(config, logger);
+    await first?.checkAddresses(tls);
+    return await start(options, tls);
+  } catch (error) {
+    await first?.undo();
+    throw error;
+  }
+}
+
+/** Rejects with "configuration" if clients would find an empty store where etcd had their data. */
+async function refuseBesideEtcd({ config, logger }: ServeOptions): Promise<void> {
+  const found = findEtcdData(config, process.env["ETCD_DATA_DIR"]);
+  if (found === null) return;
+  if (found.isPassedOver) {
+    const fields = { dataDir: config.dataDir, etcdDataDir: found.directory };
+    logger.warn(fields, "starting without etcd's data, since --data-dir names another directory");
+    return;
+  }
+  const { migrationHint } = await import("./cli/migration-hint.ts");
+  throw new QuorateError("configuration", await migrationHint(config, found));
+}
+
+async function start(options: ServeOptions, tls: MemberTls): Promise<Running> {
+  const { config } = options;
   const status = new BootStatus(config.name, tls);
   const probes = new ProbeServer(config, status, clientLimits(config), errorHandler(options));
   await probes.listen(config, tls.client);
@@ -86,8 +115,8 @@ export async function serve(options: ServeOptions): Promise<Running> {
   const dial = peerDialer(tls.peer);
   const connect = peerConnector(tls.peer);
   const boot = openBoot(options, { dial, status, probes });
-  const open = (start: BootStart): Promise<OpenMember> =>
-    openParts(options, { ...start, dial, connect, status }, boot);
+  const open = (how: BootStart): Promise<OpenMember> =>
+    openParts(options, { ...how, dial, connect, status }, boot);
   const parts = await (boot === null ? open(startOf(config)) : boot.open(open));
   const { member } = parts;
   const stopMember = await startServing(options, { ...parts, tls, status, probes });

@@ -224,7 +224,7 @@ describe("the program", () => {
     writeFileSync(log, "precious");
     const { code, stderr } = runMain([`--data-dir=${directory.path}`]);
     assert.equal(code, 2, stderr);
-    assert.match(stderr, /snap was not created by Quorate/);
+    assert.match(stderr, /holds etcd's data.*\n\n.* snapshot restore /);
     assert.equal(readFileSync(join(snap, "db"), "utf8"), "precious");
     assert.equal(readFileSync(log, "utf8"), "precious");
   });

@@ -24,6 +24,7 @@ export interface Finished {
 export interface RunOptions {
   readonly stdin?: string;
   readonly timeoutMs?: number;
+  readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -36,7 +37,10 @@ export class Running {
 
   constructor(command: readonly string[], options: RunOptions = {}) {
     const [program = "", ...args] = command;
-    this.child = spawn(program, args, { env: { ...process.env, ...options.env } });
+    this.child = spawn(program, args, {
+      cwd: options.cwd,
+      env: { ...process.env, ...options.env },
+    });
     this.child.stdout?.setEncoding("utf8").on("data", (text: string) => (this.stdout += text));
     this.child.stderr?.setEncoding("utf8").on("data", (text: string) => (this.stderr += text));
     // A program may end without reading its input.

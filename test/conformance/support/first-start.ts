@@ -14,7 +14,15 @@ const READY = "ready to serve client requests";
 /** etcd goes on running after this message, but never serves. */
 const STUCK = /failed to publish local member.*request is too large/;
 const START_MS_MAX = 90_000;
-const ALONE = ["unshare", "--user", "--map-root-user", "--net", "sh", "-c"];
+const ALONE = [
+  "unshare",
+  "--map-root-user",
+  "--net",
+  "sh",
+  "-c",
+  'ip link set lo up && exec "$@"',
+  "-",
+];
 
 export async function firstStart(
   server: readonly string[],
@@ -22,8 +30,8 @@ export async function firstStart(
 ): Promise<FirstStart> {
   const folder = mkdtempSync(join(tmpdir(), "first-start-"));
   writeFileSync(join(folder, CONFIG_FILE), file);
-  const script = 'ip link set lo up && cd "$0" && exec "$@"';
-  const running = new Running([...ALONE, script, folder, ...server, ...args], {
+  const running = new Running([...ALONE, ...server, ...args], {
+    cwd: folder,
     env: environment,
     timeoutMs: 2 * START_MS_MAX,
   });

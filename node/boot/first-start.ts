@@ -1,0 +1,92 @@
+/** The first start of a member without an operator: if it fails, it leaves nothing behind. */
+import { existsSync, rmdirSync, rmSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import type { HostUrl } from "../../src/base/urls.ts";
+import { defaultLimits } from "../../src/grpc/limits.ts";
+import { GrpcServer } from "../../src/grpc/server.ts";
+import type { Config } from "../config/config.ts";
+import { isUnix } from "../config/flag-reader.ts";
+import { listenAll } from "../http/listen.ts";
+import { DataDir } from "../storage/data-dir.ts";
+import type { Credentials } from "../tls/credentials.ts";
+import type { MemberTls } from "../tls/open.ts";
+import { takeLock } from "./open-member.ts";
+
+export class FirstStart {
+  readonly #config: Config;
+  readonly #dataDir: DataDir;
+  /** The directories that only this member writes to, and that do not exist yet. */
+  readonly #own: readonly string[];
+  /** Their parents that do not exist yet, deepest first. Other members may use them too. */
+  readonly #parents: readonly string[];
+
+  /** Null if the member has data, or an operator decides about its disk. Call it before anything is created. */
+  static of(config: Config): FirstStart | null {
+    const dataDir = new DataDir(config.dataDir, config.walDir);
+    return config.bootDir !== null || dataDir.hasMember ? null : new FirstStart(config, dataDir);
+  }
+
+  private constructor(config: Config, dataDir: DataDir) {
+    this.#config = config;
+    this.#dataDir = dataDir;
+    const own = [dataDir.member, join(dataDir.root, "fixtures")];
+    this.#own = own.filter((path) => !existsSync(path));
+    const parents = [dataDir.root, dataDir.wal].flatMap((path) => absentPaths(resolve(path)));
+    this.#parents = parents.toSorted((a, b) => b.length - a.length);
+  }
+
+  /**
+   * Rejects with "configuration" if the member cannot listen on its URLs. It listens for clients only once it runs. By then it
+   * may have voted, and its data must stay.
+   */
+  async checkAddresses(tls: MemberTls): Promise<void> {
+    const { listenPeerUrls, listenClientUrls, listenClientHttpUrls } = this.#config;
+    const server = new GrpcServer({
+      router: new Map(),
+      http: null,
+      limits: { ...defaultLimits, connectionsMax: 0 },
+      observer: null,
+      onError: () => {},
+    });
+    try {
+      // A Unix socket may be in the data directory, which does not exist yet.
+      const check = (flag: string, urls: readonly HostUrl[], side: Credentials): Promise<void> =>
+        listenAll(
+          server,
+          flag,
+          urls.filter((url) => !isUnix(url)),
+          side,
+        );
+      await check("listen-peer-urls", listenPeerUrls, tls.peer);
+      await check("listen-client-urls", listenClientUrls, tls.client);
+      await check("listen-client-http-urls", listenClientHttpUrls, tls.client);
+    } finally {
+      await server.close();
+    }
+  }
+
+  /** Deletes what this start has created, unless a member exists by now, or another process is creating one. Never rejects. */
+  async undo(): Promise<void> {
+    const dataDir = this.#dataDir;
+    try {
+      if (this.#own.some((path) => existsSync(path))) {
+        const lock = this.#own.includes(dataDir.member) ? await takeLock(dataDir) : null;
+        try {
+          if (dataDir.hasMember) return;
+          if (this.#parents.includes(resolve(dataDir.wal))) dataDir.dropLog();
+          for (const path of this.#own) rmSync(path, { recursive: true, force: true });
+        } finally {
+          await lock?.close();
+        }
+      }
+      for (const path of this.#parents) if (existsSync(path)) rmdirSync(path);
+    } catch {
+      // The error of the start matters more, and the next start can use what is left.
+    }
+  }
+}
+
+/** The path and its parents, as far as they do not exist. */
+function absentPaths(path: string): string[] {
+  return existsSync(path) || dirname(path) === path ? [] : [path, ...absentPaths(dirname(path))];
+}
