@@ -38,9 +38,8 @@ function mayHaveDatabase(directory: string): boolean {
   try {
     return statSync(databaseOf(directory)).isFile();
   } catch (error) {
-    return (
-      error instanceof Error && "code" in error && error.code === "EACCES" && existsSync(directory)
-    );
+    const code = error instanceof Error && "code" in error ? error.code : null;
+    return code !== "ENOENT" && code !== "ENOTDIR" && existsSync(directory);
   }
 }
 

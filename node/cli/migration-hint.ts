@@ -8,7 +8,7 @@ import { commandLine } from "./greeting.ts";
 
 type Members = Config["initialCluster"];
 
-/** etcd ignores this name in its directories. A directory beside them could be on another disk, or outside a container's volume. */
+/** etcd ignores this name in its directories. One beside them could be on another disk, or outside a container's volume. */
 const OWN_DIRECTORY = "quorate";
 
 export async function migrationHint(config: Config, found: EtcdData): Promise<string> {
