@@ -47,9 +47,10 @@ export class UnaryRequest implements HttpReceiver {
   onClose(): void {
     this.#exchange.body.hold(0);
     this.#ignoresBody = true;
-    this.#answered = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#abort.abort();
+    // An abort makes an error with a stack trace, which is too slow for every request.
+    if (!this.#answered) this.#abort.abort();
+    this.#answered = true;
   }
 
   #take(last: boolean): void {
