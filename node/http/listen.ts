@@ -3,7 +3,8 @@ import { lookup } from "node:dns/promises";
 import { rmSync, statSync } from "node:fs";
 import { QuorateError } from "../../src/base/errors.ts";
 import { dialHost, type HostUrl } from "../../src/base/urls.ts";
-import type { GrpcServer, ListenAddress } from "../../src/grpc/server.ts";
+import type { ListenAddress } from "../../src/grpc/accept.ts";
+import type { GrpcServer } from "../../src/grpc/server.ts";
 import { isSecure, isUnix, portOf, socketPath } from "../config/flag-reader.ts";
 import type { Credentials } from "../tls/credentials.ts";
 

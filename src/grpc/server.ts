@@ -1,7 +1,7 @@
 /** The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes the connections on. */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import type { SecureContextOptions, Server as TlsServer, TLSSocket } from "node:tls";
-import { BACKLOG, keepAlive } from "./accept.ts";
+import { findPort, keepAlive, type ListenAddress, listenOn, type TcpAddress } from "./accept.ts";
 import { Connection } from "./connection.ts";
 import { type Counters, Engine, type EngineOptions } from "./engine.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
@@ -26,14 +26,17 @@ const SWEEP_MS_MIN = 10;
 /** How long `close` waits for clients to close their half of the connections. */
 const CLOSE_MS_MAX = 100;
 
-/** Without `host`, all addresses of the machine: IPv4, and IPv6 if there is any. */
-export type ListenAddress =
-  | { readonly host?: string; readonly port: number }
-  | { readonly path: string };
+/**
+ * libuv accepts one connection from each listener in a turn of the event loop. With a single listener, clients that connect for
+ * each request would get one request a turn, and so a sync of the log for each write.
+ */
+const LISTENERS_PER_ADDRESS = 8;
 
 export interface GrpcServerOptions extends EngineOptions {
   /** How many threads accept TCP connections and read and write their sockets. With none of them, the event loop does. */
   readonly networkThreads?: number;
+  /** Whether many clients may connect at once. The event loop then has several listeners for each TCP address. */
+  readonly manyClients?: boolean;
 }
 
 export class GrpcServer {
@@ -46,6 +49,7 @@ export class GrpcServer {
   readonly #listeners: (TcpServer | TlsServer)[] = [];
   readonly #tlsListeners: TlsServer[] = [];
   readonly #threadCount: number;
+  readonly #manyListeners: boolean;
   #threads: NetworkThreads | null = null;
   #sweeper: NodeJS.Timeout | null = null;
   #draining = false;
@@ -55,6 +59,8 @@ export class GrpcServer {
   constructor(options: GrpcServerOptions) {
     this.#engine = new Engine(options);
     this.#threadCount = options.networkThreads ?? 0;
+    // Other systems do not distribute connections among listeners.
+    this.#manyListeners = options.manyClients === true && process.platform === "linux";
     this.counters = this.#engine.counters;
     this.#http1 = new Http1({
       handler: options.http,
@@ -72,17 +78,17 @@ export class GrpcServer {
     if (this.#threadCount > 0 && "port" in at) {
       return { port: await this.#listenOnThreads(await this.#openThreads(), at, tls) };
     }
-    const listener = tls === null ? this.#listenPlain() : this.#listenTls(tls);
-    this.#listeners.push(listener);
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    listener.once("error", reject);
-    listener.listen({ ...at, backlog: BACKLOG }, resolve);
-    await promise;
-    listener.off("error", reject);
-    listener.on("error", (error) => this.#engine.options.onError(error, "listener"));
+    const create = tls === null ? () => this.#listenPlain() : this.#listenTls(tls);
+    const shared = this.#manyListeners && "port" in at ? { ...at, port: await findPort(at) } : null;
+    let port = 0;
+    for (let count = shared === null ? 1 : LISTENERS_PER_ADDRESS; count > 0; count--) {
+      const listener = create();
+      this.#listeners.push(listener);
+      port = await listenOn(listener, shared ?? at, shared !== null);
+      listener.on("error", (error) => this.#engine.options.onError(error, "listener"));
+    }
     this.#startSweeper();
-    const address = listener.address();
-    return { port: address !== null && typeof address === "object" ? address.port : 0 };
+    return { port };
   }
 
   /** Sends all output now, instead of at the end of the event-loop turn. */
@@ -147,17 +153,19 @@ export class GrpcServer {
     return listener;
   }
 
-  #listenTls(tls: TlsListenerOptions): TcpServer {
+  /** Returns a function that creates a listener. All of them share the certificates and the queue. */
+  #listenTls(tls: TlsListenerOptions): () => TcpServer {
     const secure = createTlsListener(tls, this.#engine.limits.handshakeTimeoutMs, (socket) =>
       this.#serveSecure(socket),
     );
     this.#tlsListeners.push(secure);
     const queue = new HandshakeQueue(secure);
-    return createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
-      if (!this.#admit(socket)) return;
-      if (tls.allowPlaintext) this.#detectTls(socket, queue, tls);
-      else queue.push(socket);
-    });
+    return () =>
+      createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
+        if (!this.#admit(socket)) return;
+        if (tls.allowPlaintext) this.#detectTls(socket, queue, tls);
+        else queue.push(socket);
+      });
   }
 
   async #openThreads(): Promise<NetworkThreads> {
@@ -189,7 +197,7 @@ export class GrpcServer {
   /** Listens with the network threads. */
   async #listenOnThreads(
     threads: NetworkThreads,
-    at: ListenAddress & { readonly port: number },
+    at: TcpAddress,
     tls: TlsListenerOptions | null,
   ): Promise<number> {
     const reject = (socket: ThreadSocket, reason: string): void => {

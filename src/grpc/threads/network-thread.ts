@@ -6,7 +6,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { serialize } from "node:v8";
 import type { TLSSocket, Server as TlsServer } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
-import { BACKLOG, keepAlive } from "../accept.ts";
+import { keepAlive, listenOn } from "../accept.ts";
 import { closeAfter, detectTls } from "../detect-tls.ts";
 import { readInPlace } from "../in-place.ts";
 import { createTlsListener, HandshakeQueue, setCertificates } from "../tls.ts";
@@ -111,11 +111,7 @@ class NetworkThread {
       } else queue.push(socket);
     });
     const queue = tls === null ? null : this.#secure(listener, tls.options);
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    server.once("error", reject);
-    server.listen({ ...at, backlog: BACKLOG, reusePort: true }, resolve);
-    await promise;
-    server.off("error", reject);
+    await listenOn(server, at, true);
     // The process may have too many open files, for example. The next connection can succeed.
     server.on("error", (error) => this.#send(Kind.failed, 0, Buffer.from(error.message)));
     this.#listeners.push(server);

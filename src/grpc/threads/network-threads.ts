@@ -2,12 +2,12 @@
  * Starts the threads that accept connections and read and write their sockets, so that the event loop has no system calls and no
  * TLS for them. Each thread listens on every address: the kernel distributes the connections.
  */
-import { createServer } from "node:net";
 import type { SecureContextOptions, TlsOptions } from "node:tls";
 import { deserialize } from "node:v8";
 import { Worker } from "node:worker_threads";
 import { threadScript } from "../../base/thread-script.ts";
 import { AssertionError } from "../../base/assert.ts";
+import { findPort, type TcpAddress } from "../accept.ts";
 import { createRing, RingReceiver, RingSender } from "./byte-ring.ts";
 import { type Answer, Kind, type Opening, type Order, type Rejection } from "./protocol.ts";
 import type { ThreadData } from "./network-thread.ts";
@@ -35,8 +35,6 @@ export interface NetworkThreadsOptions {
   readonly onError: (error: unknown) => void;
 }
 
-type Address = { readonly host?: string; readonly port: number };
-
 export class NetworkThreads {
   readonly #threads: readonly NetworkThread[];
   readonly #listeners: ThreadListener[] = [];
@@ -52,7 +50,7 @@ export class NetworkThreads {
   }
 
   /** Listens on one more address, and resolves with the port. Rejects with the system's error if the address is in use. */
-  async listen(at: Address, listener: ThreadListener): Promise<number> {
+  async listen(at: TcpAddress, listener: ThreadListener): Promise<number> {
     const port = await findPort(at);
     this.#listeners.push(listener);
     const number = this.#listeners.length - 1;
@@ -80,21 +78,6 @@ export class NetworkThreads {
   async #order(order: Order): Promise<void> {
     await Promise.all(this.#threads.map(async (thread) => await thread.order(order)));
   }
-}
-
-/**
- * Returns the port on which the threads shall listen. They share it, and would share it with another process as well: so this
- * first listens alone, which fails if the address is in use.
- */
-async function findPort(at: Address): Promise<number> {
-  const server = createServer();
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  server.once("error", reject);
-  server.listen(at, resolve);
-  await promise;
-  const address = server.address();
-  await new Promise((settle) => server.close(settle));
-  return address !== null && typeof address === "object" ? address.port : at.port;
 }
 
 /** The event loop's side of one thread, whose code is in `network-thread.ts`. */

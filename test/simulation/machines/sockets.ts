@@ -133,7 +133,11 @@ class Server extends EventEmitter {
   readonly #machine: Machine = Machine.running;
   #port = 0;
 
-  listen({ port = 0 }: { readonly port?: number }, onListening?: () => void): this {
+  /** Of several listeners that share a port, the first gets all connections. */
+  listen(
+    { port = 0, reusePort = false }: { readonly port?: number; readonly reusePort?: boolean },
+    onListening?: () => void,
+  ): this {
     this.#port = port;
     const machine = this.#machine;
     const isFree = machine.world.network.listen(machine, port, (end) => {
@@ -142,7 +146,7 @@ class Server extends EventEmitter {
       return socket;
     });
     machine.after(0, () => {
-      if (!isFree) {
+      if (!isFree && !reusePort) {
         this.emit("error", new SocketFailure("EADDRINUSE"));
         return;
       }
@@ -175,7 +179,7 @@ export const NET: object = {
   Socket,
   Server,
   isIP,
-  createServer: (_options: object, onConnection: (socket: Socket) => void): Server =>
+  createServer: (_options?: object, onConnection: (socket: Socket) => void = () => {}): Server =>
     new Server().on("connection", onConnection),
   connect: ({ host, port }: { readonly host: string; readonly port: number }): Socket => {
     const socket = new Socket();

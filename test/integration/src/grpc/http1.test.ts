@@ -1,13 +1,9 @@
 /** The timeouts and limits of HTTP/1, which are those of Go's server rather than Node's. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { afterEach, describe, it } from "node:test";
 import { until } from "../../../support/tools.ts";
 import { startEcho, type EchoServer } from "../../../unit/src/grpc/support/echo-server.ts";
-import { RawClient } from "../../../unit/src/grpc/support/raw-client.ts";
 
 const WAIT_MS = 20_000;
 const GET = "GET /a HTTP/1.1\r\nhost: x\r\n\r\n";
@@ -122,27 +118,5 @@ describe("an HTTP/1 connection", () => {
   it("may name the server in its target, as clients do for proxies", async () => {
     echo = await startEcho();
     await new Client(GET.replace("/a", "http://x:1/a?b")).receives(/GET \/a\?b 0$/);
-  });
-});
-
-describe("a listener", () => {
-  /** The kernel's view of the server's sockets. */
-  const sockets = (state: string): string =>
-    execFileSync("ss", ["-Hnto", "state", state, `sport = :${echo.port}`], { encoding: "utf8" });
-
-  it("has the largest backlog that the kernel allows", async () => {
-    echo = await startEcho();
-    const allowed = Number(readFileSync("/proc/sys/net/core/somaxconn", "utf8"));
-    assert.equal(Number(sockets("listening").split(/\s+/)[1]), Math.min(allowed, 65_535));
-  });
-
-  it("turns on TCP keepalive for HTTP/1 and HTTP/2, after 30 s", async () => {
-    echo = await startEcho();
-    await once(new Client(GET).socket, "data");
-    const raw = await RawClient.open(echo.port);
-    await until("two timers", WAIT_MS, () => {
-      return sockets("established").match(/keepalive,(?:1[6-9]|2\d|30)sec/g)?.length === 2;
-    });
-    raw.close();
   });
 });

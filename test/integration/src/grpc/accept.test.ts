@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { afterEach, beforeEach, describe, it } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { CLIENT_PREFACE } from "../../../../src/grpc/frame.ts";
+import { defaultLimits } from "../../../../src/grpc/limits.ts";
+import { GrpcServer } from "../../../../src/grpc/server.ts";
+import { until } from "../../../support/tools.ts";
+
+const HOST = "127.0.0.1";
+
+function newServer(networkThreads: number): GrpcServer {
+  return new GrpcServer({
+    router: new Map(),
+    http: null,
+    limits: defaultLimits,
+    observer: null,
+    onError: assert.ifError,
+    networkThreads,
+    manyClients: true,
+  });
+}
+
+for (const threads of [0, 2]) {
+  describe(`the listeners for clients, with ${threads} network threads`, () => {
+    let server: GrpcServer;
+    let port: number;
+    beforeEach(async () => {
+      server = newServer(threads);
+      ({ port } = await server.listen({ host: HOST, port: 0 }, null));
+    });
+    afterEach(async () => await server.close());
+
+    const open = (): Socket => connect(port, HOST).on("error", () => {});
+    /** The kernel's view of the server's sockets. */
+    const sockets = (state: string): string =>
+      execFileSync("ss", ["-Hnto", "state", state, `sport = :${port}`], { encoding: "utf8" });
+
+    it("have the largest backlog that the kernel allows", () => {
+      const allowed = Number(readFileSync("/proc/sys/net/core/somaxconn", "utf8"));
+      assert.equal(Number(sockets("listening").split(/\s+/)[1]), Math.min(allowed, 65_535));
+    });
+
+    it("turn on TCP keepalive for HTTP/1 and HTTP/2, after 30 s", async () => {
+      for (const first of ["GET / HTTP/1.1\r\nhost: x\r\n\r\n", CLIENT_PREFACE]) {
+        const socket = open();
+        socket.write(first);
+        await once(socket, "data");
+      }
+      await until("two timers", 20_000, () => {
+        return sockets("established").match(/keepalive,(?:1[6-9]|2\d|30)sec/g)?.length === 2;
+      });
+    });
+
+    it("do not share their port with another server", async () => {
+      const other = newServer(0);
+      await assert.rejects(other.listen({ host: HOST, port }, null), { code: "EADDRINUSE" });
+      await other.close();
+    });
+
+    if (threads > 0) return;
+    it("accept several waiting connections in a turn of the event loop", async () => {
+      const count = 100;
+      for (let at = 0; at < count; at++) open();
+      let turnsWithAccepts = 0;
+      for (let seen = 0; seen < count; await nextTurn()) {
+        if (server.counters.connectionsAccepted > seen) turnsWithAccepts++;
+        seen = server.counters.connectionsAccepted;
+      }
+      assert.ok(turnsWithAccepts <= count / 2, `${turnsWithAccepts} turns`);
+    });
+  });
+}
