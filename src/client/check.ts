@@ -42,10 +42,10 @@ export const FUNCTION: Rule<(...values: never[]) => unknown> = rule(
   (value) => typeof value === "function",
 );
 
-export const BOOLEAN: Rule<boolean> = showing(
-  "true or false",
-  (value) => typeof value === "boolean" || value === 0 || value === 1,
-);
+/** Values that JavaScript takes for what they say. It takes "false" and "0" for true. */
+const FLAGS = new Set<unknown>([true, 1, "true", "1", false, 0, ""]);
+
+export const BOOLEAN: Rule<boolean> = showing("true or false", (value) => FLAGS.has(value));
 
 /** Also accepts decimal digits, as they come from an environment variable. */
 export const INTEGER: Rule<number> = showing("an integer", (value) =>
@@ -54,9 +54,15 @@ export const INTEGER: Rule<number> = showing("an integer", (value) =>
     : Number.isInteger(value) && Math.abs(value as number) < 2 ** 63,
 );
 
-/** An upper limit. Infinity is encoded as 0, which means none. */
+/** An upper limit. The encoders drop a fraction, and turn Infinity into 0, which means none. */
 export const LIMIT: Rule<number> = (value) =>
-  value === Number.POSITIVE_INFINITY ? null : INTEGER(value);
+  typeof value === "number" && value >= 1 ? null : INTEGER(value);
+
+/** A time to live, which may have a fraction, as `ms / 1000` does. */
+export const SECONDS: Rule<number> = showing(
+  "a number of seconds",
+  (value) => INTEGER(typeof value === "number" ? Math.ceil(value) : value) === null,
+);
 
 export const MILLISECONDS: Rule<number> = showing(
   "a number of milliseconds",
@@ -130,9 +136,12 @@ export function object<T>(
   };
 }
 
-/** An object without other fields: for arguments that decide what is written or deleted. */
+/** For arguments that decide what is written or deleted. Other fields must be null, or only shape a response. */
 export function exactly<T>(fields: Fields<T>): Rule<T> {
-  return object(fields, () => true);
+  return object(
+    fields,
+    (name, value) => value !== null && name !== "previous" && name !== "keysOnly",
+  );
 }
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

@@ -116,14 +116,14 @@ const CA_TEXT: Rule<unknown> = (value) =>
     ? " is not PEM text: for a path, use { file }"
     : null;
 
+const OFF = new Set<unknown>([false, 0, "false", "0", ""]);
+
 const TLS_OPTIONS = exactly<TlsOptions>({
   ca: (value) => PEM(value) ?? CA_TEXT(value),
   cert: PEM,
   key: PEM,
   serverName: optional((value) => (Array.isArray(value) ? arrayOf(STRING)(value) : STRING(value))),
-  insecureSkipVerify: nullable(
-    rule("true or false", (value) => typeof value === "boolean" || value === 0),
-  ),
+  insecureSkipVerify: nullable(rule("true or false", (value) => value === true || OFF.has(value))),
 });
 
 /** `true` means the same as `{}`. */
@@ -133,21 +133,24 @@ const TLS: Rule<TlsOptions | undefined> = nullable((value) =>
 
 /** What other clients call credentials, TLS settings and a prefix for all keys. */
 const SENSITIVE =
-  /user|pass|pwd|auth|login|cred|token|jwt|secret|tls|ssl|secur|cert|^ca(file)?$|key|servername|prefix|namespace/i;
+  /^(user_?name|user|pass(w(or)?d)?|pwd|auth_?(token)?|login|credentials?|token|jwt|(use_?)?(tls|ssl).*|secure|(ca|cert|key)_?(cert|file)?|server_?name|(key_?)?prefix|namespace)$/i;
 
 /** A program may pass its whole configuration. So only those unknown fields are rejected that must not be dropped. */
 const CLIENT_OPTIONS = object<ClientOptions>(
   {
     endpoints: ENDPOINTS,
-    tls: TLS,
+    tls: (value) => (value === false ? null : TLS(value)),
     user: nullable(object<UserPassword>({ name: STRING, password: STRING })),
     token: nullable(STRING),
     timeoutMs: nullable(MILLISECONDS),
     attemptTimeoutMs: nullable(MILLISECONDS),
     useHttpsProxy: nullable(BOOLEAN),
   },
+  // An object with `ca` is a misspelled `tls`.
   (name, value) =>
-    [name, ...(isRecord(value) ? Object.keys(value) : [])].some((each) => SENSITIVE.test(each)),
+    value !== null &&
+    !OFF.has(value) &&
+    (SENSITIVE.test(name) || (isRecord(value) && "ca" in value)),
 );
 
 const METHOD = object<
@@ -190,7 +193,7 @@ export class Client implements AsyncDisposable {
           `${name} is ${value}: use a number of milliseconds above 0`,
         );
     }
-    this.#tls = options.tls ?? null;
+    this.#tls = options.tls || null;
     this.#useHttpsProxy = options.useHttpsProxy ?? true;
     this.#endpoints = new Endpoints(options.endpoints, this.#settings());
     const { user = null, token } = options;

@@ -21,6 +21,13 @@ const RESULTS: Readonly<Record<Comparison, number>> = {
 
 const COMPARISON = oneOf(RESULTS, "==", "===");
 
+/** `row?.version` is undefined for a missing key, whose numbers are 0. Undefined is not less or greater than anything. */
+function numberOf(value: number, comparison: Comparison): number {
+  const number = comparison === "<" || comparison === ">" ? value : (value ?? 0);
+  check("value", number, INTEGER);
+  return number;
+}
+
 function build(
   range: KeyRange,
   comparison: Comparison,
@@ -40,17 +47,17 @@ function build(
 export const compare = {
   /** Compares the number of writes since the key was created, including the first. */
   version(range: KeyRange, comparison: Comparison, value: number): Compare {
-    check("value", value, INTEGER);
+    value = numberOf(value, comparison);
     return build(range, comparison, CompareTarget.version, { kind: "version", value });
   },
 
   createRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
-    check("value", value, INTEGER);
+    value = numberOf(value, comparison);
     return build(range, comparison, CompareTarget.create, { kind: "createRevision", value });
   },
 
   modRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
-    check("value", value, INTEGER);
+    value = numberOf(value, comparison);
     return build(range, comparison, CompareTarget.mod, { kind: "modRevision", value });
   },
 

@@ -1,7 +1,7 @@
 /** Elections. An election has one leader at a time, with a value that all clients can read. Compatible with etcd's clients. */
 import { BYTES, type Bytes } from "./bytes.ts";
 import { READ_OPTIONS, SHARED_FIELDS, type SharedOptions, WRITE_OPTIONS } from "./calls.ts";
-import { INTEGER, check, exactly, nullable } from "./check.ts";
+import { SECONDS, check, exactly, isRecord, nullable } from "./check.ts";
 import { compare } from "./compare.ts";
 import { ClientError, CompactedError } from "./error.ts";
 import type { KeyValue } from "./key-value.ts";
@@ -19,7 +19,7 @@ export interface ElectionOptions {
 }
 
 const ELECTION_OPTIONS = exactly<ElectionOptions & SharedOptions>({
-  ttl: nullable(INTEGER),
+  ttl: nullable(SECONDS),
   ...SHARED_FIELDS,
 });
 
@@ -89,7 +89,9 @@ export class Election {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<Leadership> {
     check("value", value, BYTES);
-    check("options", options, WRITE_OPTIONS);
+    // The options of the election can serve again.
+    const isOwnTtl = isRecord(options) && "ttl" in options && options.ttl === this.#ttl;
+    check("options", options, isOwnTtl ? ELECTION_OPTIONS : WRITE_OPTIONS);
     const lease = await this.#client.leases.keep(this.#ttl, { signal: options.signal });
     const signal = anySignal(lease.lost, options.signal);
     try {

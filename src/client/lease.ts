@@ -15,7 +15,7 @@ import {
   FUNCTION,
   type Fields,
   ID,
-  INTEGER,
+  SECONDS,
   check,
   nullable,
   object,
@@ -23,7 +23,7 @@ import {
 } from "./check.ts";
 import { ClientError } from "./error.ts";
 import { KeepAlive } from "./keep-alive.ts";
-import { isStreamRetryable, REPEATABLE } from "./retry.ts";
+import { type CallKind, isStreamRetryable, REPEATABLE } from "./retry.ts";
 import type { CallOptions } from "./time.ts";
 
 export interface GrantOptions extends CallOptions {
@@ -66,7 +66,7 @@ const TIME_TO_LIVE_OPTIONS = object<TimeToLiveOptions>({
 /** Renewals are matched by the id in the response, so no other form of an id will do. */
 const LEASE = object<GrantedLease>({
   id: rule("a bigint of 64 bits", (value) => typeof value === "bigint" && ID(value) === null),
-  ttl: INTEGER,
+  ttl: SECONDS,
 });
 
 /** A lease that the client renews until it is revoked, abandoned or lost. */
@@ -79,12 +79,14 @@ export class KeptLease implements AsyncDisposable {
   readonly #calls: Calls;
   readonly #controller: AbortController;
   readonly #release: () => void;
+  readonly #revokeKind: CallKind;
 
   constructor(
     calls: Calls,
     granted: GrantedLease,
     controller: AbortController,
     release: () => void,
+    revokeKind: CallKind,
   ) {
     this.id = granted.id;
     this.ttl = granted.ttl;
@@ -92,6 +94,7 @@ export class KeptLease implements AsyncDisposable {
     this.#calls = calls;
     this.#controller = controller;
     this.#release = release;
+    this.#revokeKind = revokeKind;
   }
 
   /** Ends the lease and deletes its keys. Does not fail if the lease has already ended. */
@@ -99,9 +102,14 @@ export class KeptLease implements AsyncDisposable {
     check("options", options, WRITE_OPTIONS);
     this.abandon();
     try {
-      await this.#calls.unary(LeaseService.leaseRevoke, { id: this.id }, REPEATABLE, options);
+      await this.#calls.unary(LeaseService.leaseRevoke, { id: this.id }, this.#revokeKind, options);
     } catch (thrown) {
-      if (!(thrown instanceof ClientError && thrown.is("leaseNotFound"))) throw thrown;
+      if (!(thrown instanceof ClientError)) throw thrown;
+      if (thrown.is("leaseNotFound")) return;
+      if (this.#revokeKind === "write" || !isStreamRetryable(thrown.code)) throw thrown;
+      // Any of the attempts may have been applied.
+      const { code, message, cause, endpoint } = thrown;
+      throw new ClientError(code, message, { cause, endpoint, outcomeUnknown: true });
     }
   }
 
@@ -127,14 +135,14 @@ export class Leases {
 
   /** Creates a lease that ends after `ttl` seconds unless it is renewed. */
   async grant(ttl: number, options: GrantOptions = {}): Promise<GrantedLease> {
-    check("ttl", ttl, INTEGER);
+    check("ttl", ttl, SECONDS);
     // An earlier lease can serve as the options, to grant it again.
     check(
       "options",
       options,
       object(KEEP_FIELDS, (name, value) => name !== "ttl" || value !== ttl),
     );
-    const request = { ttl, id: options.id ?? 0n };
+    const request = { ttl: Math.ceil(ttl), id: options.id ?? 0n };
     // If the server chooses the id, a lost response leaves only a lease without keys, which expires.
     const kind = request.id === 0n ? REPEATABLE : "write";
     const response = await this.#calls.unary(LeaseService.leaseGrant, request, kind, options);
@@ -143,9 +151,15 @@ export class Leases {
 
   /** Grants a lease and renews it until it is revoked, abandoned or lost. */
   async keep(ttl: number, options: KeepOptions = {}): Promise<KeptLease> {
-    const grantedAt = performance.now();
+    let grantedAt = performance.now();
     const granted = await this.grant(ttl, options);
-    return this.#hold(granted, grantedAt, options);
+    // Failed attempts have used up much of the time that the client can count on.
+    if (performance.now() - grantedAt > (granted.ttl * 1000) / 2) {
+      grantedAt = performance.now();
+      await this.renew(granted.id, options);
+    }
+    // Another client may grant a chosen id again between two attempts to revoke it.
+    return this.#hold(granted, grantedAt, options, options.id ? "write" : REPEATABLE);
   }
 
   /**
@@ -155,7 +169,7 @@ export class Leases {
   hold(lease: GrantedLease, options: Pick<KeepOptions, "onLost"> = {}): KeptLease {
     check("lease", lease, LEASE);
     check("options", options, HOLD_OPTIONS);
-    return this.#hold(lease, performance.now(), options);
+    return this.#hold(lease, performance.now(), options, "write");
   }
 
   /** Renews a lease once, and returns its new time to live in seconds. Fails with "leaseNotFound" if it does not exist. */
@@ -201,16 +215,20 @@ export class Leases {
     return leases.map(({ id }) => id);
   }
 
-  #hold(granted: GrantedLease, grantedAt: number, options: Pick<KeepOptions, "onLost">): KeptLease {
+  #hold(
+    granted: GrantedLease,
+    grantedAt: number,
+    options: Pick<KeepOptions, "onLost">,
+    revokeKind: CallKind,
+  ): KeptLease {
     const controller = new AbortController();
     this.#keepAlive.add(granted.id, granted.ttl, grantedAt, (error) => {
       controller.abort(error);
       // An error that the caller's function throws must not stop the renewal of other leases.
       queueMicrotask(() => options.onLost?.(error));
     });
-    return new KeptLease(this.#calls, granted, controller, () =>
-      this.#keepAlive.remove(granted.id),
-    );
+    const release = (): void => this.#keepAlive.remove(granted.id);
+    return new KeptLease(this.#calls, granted, controller, release, revokeKind);
   }
 
   /** Returns null if the stream broke, and another one should be tried. */

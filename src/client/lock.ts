@@ -3,7 +3,7 @@
  * lock. To be safe, the protected resource should reject a `revision` that is smaller than one that it has seen.
  */
 import { SHARED_FIELDS, type SharedOptions } from "./calls.ts";
-import { INTEGER, type Rule, check, exactly, nullable, rule } from "./check.ts";
+import { type Rule, SECONDS, check, exactly, nullable, rule } from "./check.ts";
 import { ClientError } from "./error.ts";
 import type { KeptLease } from "./lease.ts";
 import { assertHeld, awaitPredecessors, type QueueEntry, enqueue } from "./queue.ts";
@@ -29,7 +29,7 @@ export const NAME: Rule<string> = rule(
 );
 
 const LOCK_OPTIONS = exactly<LockOptions & SharedOptions>({
-  ttl: nullable(INTEGER),
+  ttl: nullable(SECONDS),
   ...SHARED_FIELDS,
 });
 

@@ -127,7 +127,7 @@ export const RANGE_OPTIONS: Rule<RangeOptions & SharedOptions> = object<
   sort: optional(
     object<NonNullable<RangeOptions["sort"]>>({
       by: nullable(oneOf(SortTarget)),
-      order: nullable(oneOf(SortOrder)),
+      order: nullable(oneOf(SortOrder, "asc", "ascending")),
     }),
   ),
   minModRevision: nullable(INTEGER),
@@ -162,7 +162,8 @@ export function toRangeRequest(range: KeyRange, options: RangeOptions = {}): Ran
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
     sortTarget: sort === undefined ? SortTarget.key : SortTarget[sort.by],
-    sortOrder: sort === undefined ? SortOrder.none : SortOrder[sort.order ?? "ascend"],
+    sortOrder:
+      sort === undefined ? SortOrder.none : (SortOrder[sort.order ?? "ascend"] ?? SortOrder.ascend),
     minModRevision: options.minModRevision ?? 0,
     maxModRevision: options.maxModRevision ?? 0,
     minCreateRevision: options.minCreateRevision ?? 0,

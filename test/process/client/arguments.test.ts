@@ -65,7 +65,10 @@ function either(...all: Argument[]): Argument {
 
 const bytes = given("k", 5, 5n, true, undefined, null, { x: 1 }, [1], new ArrayBuffer(1));
 const text = given("t", 5, undefined, null, {}, Buffer.from("t"));
-const integer = given(5, 1.5, 5n, "", "five", undefined, null, true, {}, 1e30, -Infinity);
+const count = given(5, 5n, "", "five", null, undefined, true, {}, -Infinity);
+const integer = either(count, given(5, 1.5, 1e30));
+const limit = either(count, given(5, 0.5));
+const seconds = either(count, given(5, 1e30, Infinity));
 const id = given(5n, 5, "", "694d77aa", undefined, null, { id: 5n }, 2n ** 64n);
 const flag = optional(given(true, "false", 2, {}));
 const callback = given(() => {}, "f", {}, undefined);
@@ -94,17 +97,17 @@ const range = rangeWithout();
 const exactRange = rangeWithout("limit", "ned");
 const rangeOptions = read({
   revision: integer,
-  limit: integer,
+  limit,
   serializable: flag,
   keysOnly: flag,
   countOnly: flag,
   sort: options({ by: choice("mod"), order: choice("descend") }),
   minModRevision: integer,
-  maxModRevision: integer,
+  maxModRevision: limit,
   minCreateRevision: integer,
-  maxCreateRevision: integer,
+  maxCreateRevision: limit,
 });
-const pages = [range, read({ pageSize: integer, revision: integer, keysOnly: flag })];
+const pages = [range, read({ pageSize: limit, revision: integer, keysOnly: flag })];
 const put = [
   bytes,
   bytes,
@@ -122,7 +125,7 @@ const tls = options(
     cert: pem,
     key: pem,
     serverName: given("s", 5),
-    insecureSkipVerify: given(false, 1, "false"),
+    insecureSkipVerify: given(false, 1, "true"),
   },
   "rootCertificate",
 );
@@ -171,9 +174,9 @@ const SIGNATURES: Readonly<Record<string, readonly Argument[]>> = {
       endpoint: text,
     }),
   ],
-  "Client.lock": [name, write({ ttl: integer })],
-  "Client.tryLock": [name, write({ ttl: integer })],
-  "Client.election": [name, write({ ttl: integer })],
+  "Client.lock": [name, write({ ttl: seconds })],
+  "Client.tryLock": [name, write({ ttl: seconds })],
+  "Client.election": [name, write({ ttl: seconds })],
   "Client.call": [
     given(KV.range, "Range", undefined),
     {
@@ -202,10 +205,10 @@ const SIGNATURES: Readonly<Record<string, readonly Argument[]>> = {
   "Txn.else": operations,
   "Txn.commit": [write()],
   "Watch.run": [callback],
-  "Leases.grant": [integer, either(write({ id }), options({}, "ttl"))],
-  "Leases.keep": [integer, write({ id, onLost: callback })],
+  "Leases.grant": [seconds, either(write({ id }), options({}, "ttl"))],
+  "Leases.keep": [seconds, write({ id, onLost: callback })],
   "Leases.hold": [
-    record({ id: either(id, given(0, "5")), ttl: integer }),
+    record({ id: either(id, given(0, "5")), ttl: seconds }),
     options({ onLost: callback }),
   ],
   "Leases.keepAliveOnce": [id, read()],
@@ -214,7 +217,7 @@ const SIGNATURES: Readonly<Record<string, readonly Argument[]>> = {
   "Leases.timeToLive": [id, read({ keys: flag })],
   "Leases.list": [read()],
   "KeptLease.revoke": [write()],
-  "Election.campaign": [bytes, write()],
+  "Election.campaign": [bytes, either(write(), given({}, { ttl: 99 }))],
   "Election.leader": [read()],
   "Election.observe": [read()],
   "Leadership.proclaim": [bytes, write()],
@@ -389,7 +392,7 @@ describe("invalid arguments", () => {
       record(
         {
           endpoints: { ...urls, valid: [endpoint] },
-          tls: optional(tls),
+          tls: { ...tls, invalid: optional(tls).invalid.filter(([, value]) => value !== false) },
           user,
           token: optional(text),
           timeoutMs: milliseconds,
@@ -469,6 +472,60 @@ describe("arguments beyond the declared types", () => {
         ["1", "2"],
       );
     });
+  });
+
+  it("work if the client's options are a program's whole configuration", async () => {
+    const config = {
+      endpoints: [`http://${endpoint.replace("http://", "")}`],
+      timeoutMs: 60_000,
+      tls: false,
+      ssl: false,
+      userAgent: "app",
+      leaderKey: "whole/leader",
+      database: { user: "app", password: "secret" },
+    };
+    await withLibrary(js(config), ({ kv }) => kv.put(config.leaderKey, "1"));
+    new Client({ endpoints: [endpoint], tls: { insecureSkipVerify: js("false") } }).close();
+  });
+
+  it("work if one object has the options of two related calls", async () => {
+    const writing = { previous: true, timeoutMs: 60_000, ttl: null };
+    await client.kv
+      .txn()
+      .do(op.put("related", "1", writing))
+      .commit(writing);
+    const electing = { ttl: 600, signal: new AbortController().signal };
+    await using leadership = await client.election("related", electing).campaign("a", electing);
+    assert.equal(leadership.lost.aborted, false);
+  });
+
+  it("work if they are the revision of a missing row", async () => {
+    const create = async (): Promise<boolean> => {
+      const conditions = [undefined, null].flatMap((missing) =>
+        (["version", "createRevision", "modRevision"] as const).map((field) =>
+          compare[field]("absent", "=", js(missing)),
+        ),
+      );
+      const txn = client.kv.txn().if(...conditions);
+      return (await txn.do(op.put("absent", "")).commit()).succeeded;
+    };
+    assert.deepEqual([await create(), await create()], [true, false]);
+  });
+
+  it("work if they are computed or come from the environment", async () => {
+    const { kv, leases } = client;
+    assert.equal((await leases.grant(600.5)).ttl, 601);
+    await using lock = await client.lock("computed", { ttl: 600.5 });
+    for (const key of ["computed/x", "computed/y"]) await kv.put(key, "1");
+    const { rows } = await kv.range(
+      { prefix: "computed/" },
+      js({ limit: 1.5, keysOnly: "true", sort: { by: "create", order: "asc" } }),
+    );
+    assert.deepEqual(
+      rows.map((row) => row.keyText),
+      [lock.key],
+    );
+    assert.equal((await kv.get("computed/x", js({ keysOnly: "1" })))?.text, "");
   });
 
   it("work if they are whole responses", async () => {

@@ -7,7 +7,7 @@ import { scrape } from "../../support/scrape.ts";
 import { until } from "../../support/tools.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { QUICK } from "../support.ts";
-import { TcpProxy, timed, withLibrary } from "./support.ts";
+import { ScriptedMember, TcpProxy, timed, withLibrary } from "./support.ts";
 
 let cluster: Cluster;
 let proxy: TcpProxy;
@@ -30,6 +30,34 @@ beforeEach(() =>
 );
 
 describe("client.leases", () => {
+  it("keeps a lease although granting it took longer than its time to live", async () => {
+    await client.kv.get("warm");
+    proxy.silence();
+    const [lease] = await Promise.all([
+      client.leases.keep(3, { timeoutMs: 60_000 }),
+      sleep(3_000).then(() => proxy.restore()),
+    ]);
+    await client.kv.get("warm");
+    assert.equal(lease.lost.reason, undefined);
+    await lease.revoke();
+  });
+
+  it("reports the unknown outcome of a revoke, and repeats none whose id another client may use next", async (t) => {
+    const member = await ScriptedMember.start((method) =>
+      method === "LeaseGrant"
+        ? { header: null, id: 7n, ttl: 600, error: "" }
+        : { code: 14, details: "etcdserver: request timed out" },
+    );
+    t.after(() => member.stop());
+    await withLibrary({ endpoints: [member.endpoint], timeoutMs: 60_000 }, async ({ leases }) => {
+      const named = await leases.keep(600, { id: 7n });
+      await assert.rejects(named.revoke({ timeoutMs: 10_000 }), { outcomeUnknown: true });
+      assert.deepEqual(member.calls, ["LeaseGrant", "LeaseRevoke"]);
+      const unnamed = await leases.keep(600);
+      await assert.rejects(unnamed.revoke({ timeoutMs: 200 }), { outcomeUnknown: true });
+    });
+  });
+
   it("grants, lists, renews and revokes leases", async () => {
     const { id, ttl } = await client.leases.grant(60, { id: -5n });
     assert.deepEqual([id, ttl], [-5n, 60]);
