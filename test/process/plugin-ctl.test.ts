@@ -100,7 +100,7 @@ describe("kubectl quorate ctl", () => {
     const { certificate, key } = pki.client;
     const files = { "ca.crt": pki.trusted, "tls.crt": certificate, "tls.key": key };
     stub.objects.set(PATHS.certificate, secret(files));
-    stub.objects.set(PATHS.root, secret({ password: "pass:word" }));
+    stub.objects.set(PATHS.root, secret({ password: "pass:word\r\n" }));
     environment = {
       KUBECONFIG: await stub.start(),
       TMPDIR: folder,
@@ -219,7 +219,7 @@ describe("kubectl quorate ctl", () => {
       pluginCtl("get", "greeting", "--user", "root").join(" "),
       environment,
     );
-    await terminal.shows("Password: ");
+    await terminal.shows("Password to log in as root: ");
     terminal.type("pass:word\r");
     await terminal.shows("hello");
     assert.equal((await terminal.end()).code, 0);
