@@ -42,6 +42,7 @@ import { StreamWatchdog } from "./rpc/stream-watchdog.ts";
 import { toPlainUrl } from "./config/flag-reader.ts";
 import { SlowRequests } from "./metrics/slow-requests.ts";
 import { type MemberTls, openTls, requirePeerCertificates } from "./tls/open.ts";
+import { HANDSHAKE_MS_MAX } from "./tls/handshake.ts";
 
 /** One message of the peer protocol carries everything that a turn has for the peer. */
 const PEER_MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
@@ -267,6 +268,7 @@ function buildPeerServer(
     limits: {
       ...defaultLimits,
       messageBytesMax: PEER_MESSAGE_BYTES_MAX,
+      handshakeTimeoutMs: HANDSHAKE_MS_MAX,
       keepaliveMinTimeMs: 0,
       keepaliveIntervalMs: PEER_PING_MS,
     },
@@ -334,11 +336,12 @@ function buildListeners(
     onError,
     roomBytes: () => member.loop.roomBytes,
     networkThreads: config.networkThreads,
+    manyClients: true,
   });
   let registry: Promise<MetricsRegistry> | null = null;
   http = buildHttp(member, status, stalls, access, () => (registry ??= metrics(observer, clients)));
   const alone = { router: new Map(), http, limits, observer: null, onError };
-  return { clients, plain: new GrpcServer({ ...alone, streams }), http };
+  return { clients, plain: new GrpcServer({ ...alone, streams, manyClients: true }), http };
 }
 
 function clientLimits(config: Config): Limits {

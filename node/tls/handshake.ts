@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 
-/** The same as `handshakeTimeoutMs` of the listeners. */
+/** Also the limit of the listeners for peers. */
 export const HANDSHAKE_MS_MAX = 10_000;
 
 /**

@@ -108,6 +108,31 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
       session.destroy();
     }
   },
+  "sends a large response of a stream as one chunk, and without chunks over HTTP/1.0": async (
+    member,
+  ) => {
+    const value = Buffer.alloc(300_000, 2).toString("base64");
+    const put = await post(member, "/v3/kv/put", { key: b64("chunk"), value });
+    const { revision } = put.body["header"] as { revision: string };
+    const body = JSON.stringify({
+      create_request: { key: b64("chunk"), start_revision: revision },
+    });
+    const { hostname, port } = new URL(member.clientUrl);
+    for (const version of ["1.0", "1.1"]) {
+      const socket = connectTcp(Number(port), hostname).setEncoding("latin1");
+      let text = "";
+      socket.on("data", (part: string) => (text += part));
+      socket.write(
+        `POST /v3/watch HTTP/${version}\r\nhost: x\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+      );
+      await until("the event", 20_000, () => text.includes("]}}\n"));
+      socket.destroy();
+      const [, before = "", line = ""] = /\n([^\n]*\n)(\{[^\n]*"events".*\n)/.exec(text) ?? [];
+      assert.ok(line.includes(value));
+      if (version === "1.1") assert.equal(before, `${line.length.toString(16)}\r\n`);
+      else assert.match(before, /^\{"result".*"created":true\}\}\n$/);
+    }
+  },
   "pauses the watch of a client that does not read, and loses none of its events": async (
     member,
   ) => {
