@@ -35,9 +35,13 @@ export async function launch(name, folder) {
     process.exit(2);
   }
   const args = [main, ...process.argv.slice(2)];
+  const descriptors = descriptorsFor(args);
   // systemd accepts the message that a service is ready only from the process that it has started.
-  if (process.env.NOTIFY_SOCKET) replaceProcess(node, args);
-  const child = spawn(node, args, { stdio: "inherit" });
+  if (process.env.NOTIFY_SOCKET) replaceProcess(node, args, descriptors);
+  const stdio = Array.from({ length: Math.max(...descriptors) + 1 }, (_, at) =>
+    descriptors.includes(at) ? at : "ignore",
+  );
+  const child = spawn(node, args, { stdio });
   for (const signal of IGNORED) process.on(signal, () => {});
   for (const signal of [...FORWARDED, "SIGQUIT"]) process.on(signal, () => child.kill(signal));
   child.on("error", (error) => {
@@ -49,13 +53,19 @@ export async function launch(name, folder) {
   child.on("exit", endAs);
 }
 
+/** The standard streams, and open files that `args` name, as for a shell's `<(…)`. Node marks them to be closed by exec. */
+function descriptorsFor(args) {
+  const named = args.join(" ").matchAll(/\/(?:dev|proc\/self)\/fd\/(\d+)/g);
+  const open = [...named].filter(([path]) => existsSync(path));
+  return [0, 1, 2, ...open.map(([, number]) => Number(number))];
+}
+
 /** Returns only if it fails. `process.execve` is missing in Node 20, and aborts the process if the program cannot run. */
-function replaceProcess(program, args) {
+function replaceProcess(program, args, descriptors) {
   try {
     const libc = createRequire(import.meta.url)("koffi").load(null);
     const control = libc.func("int fcntl(int, int, int)");
-    // Node marks the standard streams to be closed by exec.
-    for (const descriptor of [0, 1, 2]) control(descriptor, F_SETFD, 0);
+    for (const descriptor of descriptors) control(descriptor, F_SETFD, 0);
     libc.func("int execv(const char *, const char **)")(program, [program, ...args, null]);
   } catch {
     // koffi is optional. Without it, the member logs what the unit needs.

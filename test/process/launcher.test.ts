@@ -101,3 +101,26 @@ test("the launcher does not use an old Node that the application has installed",
   equal(status, 2);
   match(stderr, /needs Node 24 or newer, .*access to npm's registry.*\n.*npm ENOENT/);
 });
+
+for (const NOTIFY_SOCKET of ["", "unused"])
+  test(`the program can read a descriptor that an argument names, with NOTIFY_SOCKET="${NOTIFY_SOCKET}"`, (context) => {
+    const root = folder(context);
+    symlinkSync(process.execPath, join(bundledBin(root), "node"));
+    symlinkSync(join(BIN, "../../node_modules/koffi"), join(root, "node_modules/koffi"));
+    const code =
+      'process.getBuiltinModule("fs").readFileSync(process.argv[2].split("=")[1], "utf8")';
+    writeFileSync(join(root, "node/main.ts"), `console.log(${code});\n`);
+    const launcher = join(root, "node/bin/quorate.js");
+    // As zsh passes <(…).
+    const script = 'exec "$@" --file=/proc/self/fd/11 11< <(printf secret)';
+    const { stdout } = spawnSync(
+      "bash",
+      ["-c", script, "-", process.execPath, OLD_NODE, launcher],
+      {
+        env: { ...process.env, NOTIFY_SOCKET },
+        timeout: 20_000,
+        encoding: "utf8",
+      },
+    );
+    equal(stdout, "secret\n");
+  });
