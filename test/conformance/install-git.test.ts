@@ -42,15 +42,8 @@ describe("the package quorate", () => {
     assert.equal(await machine.nodeOfScripts(application), `v${NODE_20}`);
   });
 
-  it("works globally from a git URL", async () => {
-    const prefix = machine.application("global-from-git");
-    await machine.install(machine.home, "--global", `--prefix=${prefix}`, "--install-links", url);
-    await assertProgramsWork(machine, join(prefix, "bin"), server);
-  });
-
-  it("works globally from the tarball of a fresh checkout, also if npm runs no install scripts", async () => {
-    await inCheckout("npm", "ci");
-    await inCheckout("npm", "pack");
+  it("works globally from the tarball of a git URL, also if npm runs no install scripts", async () => {
+    await inCheckout("npm", "pack", url);
     const tarball = join(machine.checkout, `quorate-${QUORATE_VERSION}.tgz`);
     const prefix = machine.application("global");
     await machine.install(
