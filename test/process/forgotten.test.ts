@@ -55,7 +55,7 @@ describe("a member that has forgotten", () => {
       rmSync(victim.dataDir, { recursive: true });
       const joining = (): void => victim.start(cluster.initialCluster, "existing", QUICK);
       await assertRefused(victim, joining, FORGOTTEN);
-      rmSync(victim.dataDir, { recursive: true });
+      rmSync(victim.dataDir, { recursive: true, force: true });
       renameSync(older, victim.dataDir);
       await assertRefused(victim, () => cluster.restart(victim), FORGOTTEN);
       // The next peer that it meets may know nothing, so the member remembers.
