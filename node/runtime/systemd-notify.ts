@@ -1,7 +1,7 @@
 /** Notifies systemd that the service is ready (sd_notify), for units with `Type=notify`. */
 import { spawn } from "node:child_process";
 import { createRequire } from "node:module";
-import { endianness } from "node:os";
+import { constants, endianness } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -17,13 +17,16 @@ const READY = Buffer.from("READY=1");
 const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
 const MSG_DONTWAIT = 0x40;
+const RETRY_MS = 100;
 
 /** Unless the unit says `NotifyAccess=all`, systemd ignores a message that does not come from the main process. */
-export function notifyReady(logger: Logger): void {
-  const path = process.env["NOTIFY_SOCKET"] ?? "";
+export function notifyReady(
+  logger: Logger,
+  path: string = process.env["NOTIFY_SOCKET"] ?? "",
+): void {
   if (path === "") return;
   try {
-    sendDatagram(path, READY);
+    if (!sendDatagram(path, READY)) setTimeout(notifyReady, RETRY_MS, logger, path).unref();
   } catch (error) {
     logger.warn(
       { socket: path, reason: QuorateError.from(error).message },
@@ -39,8 +42,11 @@ export function notifyReady(logger: Logger): void {
   }
 }
 
-/** Calls the C library, since Node has no datagrams for Unix sockets. A path that starts with `@` is an abstract name. */
-function sendDatagram(path: string, message: Buffer): void {
+/**
+ * Calls the C library, since Node has no datagrams for Unix sockets. A path that starts with `@` is an abstract name. False if
+ * the receiver's queue is full, as it can be during a boot.
+ */
+function sendDatagram(path: string, message: Buffer): boolean {
   if (process.platform !== "linux") throw new Error("systemd exists only on Linux");
   const koffi = createRequire(import.meta.url)("koffi") as Koffi;
   const libc = koffi.load(null);
@@ -56,7 +62,10 @@ function sendDatagram(path: string, message: Buffer): void {
   const close = libc.func("int close(int)");
   const socket = checked("socket", open(AF_UNIX, SOCK_DGRAM, 0));
   try {
-    checked("sendto", send(socket, message, message.length, MSG_DONTWAIT, address, address.length));
+    const sent = send(socket, message, message.length, MSG_DONTWAIT, address, address.length);
+    if (sent < 0 && koffi.errno() === constants.errno.EAGAIN) return false;
+    checked("sendto", sent);
+    return true;
   } finally {
     close(socket);
   }

@@ -5,6 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
+import { notifyReady } from "../../node/runtime/systemd-notify.ts";
+import { silentLogger } from "../../src/base/ports.ts";
 import { Client } from "../../src/client/client.ts";
 import { commandOf, freePorts } from "../support/cluster.ts";
 import { Running, until } from "../support/tools.ts";
@@ -25,6 +27,21 @@ print("listening")
 while True:
     text, extra, _, _ = s.recvmsg(4096, 32)
     print(struct.unpack("3i", extra[0][2])[0], text.decode())`;
+/** Stands for a systemd that is busy, as during a boot. Its queue is full, and it reads only after SIGUSR1. */
+const BUSY_MANAGER = `
+import signal, socket, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+s.bind(sys.argv[1])
+try:
+    while True:
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other:
+            other.sendto(b".", socket.MSG_DONTWAIT, sys.argv[1])
+except BlockingIOError:
+    print("full")
+signal.sigwait([signal.SIGUSR1])
+while True:
+    print(s.recv(4096).decode())`;
 /** Stands for systemd-notify, which not every machine has. */
 const STAND_IN = `#!/usr/bin/env python3
 import os, socket, sys
@@ -97,6 +114,20 @@ describe("a member that runs as a service", () => {
     const { member, messages } = await startService(context, command, `@${folder}`);
     assert.equal(messages, `listening\n${member.child.pid} READY=1\n`);
     await until("the log arrives", 30_000, () => member.stderr.includes("ready to serve"));
+  });
+
+  it("waits for a manager whose queue is full", async (context) => {
+    const socket = join(folder, "busy");
+    const manager = new Running(["python3", "-uc", BUSY_MANAGER, socket], {
+      timeoutMs: LIFETIME_MS,
+    });
+    context.after(() => manager.child.kill("SIGKILL"));
+    await until("the queue is full", 30_000, () => manager.stdout.includes("full"));
+    const warn = context.mock.fn();
+    notifyReady({ ...silentLogger, warn }, socket);
+    assert.equal(warn.mock.callCount(), 0);
+    manager.child.kill("SIGUSR1");
+    await until("the message arrives", 30_000, () => manager.stdout.includes("READY=1"));
   });
 
   it("starts without the package that calls the C library, and says what the unit needs", async (context) => {
