@@ -8,8 +8,8 @@ import { fileURLToPath } from "node:url";
 import { OLDEST, bundledNode, isRecent } from "./bundled-node.js";
 
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"];
-/** The programs ignore these. The first would open the debugger of this process, and the second would end it. */
-const IGNORED = ["SIGUSR1", "SIGUSR2"];
+/** A member ignores these. The first would open the debugger of this process; the others would end it, but not the member. */
+const IGNORED = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "SIGIO", "SIGPWR"];
 const F_SETFD = 2;
 const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
 
@@ -41,8 +41,8 @@ export async function launch(name, folder) {
   const stdio = Array.from({ length: Math.max(...descriptors) + 1 }, (_, at) =>
     descriptors.includes(at) ? at : "ignore",
   );
-  const child = spawn(node, args, { stdio });
   for (const signal of IGNORED) process.on(signal, () => {});
+  const child = spawn(node, args, { stdio });
   for (const signal of [...FORWARDED, "SIGQUIT"]) process.on(signal, () => child.kill(signal));
   child.on("error", (error) => {
     console.error(

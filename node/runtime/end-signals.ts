@@ -4,7 +4,7 @@ import { isatty } from "node:tty";
 
 export type EndSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
 
-const UNUSED = [
+export const UNUSED_SIGNALS = [
   "SIGUSR1",
   "SIGUSR2",
   "SIGALRM",
@@ -23,7 +23,7 @@ const DIES_WITHIN_MS = 1_000;
  * of the machine, and the others end the process.
  */
 export function ignoreUnusedSignals(): void {
-  for (const signal of UNUSED) process.on(signal, () => {});
+  for (const signal of UNUSED_SIGNALS) process.on(signal, () => {});
 }
 
 /**

@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
+import { UNUSED_SIGNALS } from "../../node/runtime/end-signals.ts";
 import { run } from "../support/tools.ts";
 
 const BIN = fileURLToPath(new URL("../../node/bin", import.meta.url));
@@ -68,6 +69,18 @@ test("the launcher ends with the signal that ended the program", (context) => {
   const launcher = join(root, "node/bin/quorate.js");
   const { signal } = spawnSync(process.execPath, [OLD_NODE, launcher], { timeout: 20_000 });
   equal(signal, "SIGINT");
+});
+
+test("the launcher outlives the signals that a member ignores", (context) => {
+  const root = folder(context);
+  symlinkSync(process.execPath, join(bundledBin(root), "node"));
+  const program = `
+    process.exitCode = 7;
+    for (const signal of ${JSON.stringify(UNUSED_SIGNALS)}) process.kill(process.ppid, signal);`;
+  writeFileSync(join(root, "node/main.ts"), program);
+  const launcher = join(root, "node/bin/quorate.js");
+  const options = { stdio: "ignore", timeout: 20_000 } as const;
+  equal(spawnSync(process.execPath, [OLD_NODE, launcher], options).status, 7);
 });
 
 test("the launcher reports a bundled Node that cannot run on this machine", (context) => {
