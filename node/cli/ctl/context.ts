@@ -54,6 +54,7 @@ export class Context {
   readonly #clients: Client[] = [];
   readonly #formats: readonly Format[] | undefined;
   #messages: typeof Messages | undefined;
+  #endpoints: Promise<string[]> | null = null;
   #shared: Promise<Client> | null = null;
   #password: Promise<string> | null = null;
 
@@ -92,9 +93,16 @@ export class Context {
     if (this.args.length > 0) throw badArgs(message);
   }
 
+  /** Those of --discovery-srv or --endpoints. */
+  async endpoints(): Promise<string[]> {
+    if (this.flags.string("discovery-srv") === "") return this.flags.list("endpoints");
+    this.#endpoints ??= import("./discover.ts").then((module) => module.discoverEndpoints(this));
+    return await unlessAborted(this.#endpoints, this.io.signal);
+  }
+
   /** The client of all endpoints. */
   client(): Promise<Client> {
-    this.#shared ??= this.clientOf(this.flags.list("endpoints"));
+    this.#shared ??= this.endpoints().then((endpoints) => this.clientOf(endpoints));
     return this.#shared;
   }
 
@@ -153,6 +161,17 @@ export class Context {
         return shown.protobuf ?? (message && (() => messages().messageBytes(...message)));
     }
   }
+}
+
+/** Rejects as soon as the signal is aborted. */
+export function unlessAborted<T>(running: Promise<T>, signal: AbortSignal): Promise<T> {
+  const { promise, reject } = Promise.withResolvers<never>();
+  const onAbort = (): void => reject(signal.reason as Error);
+  if (signal.aborted) onAbort();
+  signal.addEventListener("abort", onAbort);
+  return Promise.race([running, promise]).finally(() =>
+    signal.removeEventListener("abort", onAbort),
+  );
 }
 
 /** The header in the format `fields`. */

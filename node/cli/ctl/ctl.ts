@@ -2,7 +2,7 @@
 import { ClientError } from "../../../src/client/client.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../command-io.ts";
 import type { Found } from "./commands.ts";
-import { Context, type CtlCommand } from "./context.ts";
+import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
 import { parseFlags, splitCommand } from "./flags.ts";
 import { GLOBAL_FLAGS, HELP_FLAG, readEnvironment } from "./globals.ts";
@@ -27,10 +27,6 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
     }
     readEnvironment(flags, io.environment);
     context = await Context.open(flags, io, command.formats);
-    if (flags.string("discovery-srv") !== "") {
-      const { discoverEndpoints } = await import("./discover.ts");
-      await unlessAborted(discoverEndpoints(context), io.signal);
-    }
     // A signal may have arrived while the modules were loaded.
     io.signal.throwIfAborted();
     const running = command.run(context);
@@ -44,16 +40,6 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
   } finally {
     context?.close();
   }
-}
-
-/** Rejects as soon as the signal is aborted. */
-function unlessAborted<T>(running: Promise<T>, signal: AbortSignal): Promise<T> {
-  const { promise, reject } = Promise.withResolvers<never>();
-  const onAbort = (): void => reject(signal.reason as Error);
-  signal.addEventListener("abort", onAbort);
-  return Promise.race([running, promise]).finally(() =>
-    signal.removeEventListener("abort", onAbort),
-  );
 }
 
 function exitCodeOf(thrown: unknown): number {

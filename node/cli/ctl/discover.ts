@@ -1,10 +1,9 @@
 /** `--discovery-srv`: the endpoints come from SRV records. */
 import { searchSrv, urlsByDns } from "../../discovery/srv.ts";
 import type { Context } from "./context.ts";
-import { ENDPOINTS_FLAG } from "./globals.ts";
 
 /** As in etcdctl, the records replace --endpoints, unless none of them may be used. */
-export async function discoverEndpoints(ctl: Context): Promise<void> {
+export async function discoverEndpoints(ctl: Context): Promise<string[]> {
   const { flags } = ctl;
   const [domain, suffix] = [flags.string("discovery-srv"), flags.string("discovery-srv-name")];
   const found = await urlsByDns({ service: "etcd-client", suffix, domain }, searchSrv);
@@ -13,5 +12,5 @@ export async function discoverEndpoints(ctl: Context): Promise<void> {
   );
   for (const url of found)
     if (!usable.includes(url)) ctl.warn(`ignoring discovered insecure endpoint "${url}"`);
-  if (usable.length > 0) flags.set(ENDPOINTS_FLAG, usable.join(","));
+  return usable.length > 0 ? usable : flags.list("endpoints");
 }

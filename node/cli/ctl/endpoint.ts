@@ -26,7 +26,7 @@ export const CLUSTER_FLAG: Flag = {
 
 /** With --cluster, the client URLs of all members instead of --endpoints. */
 export async function endpointsOf(ctl: Context): Promise<string[]> {
-  if (!ctl.flags.bool("cluster")) return ctl.flags.list("endpoints");
+  if (!ctl.flags.bool("cluster")) return await ctl.endpoints();
   try {
     const members = await (await ctl.client()).cluster.list();
     return members.flatMap(({ clientUrls }) => clientUrls);

@@ -36,7 +36,7 @@ interface Finding {
 export async function check(ctl: Context): Promise<number> {
   ctl.noArguments("follow check command accepts no arguments");
   const client = await ctl.client();
-  const endpoints = ctl.flags.list("endpoints");
+  const endpoints = await ctl.endpoints();
   const statuses = await Promise.all(
     endpoints.map((endpoint) => client.maintenance.status({ endpoint })),
   );

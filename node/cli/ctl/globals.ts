@@ -6,15 +6,13 @@ import { type Flag, type Flags } from "./flags.ts";
 
 export const HELP_FLAG: Flag = { name: "help", short: "h", kind: "bool", help: "print this" };
 
-export const ENDPOINTS_FLAG: Flag = {
-  name: "endpoints",
-  kind: "list",
-  initial: "127.0.0.1:2379",
-  help: "addresses of the members, comma-separated",
-};
-
 export const GLOBAL_FLAGS: readonly Flag[] = [
-  ENDPOINTS_FLAG,
+  {
+    name: "endpoints",
+    kind: "list",
+    initial: "127.0.0.1:2379",
+    help: "addresses of the members, comma-separated",
+  },
   {
     name: "write-out",
     short: "w",

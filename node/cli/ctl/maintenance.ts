@@ -89,7 +89,7 @@ async function moveLeader(ctl: Context): Promise<void> {
   } catch (thrown) {
     throw badArgs(messageOf(thrown));
   }
-  const endpoints = ctl.flags.list("endpoints");
+  const endpoints = await ctl.endpoints();
   for (const endpoint of endpoints) {
     const client = await ctl.clientOf([endpoint]);
     const { header, leader } = await client.maintenance.status({ endpoint });

@@ -10,7 +10,7 @@ const OWNER_ONLY = 0o600;
 
 async function save(ctl: Context): Promise<void> {
   const path = ctl.onlyArgument("snapshot save expects one argument <filename>");
-  const endpoints = ctl.flags.list("endpoints");
+  const endpoints = await ctl.endpoints();
   try {
     if (endpoints.length !== 1) {
       const all = endpoints.join(" ");
