@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import { isIP } from "node:net";
-import { dialHost, withoutZone } from "../../src/base/urls.ts";
+import { dialHost, withoutLastDot, withoutZone } from "../../src/base/urls.ts";
 import { plainAddress } from "../../src/grpc/peer.ts";
 import type { SecureSocket } from "../../src/grpc/tls.ts";
 import { chainOf } from "../../src/x509/chain.ts";
@@ -27,7 +27,7 @@ function isFor(certificate: X509Certificate, host: string): boolean {
   const bare = withoutZone(dialHost(host));
   const found =
     isIP(bare) === 0
-      ? certificate.checkHost(bare.replace(/\.$/, ""), HOST_RULES)
+      ? certificate.checkHost(withoutLastDot(bare), HOST_RULES)
       : certificate.checkIP(bare);
   return found !== undefined;
 }

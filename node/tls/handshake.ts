@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
+import { withoutLastDot } from "../../src/base/urls.ts";
 
 /** Also the limit of the listeners for peers. */
 export const HANDSHAKE_MS_MAX = 10_000;
@@ -20,7 +21,7 @@ export function shakeHands(
     socket,
     secureContext,
     // SNI allows no addresses (RFC 6066 section 3).
-    ...(isIP(host) === 0 ? { servername: host } : {}),
+    ...(isIP(host) === 0 ? { servername: withoutLastDot(host) } : {}),
     ALPNProtocols: ["h2"],
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,

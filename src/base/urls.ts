@@ -45,6 +45,11 @@ export function withoutZone(host: string): string {
   return host.replace(/%[^\]]*/, "");
 }
 
+/** A name may end with a dot, but not in a TLS handshake (RFC 6066 section 3): Go's servers reject that. */
+export function withoutLastDot(host: string): string {
+  return host.replace(/\.(?=(?::\d+)?$)/, "");
+}
+
 /** The name or address to connect to: `fe80::1%eth0` for the host name `[fe80::1%25eth0]` of a URL. */
 export function dialHost(hostname: string): string {
   return hostname.replace(/^\[(.*)\]$/, "$1").replace(/%25(?=.)/, "%");

@@ -12,6 +12,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { Health } from "../api/gen/methods.ts";
+import { withoutLastDot } from "../base/urls.ts";
 import { type Route, routeTo } from "./route.ts";
 
 export interface EndpointSettings {
@@ -165,7 +166,8 @@ export class Endpoint {
     let chosen = shared ?? credentials.createInsecure();
     if (secure === false) chosen = credentials.createInsecure();
     if (secure === true && shared === null) chosen = credentials.createSsl();
-    const named = serverName === null ? {} : { "grpc.ssl_target_name_override": serverName };
+    const named =
+      serverName === null ? {} : { "grpc.ssl_target_name_override": withoutLastDot(serverName) };
     return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...options, ...named });
   }
 

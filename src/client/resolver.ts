@@ -4,7 +4,7 @@
  */
 import type * as GrpcJs from "@grpc/grpc-js";
 import { GRPC_STATUS } from "../api/api-errors.ts";
-import { dialHost, withoutZone } from "../base/urls.ts";
+import { dialHost, withoutLastDot, withoutZone } from "../base/urls.ts";
 import { addressesOf } from "./lookups.ts";
 
 type Experimental = typeof GrpcJs.experimental;
@@ -42,7 +42,7 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
     }
 
     static getDefaultAuthority({ path }: Target): string {
-      return withoutZone(path);
+      return withoutLastDot(withoutZone(path));
     }
 
     updateResolution(): void {

@@ -10,9 +10,10 @@ import { join, relative } from "node:path";
 import { pipeline } from "node:stream";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { createServer as createTlsServer } from "node:tls";
 import { promisify } from "node:util";
 import { loadConfig } from "../../../../node/config/config.ts";
-import { peerDialer } from "../../../../node/peer/dialer.ts";
+import { peerConnector, peerDialer } from "../../../../node/peer/dialer.ts";
 import { Credentials } from "../../../../node/tls/credentials.ts";
 import { openClient } from "../../../../operator/backup/transfer/source.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
@@ -21,6 +22,7 @@ import { commandOf, freePorts } from "../../../support/cluster.ts";
 import { issue, Pki } from "../../../support/tls.ts";
 import { succeed, until } from "../../../support/tools.ts";
 import { AuthMember } from "../../../unit/node/auth/auth-member.ts";
+import { command } from "../../../unit/node/cli/command-io.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-route-"));
 const pki = new Pki(folder);
@@ -154,10 +156,65 @@ describe("a client", () => {
     await read(`http://dns:${plainPort}`);
   });
 
+  it("leaves the last dot of a name out of the handshake, since Go's servers reject it", async (context) => {
+    context.mock.method(dns, "lookup", () => Promise.resolve(LOOPBACK));
+    const names = new Set<string>();
+    const server = createTlsServer({
+      SNICallback: (name, done) => {
+        names.add(name);
+        done(new Error("only the name is of interest"));
+      },
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    context.after(() => server.close());
+    const { port } = server.address() as AddressInfo;
+    const endpoints = [`https://host.test.:${port}`];
+    await using first = new Client({ endpoints, tls });
+    await using second = new Client({ endpoints, tls: { ...tls, serverName: "given.test." } });
+    for (const client of [first, second]) client.kv.get("key").catch(() => {});
+    const credentials = await Credentials.open(loadConfig([], {}).peerTls, silentLogger);
+    context.after(() => credentials.close());
+    await assert.rejects(peerConnector(credentials)([`https://peer.test.:${port}`]));
+    await until("all have connected", 30_000, () => names.size === 3);
+    assert.deepEqual([...names].toSorted(), ["given.test", "host.test", "peer.test"]);
+  });
+
   it("takes the forms of an endpoint that etcd's client takes", async () => {
     await read(`:${plainPort}`);
     await read(`unix://${folder}/plain.sock`);
     await read(`unix://${relative(".", folder)}/plain.sock`);
     await read(`unixs://${folder}/secure.sock`, { tls });
+  });
+});
+
+describe("`ctl --discovery-srv`", () => {
+  it("requires the domain in the certificate with --insecure-discovery=false", async ({ mock }) => {
+    mock.method(dns, "lookup", () => Promise.resolve(LOOPBACK));
+    let target = "";
+    mock.method(dns, "resolveSrv", (record: string) =>
+      Promise.resolve(record.includes("-ssl") ? [{ name: target, port: securePort }] : []),
+    );
+    const get = async (timeout: string, ...flags: string[]): Promise<string> => {
+      const common = [`--cacert=${pki.path("ca.pem")}`, `--command-timeout=${timeout}`];
+      return (await command(["ctl", "get", "key", ...common, ...flags])).stderr;
+    };
+    const strict = "--insecure-discovery=false";
+    target = "member.test";
+    assert.equal(await get("30s", "-d", "kv.test", strict), "");
+    target = "kv.test";
+    assert.equal(await get("30s", "-d", "other.test"), "");
+    await until("the certificate is rejected", 30_000, async () =>
+      /other\.test.*altnames/.test(await get("300ms", "-d", "other.test", strict)),
+    );
+  });
+
+  it("looks up nothing for a command that needs no member, or that has a usage error", async ({
+    mock,
+  }) => {
+    const lookup = mock.method(dns, "resolveSrv", () => Promise.resolve([]));
+    const environment = { ETCDCTL_DISCOVERY_SRV: "kv.test" };
+    assert.equal((await command(["ctl", "version"], { environment })).code, 0);
+    assert.equal((await command(["ctl", "get"], { environment })).code, 128);
+    assert.equal(lookup.mock.callCount(), 0);
   });
 });
