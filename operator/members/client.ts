@@ -205,6 +205,15 @@ export class MemberAdmin implements Admin {
     return (await this.#call(({ auth }) => auth.status())).enabled;
   }
 
+  async rootPasswordAmong(passwords: readonly string[]): Promise<string | null> {
+    for (const password of passwords) {
+      const client = await firstAccepted([password], (each) => this.#build(each));
+      client?.close();
+      if (client !== null) return password;
+    }
+    return null;
+  }
+
   async enableAuth(password: string): Promise<void> {
     await this.#call(({ auth }) => enableAuth(auth, password));
     // The client may be logged in with the previous password.

@@ -131,6 +131,8 @@ export interface Admin {
   compact(revision: number): Promise<void>;
   defragment(member: string): Promise<void>;
   authEnabled(): Promise<boolean>;
+  /** The first of these with which root can log in; null if there is none. Without authentication, any will do. */
+  rootPasswordAmong(passwords: readonly string[]): Promise<string | null>;
   /** Creates the user root or changes its password, grants it the role root, and enables authentication. */
   enableAuth(password: string): Promise<void>;
   /**

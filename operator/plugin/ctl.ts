@@ -11,8 +11,7 @@ import type { QuorateCluster } from "../api/gen/types.ts";
 import { textOf } from "../cluster/model/certificates.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 import { clusterNames } from "../cluster/model/names.ts";
-import { passwordsIn } from "../cluster/model/passwords.ts";
-import { rootPasswordIn } from "../cluster/plan/root-password.ts";
+import { givenPassword, passwordsIn } from "../cluster/model/passwords.ts";
 import { SECRET } from "../kube/resources.ts";
 import type { Arguments } from "./arguments.ts";
 import { MemberProxy } from "./member-proxy.ts";
@@ -29,7 +28,7 @@ export async function runCtl(session: Session, args: Arguments): Promise<void> {
   const cluster = await clusterOf(session, name);
   const endpoint = cluster.status?.endpoint;
   if (endpoint === undefined) throw usageError(`${name} has not started yet`);
-  const login = await rootLogin(session, cluster, args.passed);
+  const logins = await rootLogins(session, cluster, args.passed);
   const folder = await mkdtemp(join(tmpdir(), "kubectl-quorate-"));
   const proxy = new MemberProxy(session, name);
   let ended: number | NodeJS.Signals;
@@ -37,7 +36,7 @@ export async function runCtl(session: Session, args: Arguments): Promise<void> {
     const isTls = endpoint.startsWith("https:");
     const certificates = isTls ? await writeCertificates(session, name, folder) : {};
     await proxy.start();
-    ended = await runProgram([PROGRAM, "ctl", ...args.passed], {
+    ended = await runLoggedIn(args.passed, logins, {
       ...withoutConnection(process.env),
       // grpc-js would print each failed connection.
       GRPC_VERBOSITY: "NONE",
@@ -46,7 +45,6 @@ export async function runCtl(session: Session, args: Arguments): Promise<void> {
       no_grpc_proxy: "/",
       QUORATECTL_ENDPOINTS: endpoint,
       ...certificates,
-      ...login,
     });
   } finally {
     proxy.close();
@@ -81,27 +79,35 @@ async function writeCertificates(
   return variables;
 }
 
-/** Logs in as root if the cluster has authentication and the command names no user. */
-async function rootLogin(
+/** The ways to log in as root, the most likely first. Empty if the cluster has no authentication, or the command names a user. */
+async function rootLogins(
   session: Session,
-  cluster: QuorateCluster,
+  { spec }: QuorateCluster,
   passed: readonly string[],
-): Promise<Environment> {
-  const name = cluster.spec.auth?.rootSecretRef.name;
-  if (name === undefined || namesUser(passed, process.env)) return {};
-  const secrets = new Map<string, Secret>();
-  const read = async (each: string): Promise<void> => {
-    const secret = await session.api.get<Secret>(SECRET, refOf(session, each));
-    if (secret !== null) secrets.set(each, secret);
-  };
-  await read(name);
-  // The operator's own Secret tells which of several was set. A user who may not read it gets the most likely one.
-  if (passwordsIn(secrets.get(name)).length > 1)
-    await read(clusterNames(cluster.metadata.name).operatorAuth).catch(() => {});
-  const { password, problem } = rootPasswordIn({ secrets, cluster }, name);
-  if (password === null)
-    throw usageError(problem ?? `the Secret ${name} has no password of root: use --user`);
-  return { QUORATECTL_USER: "root", QUORATECTL_PASSWORD: password };
+): Promise<readonly Environment[]> {
+  const name = spec.auth?.rootSecretRef.name;
+  if (name === undefined || namesUser(passed, process.env)) return [];
+  const secret = (await session.api.get<Secret>(SECRET, refOf(session, name))) ?? undefined;
+  // A variable cannot contain a zero byte.
+  const passwords = passwordsIn(secret).filter((each) => !each.includes("\0"));
+  if (passwords.length > 0)
+    return passwords.map((each) => ({ QUORATECTL_USER: "root", QUORATECTL_PASSWORD: each }));
+  const { problem } = givenPassword(secret, []);
+  throw usageError(problem ?? `the Secret ${name} has no password of root: use --user`);
+}
+
+/** Only the members know which of several logins is right. If they accept none, the command reports why. */
+async function runLoggedIn(
+  passed: readonly string[],
+  logins: readonly Environment[],
+  env: Environment,
+): Promise<number | NodeJS.Signals> {
+  for (const login of logins.length > 1 ? logins : []) {
+    const tried = await runProgram(["auth", "status"], { ...env, ...login }, "ignore");
+    if (tried === 0) return await runProgram(passed, { ...env, ...login }, "inherit");
+    if (typeof tried === "string") return tried;
+  }
+  return await runProgram(passed, { ...env, ...logins[0] }, "inherit");
 }
 
 function namesUser(passed: readonly string[], environment: Environment): boolean {
@@ -120,8 +126,9 @@ function namesUser(passed: readonly string[], environment: Environment): boolean
 async function runProgram(
   args: readonly string[],
   env: Environment,
+  stdio: "inherit" | "ignore",
 ): Promise<number | NodeJS.Signals> {
-  const child = spawn(process.execPath, args, { stdio: "inherit", env });
+  const child = spawn(process.execPath, [PROGRAM, "ctl", ...args], { stdio, env });
   const forward = (signal: NodeJS.Signals): void => void child.kill(signal);
   for (const signal of FORWARDED) process.on(signal, forward);
   try {

@@ -225,6 +225,13 @@ class ModelAdmin implements Admin {
     return this.#call("authEnabled", () => this.#world.rootPassword !== null);
   }
 
+  rootPasswordAmong(passwords: readonly string[]): Promise<string | null> {
+    return this.#call("rootPasswordAmong", () => {
+      this.#leading();
+      return passwords.find((each) => each === (this.#world.rootPassword ?? each)) ?? null;
+    });
+  }
+
   enableAuth(password: string): Promise<void> {
     return this.#call("enableAuth", () => {
       this.#leading();

@@ -8,6 +8,7 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, beforeEach, describe, it } from "node:test";
+import { Client } from "../../src/client/client.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { installPackage } from "../support/package.ts";
 import { Pki, issue } from "../support/tls.ts";
@@ -223,5 +224,12 @@ describe("kubectl quorate ctl", () => {
     terminal.type("pass:word\r");
     await terminal.shows("hello");
     assert.equal((await terminal.end()).code, 0);
+    // As an earlier release set it.
+    const tls = { ca: pki.trusted, cert: pki.client.certificate, key: pki.client.key };
+    const user = { name: "root", password: "pass:word" };
+    await using client = new Client({ endpoints: [cluster.member(0).clientUrl], tls, user });
+    await client.auth.changePassword("root", "pass:word\r\n", { timeoutMs: WAIT_MS_MAX });
+    const verbatim = await ctl(["user", "list"]);
+    assert.deepEqual([verbatim.stdout, verbatim.stderr], ["ann\nroot\n", ""]);
   });
 });

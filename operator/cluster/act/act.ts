@@ -40,7 +40,8 @@ import { type RestoreAction, performRestore } from "./restore-jobs.ts";
 import { taskStatus } from "../model/task-status.ts";
 import { isSameAddress } from "../model/transport.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { rootPasswordIn } from "../plan/root-password.ts";
+import { savedAmong } from "../model/passwords.ts";
+import { rootPasswordIn, savedPasswords } from "../plan/root-password.ts";
 
 interface Actor {
   readonly kube: KubeApi;
@@ -69,6 +70,7 @@ export async function act(
     case "compact":
     case "defragment":
     case "disarm":
+    case "choosePassword":
     case "enableAuth":
     case "beginFollowing":
       return await actOnMembers(actor, action);
@@ -103,6 +105,7 @@ type MemberAction = Extract<
       | "compact"
       | "defragment"
       | "disarm"
+      | "choosePassword"
       | "enableAuth"
       | "beginFollowing";
   }
@@ -137,9 +140,15 @@ async function actOnMembers(actor: Actor, action: MemberAction): Promise<void> {
     case "defragment":
       await admin.defragment(action.member);
       return await writeJournal(actor, action.afterwards);
+    case "choosePassword": {
+      const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
+      const meant = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
+      const chosen = (await admin.rootPasswordAmong(meant)) ?? meant[0];
+      const kept = saved.filter((each) => each === chosen || !meant.includes(each));
+      return await savePasswords(actor, kept);
+    }
     case "enableAuth": {
-      const secret = observed.journal?.document.adopted.spec.auth?.rootSecretRef.name ?? "";
-      const { password } = rootPasswordIn(observed, secret);
+      const { password } = rootPasswordIn(observed, rootSecretName(observed));
       if (password === null) return;
       await admin.enableAuth(password);
       return await writeJournal(actor, action.afterwards);
@@ -147,6 +156,10 @@ async function actOnMembers(actor: Actor, action: MemberAction): Promise<void> {
     default:
       return unreachable(action);
   }
+}
+
+function rootSecretName({ journal }: ObservedState): string {
+  return journal?.document.adopted.spec.auth?.rootSecretRef.name ?? "";
 }
 
 type DestructiveAction = Extract<

@@ -113,6 +113,8 @@ export type Action =
   | { readonly kind: "compact"; readonly revision: number; readonly afterwards: Journal }
   | { readonly kind: "defragment"; readonly member: string; readonly afterwards: Journal }
   | { readonly kind: "enableAuth"; readonly afterwards: Journal }
+  /** Of the passwords that the user's Secret may mean, keeps the one that root has, or else the most likely one. */
+  | { readonly kind: "choosePassword" }
   /** Saves the passwords that root may have, for later logins of the operator. */
   | { readonly kind: "savePasswords"; readonly passwords: readonly string[] }
   | { readonly kind: "taskStatus"; readonly task: string; readonly changes: TaskProgress }

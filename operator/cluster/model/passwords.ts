@@ -11,7 +11,7 @@ export interface GivenPassword {
 
 /** `inUse`: what was set before. Earlier releases set the value verbatim, and applications log in with that, so it stays. */
 export function givenPassword(secret: Secret | undefined, inUse: readonly string[]): GivenPassword {
-  const kept = passwordsIn(secret).find((each) => inUse.includes(each));
+  const [kept] = savedAmong(secret, inUse);
   if (kept !== undefined) return { password: kept, problem: null };
   try {
     const where = `the key "password" of the Secret ${secret?.metadata.name ?? ""}`;
@@ -24,6 +24,14 @@ export function givenPassword(secret: Secret | undefined, inUse: readonly string
 /** What any release may have set from this Secret, the most likely first. */
 export function passwordsIn(secret: Secret | undefined): readonly string[] {
   return possiblePasswords(bytesOf(secret)).filter((each) => each !== "");
+}
+
+/** Those of `passwordsIn` that are saved. */
+export function savedAmong(
+  secret: Secret | undefined,
+  saved: readonly string[],
+): readonly string[] {
+  return passwordsIn(secret).filter((each) => saved.includes(each));
 }
 
 /** For Secrets that the operator wrote. */

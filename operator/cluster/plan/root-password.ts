@@ -10,7 +10,7 @@ import { isFollowing } from "../model/followed.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { type Operation, revised } from "../model/journal.ts";
 import { clusterNames } from "../model/names.ts";
-import { type GivenPassword, givenPassword, passwordsIn } from "../model/passwords.ts";
+import { type GivenPassword, givenPassword, passwordsIn, savedAmong } from "../model/passwords.ts";
 import type { Secret } from "../model/kube-types.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -37,6 +37,7 @@ export function planRootPassword(view: ClusterView): Action | null {
   const { secret, password, saved } = given;
   // The plan comes here without `planPasswordRecord` if Kubernetes refuses that.
   if (!saved.includes(password)) return null;
+  if (savedAmong(secret, saved).length > 1) return { kind: "choosePassword" };
   const mark = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
   if (mark !== view.journal.rootPassword)
     return { kind: "enableAuth", afterwards: revised(view.journal, { rootPassword: mark }) };
@@ -90,7 +91,10 @@ export function rootPasswords(
   return [...new Set([...savedPasswords(secrets, cluster), ...given])];
 }
 
-function savedPasswords(secrets: ReadonlyMap<string, Secret>, cluster: string): readonly string[] {
+export function savedPasswords(
+  secrets: ReadonlyMap<string, Secret>,
+  cluster: string,
+): readonly string[] {
   const text = textOf(secrets.get(clusterNames(cluster).operatorAuth), PASSWORDS_KEY);
   try {
     return parsePasswords(text ?? "[]");

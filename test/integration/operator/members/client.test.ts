@@ -116,6 +116,8 @@ describe("the client for members", () => {
         assert.equal((await second.members()).length, 1);
         const wrong = admins.connect("kv", { ...access, rootPasswords: ["first"] });
         await assert.rejects(wrong.members(), /authentication failed/);
+        assert.equal(await second.rootPasswordAmong(["second\n", "second"]), "second");
+        assert.equal(await second.rootPasswordAmong(["first", "second\n"]), null);
         const unsure = { ...access, rootPasswords: ["first", "second", "third"] };
         assert.equal((await admins.connect("kv", unsure).members()).length, 1, "it is the second");
         await admins.connect("kv", unsure).enableAuth("third");

@@ -77,6 +77,20 @@ describe("root's password", () => {
     });
   });
 
+  it("keeps its newline in restored data, and after the operator's own Secret was lost", async () => {
+    await settled(37, async (sandbox) => {
+      const { api, world, time } = sandbox;
+      world.rootPassword = "old\n";
+      put(sandbox, "old\n");
+      sandbox.edit({ auth: { rootSecretRef: { name: "kv-root" } } });
+      await time.run(2 * MINUTE);
+      assert.deepEqual([world.rootPassword, savedPasswords(sandbox)], ["old\n", ["old\n"]]);
+      api.store.delete(SECRET, { namespace: NAMESPACE, name: "kv-operator-auth" });
+      await time.run(2 * MINUTE);
+      assert.deepEqual([world.rootPassword, savedPasswords(sandbox)], ["old\n", ["old\n"]]);
+    });
+  });
+
   it("is not set while Kubernetes refuses to save it, since the operator could not log in after the next change", async () => {
     await settled(34, async (sandbox) => {
       const { api, world, time } = sandbox;
