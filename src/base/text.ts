@@ -6,6 +6,9 @@ import { QuorateError } from "./errors.ts";
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be";
 
+/** Far more than a key with its value needs. */
+const LINE_BYTES_MAX = 128 * 1024 * 1024;
+
 const NEWLINES: Readonly<Record<Encoding, Buffer>> = {
   "utf-8": Buffer.from([0x0a]),
   "utf-16le": Buffer.from([0x0a, 0]),
@@ -75,6 +78,9 @@ export class LineDecoder {
   readonly #where: string;
   #encoding: Encoding | null = null;
   #bytes: Buffer = Buffer.alloc(0);
+  /** The bytes are the end of what is filled of this buffer. It doubles, or a long line would be copied for each piece. */
+  #buffer: Buffer = this.#bytes;
+  #filled = 0;
   /** So many of the bytes are known to contain no newline. */
   #searched = 0;
   /** Lines that were decoded together because carriage returns separate them, the next one last. */
@@ -86,7 +92,14 @@ export class LineDecoder {
   }
 
   add(bytes: Uint8Array): void {
-    this.#bytes = Buffer.concat([this.#bytes, bytes]);
+    const length = this.#bytes.length + bytes.length;
+    if (this.#filled + bytes.length > this.#buffer.length) {
+      this.#buffer = Buffer.alloc(length + this.#bytes.length);
+      this.#filled = this.#bytes.copy(this.#buffer);
+    }
+    this.#buffer.set(bytes, this.#filled);
+    this.#filled += bytes.length;
+    this.#bytes = this.#buffer.subarray(this.#filled - length, this.#filled);
   }
 
   /** The next line without its ending; null if it is not complete. `isLoose`: as in `decodeLoosely`. */
@@ -122,6 +135,11 @@ export class LineDecoder {
     let at = bytes.indexOf(newline, this.#searched);
     while (at >= 0 && at % newline.length !== 0) at = bytes.indexOf(newline, at + 1);
     if (at >= 0) return at + newline.length;
+    if (bytes.length > LINE_BYTES_MAX)
+      throw new QuorateError(
+        "configuration",
+        `${this.#where}: line ${this.#number + 1} is longer than 128 MiB`,
+      );
     this.#searched = Math.max(0, bytes.length - 1);
     return -1;
   }

@@ -14,6 +14,8 @@ const RETRY_MS = 10;
 
 /** A pipe gives its content once, but certificates, keys and passwords are read again and again. */
 const piped = new Map<number | string, Buffer>();
+/** Named pipes that are being read: two readers would each get a part. */
+const awaited = new Map<string, Promise<Buffer>>();
 
 export function readUserText(path: string, where: string = path): string {
   return decodeText(where, readUserBytes(path, where));
@@ -33,28 +35,50 @@ export function readUserBytes(path: string, where: string = path): Buffer {
     if (!isPipe(path)) return readPath(path === "-" ? "/dev/stdin" : path, where);
     // A socket, or the pipe of another user, cannot be opened by its name.
     const bytes = descriptor === null ? readPath(path, where) : readToEnd(descriptor, where);
-    if (bytes.length === 0)
-      throw new QuorateError(
-        "configuration",
-        `${where} is a pipe with nothing in it: the command that writes it failed, or it was read before`,
-      );
-    piped.set(descriptor ?? path, bytes);
-    return bytes;
+    return keep(descriptor ?? path, where, bytes);
   } catch (error) {
     throw unreadable(where, error);
   }
 }
 
-/** Like `readUserBytes`, for files that are read again while requests are served: a slow file system does not block those. */
+/** Like `readUserBytes`, for files that are read again while requests are served: neither a slow disk nor a pipe blocks those. */
 export async function rereadUserBytes(path: string, where: string = path): Promise<Buffer> {
   if (descriptorOf(path) !== null || piped.has(path)) return readUserBytes(path, where);
   try {
     const stats = await stat(path);
+    if (stats.isFIFO()) return await awaitPipe(path, where);
     const isPlain = stats.isFile() && stats.size <= FILE_BYTES_MAX;
     return isPlain ? await readFile(path) : readUserBytes(path, where);
   } catch (error) {
     throw unreadable(where, error);
   }
+}
+
+async function awaitPipe(path: string, where: string): Promise<Buffer> {
+  const read = async (): Promise<Buffer> => {
+    const parts: Buffer[] = [];
+    for await (const part of createReadStream(path, { end: FILE_BYTES_MAX }))
+      parts.push(part as Buffer);
+    const bytes = Buffer.concat(parts);
+    if (bytes.length > FILE_BYTES_MAX) throw tooLarge(where);
+    return keep(path, where, bytes);
+  };
+  if (!piped.has(path) && !awaited.has(path))
+    awaited.set(
+      path,
+      read().finally(() => awaited.delete(path)),
+    );
+  return await (awaited.get(path) ?? readUserBytes(path, where));
+}
+
+function keep(pipe: number | string, where: string, bytes: Buffer): Buffer {
+  if (bytes.length === 0)
+    throw new QuorateError(
+      "configuration",
+      `${where} is a pipe with nothing in it: the command that writes it failed, or it was read before`,
+    );
+  piped.set(pipe, bytes);
+  return bytes;
 }
 
 /** The bytes of a file or pipe of any size. Nothing is kept, so a pipe gives them once. Not for standard input. */
@@ -114,7 +138,11 @@ function readToEnd(descriptor: number, where: string): Buffer {
     parts.push(Buffer.from(buffer.subarray(0, count)));
     total += count;
   }
-  throw new QuorateError("configuration", `${where} is too large: the limit is 64 MiB`);
+  throw tooLarge(where);
+}
+
+function tooLarge(where: string): QuorateError {
+  return new QuorateError("configuration", `${where} is too large: the limit is 64 MiB`);
 }
 
 /** Standard input does not block once `process.stdin` was used, or if the parent process left it so. */

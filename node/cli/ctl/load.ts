@@ -9,13 +9,14 @@ import { badArgs } from "./exit.ts";
 
 /** Puts at the same time. */
 const PARALLEL = 32;
+const PIPE_BYTES_MAX = 1024 ** 3;
 
 async function load(ctl: Context): Promise<void> {
   const path = ctl.onlyArgument(
     "load needs one argument, the file with the keys, or - for standard input",
   );
   const where = descriptorOf(path) === 0 ? "standard input" : path;
-  const kept = await keepPiped(ctl, path);
+  const kept = await keepPiped(ctl, path, where);
   const keys = (): AsyncIterable<KeyLine> => keysOf(where, kept ?? streamUserBytes(path));
   // A mistake in the file is found before anything is written.
   let total = 0;
@@ -47,11 +48,23 @@ async function put(client: Client, { key, value }: KeyLine): Promise<void> {
 }
 
 /** The content of what can be read only once; null for a file. It stays in memory, since values may be secrets. */
-async function keepPiped(ctl: Context, path: string): Promise<readonly Buffer[] | null> {
-  if (descriptorOf(path) === 0) return [await ctl.input.all()];
-  if (!isPipe(path)) return null;
+async function keepPiped(
+  ctl: Context,
+  path: string,
+  where: string,
+): Promise<readonly Buffer[] | null> {
+  const isInput = descriptorOf(path) === 0;
+  if (!isInput && !isPipe(path)) return null;
   const pieces: Buffer[] = [];
-  for await (const piece of streamUserBytes(path)) pieces.push(Buffer.from(piece));
+  let bytes = 0;
+  for await (const piece of isInput ? ctl.input.pieces() : streamUserBytes(path)) {
+    bytes += piece.length;
+    if (bytes > PIPE_BYTES_MAX)
+      throw badArgs(
+        `${where} has more than 1 GiB, which is not kept in memory: name a file instead`,
+      );
+    pieces.push(Buffer.from(piece));
+  }
   return pieces;
 }
 

@@ -22,6 +22,8 @@ import { command } from "../../../unit/node/cli/command-io.ts";
 import { HOUR_MS, Scene } from "../../../unit/node/tls/fixture.ts";
 import { VirtualTime } from "../../../operator-model/virtual-time.ts";
 
+const READER = new URL("../../../../src/base/user-file.ts", import.meta.url).href;
+
 let scene: Scene;
 beforeEach(() => (scene = new Scene()));
 afterEach(() => scene.close());
@@ -121,6 +123,19 @@ describe("a pipe", () => {
     assert.ok(areEqual(await readFiles(settings), await readFiles(settings)));
   });
 
+  it("blocks nothing else while a reload waits for it, and two reloads get all of it", () => {
+    const pipe = scene.pki.path("late");
+    execFileSync("mkfifo", [pipe]);
+    const script = `import { writeFile } from "node:fs/promises";
+      import { rereadUserBytes } from "${READER}";
+      const reads = [0, 1].map(() => rereadUserBytes(process.argv[1]));
+      setTimeout(() => writeFile(process.argv[1], "key"), 100);
+      process.stdout.write((await Promise.all(reads)).join());`;
+    const args = ["--no-warnings", "--input-type=module", "-e", script, pipe];
+    const options = { timeout: 20_000, killSignal: "SIGKILL" } as const;
+    assert.equal(String(spawnSync(process.execPath, args, options).stdout), "key,key");
+  });
+
   it("is an error if it is empty, and not a configuration with all defaults", () => {
     assert.throws(
       () => loadConfig([`--config-file=${pipeWith("")}`], {}),
@@ -143,8 +158,7 @@ describe("a pipe", () => {
   });
 
   it("may be standard input, also a socket that does not block and is written late", async () => {
-    const reader = new URL("../../../../src/base/user-file.ts", import.meta.url).href;
-    const script = `import { readUserText } from "${reader}";
+    const script = `import { readUserText } from "${READER}";
       process.stdin.pause();
       process.stderr.write("reading");
       process.stdout.write(readUserText("/dev/stdin") + readUserText("-"));`;

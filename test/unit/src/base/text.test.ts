@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
   LineDecoder,
+  decodeLines,
   decodePassword,
   decodePemFile,
   decodeText,
@@ -13,6 +14,11 @@ import { savedForms } from "../../../support/saved-forms.ts";
 const TEXT = "a é\n\u010a\u0a05\u0100\u0a05😀\nlast\n";
 
 describe("text", () => {
+  it("of any size may not have a line without an end", async () => {
+    const pieces = Array<Buffer>(17).fill(Buffer.alloc(8 * 1024 * 1024, "a"));
+    await assert.rejects(decodeLines("f", pieces).next(), /f: line 1 is longer than 128 MiB/);
+  });
+
   it("is the same in every form", () => {
     for (const [form, bytes] of savedForms(TEXT))
       assert.equal(decodeText("f", bytes).trimEnd(), TEXT.trimEnd(), form);
