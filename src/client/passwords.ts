@@ -1,6 +1,6 @@
 /** Logs in where it is not certain which of several passwords a user has. */
 import { decodePassword, possiblePasswords } from "../base/text.ts";
-import { readUserBytes } from "../base/user-file.ts";
+import { rereadUserBytes } from "../base/user-file.ts";
 import type { Client } from "./client.ts";
 import { ClientError } from "./error.ts";
 
@@ -34,7 +34,7 @@ export async function openWithPasswordFile(
   build: (password: string) => Client,
   signal?: AbortSignal,
 ): Promise<Client> {
-  const bytes = readUserBytes(path, where);
+  const bytes = await rereadUserBytes(path, where);
   const accepted = await firstAccepted(possiblePasswords(bytes), build, signal);
   if (accepted !== null) return accepted;
   const password = decodePassword(where, bytes);
