@@ -10,6 +10,8 @@ export interface Arguments {
   readonly operands: readonly string[];
   /** For `ctl`: what follows `--`. */
   readonly passed: readonly string[];
+  /** Flags of other commands, which have no effect on this one. */
+  readonly ignored: readonly string[];
   /** Null: the namespace of the kubeconfig's context. */
   readonly namespace: string | null;
   readonly allNamespaces: boolean;
@@ -115,6 +117,17 @@ const OPTIONS = {
   tail: { type: "string" },
 } as const;
 
+/** Flags of other commands that are errors: the command would act on another target, or with other data, than they name. */
+const MISLEADING: Readonly<Partial<Record<Command, readonly string[]>>> = {
+  backup: ["to", "backup", "at", "revision"],
+  restore: ["to"],
+  switch: ["to", "at", "revision"],
+  promote: ["to", "at", "revision"],
+  "move-leader": ["to"],
+  recover: ["to", "backup", "at", "revision"],
+  ctl: ["at", "revision"],
+};
+
 /** What users try here, although it belongs to `quorate ctl`. */
 const CTL_COMMANDS = ["get", "put", "del", "watch", "txn", "lease", "endpoint", "alarm"];
 
@@ -183,18 +196,20 @@ export function readArguments(args: readonly string[]): Arguments {
   const operands = rest.slice(0, rest.length - passed.length);
   if (operands.length < least || operands.length > most)
     throw usageError(`usage: kubectl quorate ${command} ${usage}`);
-  // Such a flag names a member, a backup or a time, and the command would act on another one. -o is also the format.
-  const [foreign] =
-    Object.entries(values).find(
-      ([name, value]) =>
-        typeof value === "string" && name !== "output" && isSpecific(name) && !names(usage, name),
-    ) ?? [];
-  if (foreign !== undefined)
-    throw usageError(`${command} has no --${foreign}; usage: kubectl quorate ${command} ${usage}`);
+  // -o is also the format.
+  const foreign = Object.entries(values).filter(
+    ([name]) => name !== "output" && isSpecific(name) && !names(usage, name),
+  );
+  for (const [name, value] of foreign) {
+    const repeatsTarget = name === "to" && value === operands.at(-1);
+    if (MISLEADING[command]?.includes(name) === true && !repeatsTarget)
+      throw usageError(`${command} has no --${name}; usage: kubectl quorate ${command} ${usage}`);
+  }
   return {
     command,
     operands,
     passed,
+    ignored: foreign.map(([name]) => name),
     namespace: values.namespace ?? null,
     allNamespaces: values["all-namespaces"] ?? false,
     kubeconfig: values.kubeconfig ?? null,

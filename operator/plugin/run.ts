@@ -16,6 +16,7 @@ import { showMembers, showStatus } from "./show.ts";
 
 /** Throws a `QuorateError` with a message for the user, or a `KubeError`. */
 export async function run(session: Session, args: Arguments): Promise<void> {
+  for (const flag of args.ignored) session.note(`Warning: ${args.command} ignores --${flag}`);
   try {
     await dispatch(session, args);
   } catch (thrown) {

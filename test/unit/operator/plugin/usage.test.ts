@@ -30,6 +30,8 @@ describe("usage errors of kubectl quorate", () => {
       "recover kv --survivor=kv-1",
       "recover kv --survivor=kv-1 --backup=b --acknowledge-data-loss",
       "move-leader kv --to=kv-0",
+      "restore kv --backup=b --to=west --acknowledge-data-loss",
+      "backup kv --store=s --revision=5",
       "demote kv --to=absent",
       "demote kv --to=kv",
       "fence kv kv-7",
@@ -40,6 +42,22 @@ describe("usage errors of kubectl quorate", () => {
       const words = [...line.split(" "), "--no-wait"];
       await assert.rejects(stage.run(...words), { code: "configuration" }, line);
       assert.deepEqual([await version(), stage.files.size], [before, 0], line);
+    }
+  });
+
+  it("do not include a flag of another command that changes nothing: it gets a warning", async () => {
+    for (const line of [
+      "status kv --store=s",
+      "members kv --follow",
+      "pause kv --tail=5",
+      "restore kv --backup=b --acknowledge-data-loss --store=s",
+      "move-leader kv kv-0 --to=kv-0",
+    ]) {
+      stage.noted.length = 0;
+      const words = line.split(" ");
+      await stage.run(...words, "--no-wait");
+      const [flag] = words.at(-1)?.split("=") ?? [];
+      assert.equal(stage.noted[0], `Warning: ${words[0]} ignores ${flag}`);
     }
   });
 
