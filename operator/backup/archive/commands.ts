@@ -1,6 +1,6 @@
 /** `quorate-operator archive`: the commands, and what they make of their flags. */
 import { spawn } from "node:child_process";
-import { accessSync, constants, existsSync, writeFileSync } from "node:fs";
+import { accessSync, constants, statSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -132,7 +132,10 @@ export async function runArchive(
 function resultFileOf(options: TransferOptions): string | null {
   const path = options.text("result");
   try {
-    if (path !== null) accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
+    if (path === null) return null;
+    const found = statSync(path, { throwIfNoEntry: false });
+    if (found?.isDirectory() === true) throw new Error("it is a directory");
+    accessSync(found === undefined ? dirname(path) : path, constants.W_OK);
     return path;
   } catch (thrown) {
     throw new TransferError(

@@ -128,6 +128,7 @@ describe("an archive", () => {
           ),
         ),
         `fetch --result=${join(root, "absent", "result")}`,
+        `fetch --result=${root}`,
         "fetch --to-time=noon",
         "extract --to-time=noon",
         "prove",
