@@ -70,15 +70,17 @@ export class FirstStart {
     const dataDir = this.#dataDir;
     try {
       if (this.#own.some((path) => existsSync(path))) {
-        const lock = this.#own.includes(dataDir.member) ? await takeLock(dataDir) : null;
+        // etcd and a restore do not take this lock, but their files show.
+        dataDir.checkForeign();
+        const lock = await takeLock(dataDir);
         try {
           if (dataDir.hasMember) return;
-          if (this.#parents.includes(resolve(dataDir.wal))) dataDir.dropLog();
           for (const path of this.#own) rmSync(path, { recursive: true, force: true });
         } finally {
-          await lock?.close();
+          await lock.close();
         }
       }
+      // A log in --wal-dir stays: it may be that of another member.
       for (const path of this.#parents) if (existsSync(path)) rmdirSync(path);
     } catch {
       // The error of the start matters more, and the next start can use what is left.
