@@ -7,7 +7,7 @@ import { OLDER_KEYS } from "./etcd-flags.ts";
 import type { Flag } from "./flag.ts";
 import { FLAGS, nearestFlag } from "./flags.ts";
 import { parseInteger } from "./go-values.ts";
-import { nearest } from "./nearest.ts";
+import { editDistance, nearest } from "./nearest.ts";
 import { isAboutSecurity } from "./security-keys.ts";
 
 const requireHere = createRequire(import.meta.url);
@@ -23,6 +23,9 @@ export interface FileSettings {
 const DEPTH_MAX = 8;
 /** Of a longer key, only so much is compared with the known ones. */
 const PATH_LENGTH_MAX = 100;
+/** With more wrong letters, a name such as `transport-security` is that of a template, not of a section. */
+const SECTION_TYPOS_MAX = 3;
+const IN_SECOND_DOCUMENT = "is in a second YAML document";
 
 interface Entry {
   /** Keys from the outermost section to this one, joined by dots. */
@@ -93,7 +96,7 @@ function explainUnread(file: string, entry: Entry, values: FileSettings["values"
     skipped === null
       ? `unknown key ${path}: did you mean ${keyOf(meant, path)}?`
       : `${path}, which ${skipped}`;
-  const isTemplate = entry.isTemplate && skipped === null && !isInSection(path);
+  const isTemplate = entry.isTemplate && skipped === null && !resemblesSection(path);
   if (!isTemplate && isAboutSecurity(path, meant) && !isInEffect(entry, meant, values))
     throw new QuorateError(
       "configuration",
@@ -104,11 +107,14 @@ function explainUnread(file: string, entry: Entry, values: FileSettings["values"
 
 /** Whether the member is as protected as if the entry had set `flag`. */
 function isInEffect(
-  { value, skipped }: Entry,
+  { path, value, skipped }: Entry,
   flag: Flag,
   values: FileSettings["values"],
 ): boolean {
-  if (skipped !== null && !["", "false"].includes(values.get(flag) ?? "")) return true;
+  // In `{key:value}` and `{key=value}`, YAML takes the value for a part of the key.
+  if (/[:=]/.test(path)) return false;
+  const isReplaced = skipped !== null && skipped !== IN_SECOND_DOCUMENT;
+  if (isReplaced && !["", "false"].includes(values.get(flag) ?? "")) return true;
   if (isEmpty(value) || (yaml().isSeq(value) && value.items.length === 0)) return true;
   if (yaml().isSeq(value) && !value.items.every((item) => yaml().isScalar(item))) return false;
   const text = textOf(flag, value, "", []) ?? "";
@@ -160,8 +166,10 @@ function flagOf(written: string): Flag | null | undefined {
   return FLAGS.get(section === undefined ? path : section[1] + path.slice(section[0].length));
 }
 
-function isInSection(path: string): boolean {
-  return SECTION_PREFIXES.some(([start]) => path.toLowerCase().startsWith(start));
+/** Whether the key is in a section of etcd, or in a misspelled one. */
+function resemblesSection(path: string): boolean {
+  const written = path.slice(0, path.indexOf(".") + 1).toLowerCase();
+  return SECTION_PREFIXES.some(([start]) => editDistance(written, start) <= SECTION_TYPOS_MAX);
 }
 
 /** The section of etcd that a key is in, or that a misspelled one stands for. */
@@ -193,7 +201,7 @@ function entriesOf(file: string, text: string): Entry[] {
     entriesOfDocument({ file, document, counter, reused: reusedNodes(document) }, text, {
       prefix: "",
       depth: 1,
-      skipped: at === 0 ? null : "is in a second YAML document",
+      skipped: at === 0 ? null : IN_SECOND_DOCUMENT,
       isTemplate: false,
     }),
   );

@@ -297,7 +297,8 @@ function limitFields(read: FlagReader, warnings: string[]) {
     maxRequestBytes: read.atLeast("max-request-bytes", 1),
     maxTxnOps,
     maxConcurrentStreams: count("max-concurrent-streams"),
-    keepaliveMinTimeMs: pingMs > 0 ? pingMs : GRPC_KEEPALIVE_MIN_TIME_MS,
+    // Unlike in etcd, 0 means no limit: deployments rely on that, and a limit would disconnect their clients.
+    keepaliveMinTimeMs: pingMs >= 0 ? pingMs : GRPC_KEEPALIVE_MIN_TIME_MS,
     ...keepalive(
       read.signedDuration("grpc-keepalive-interval"),
       read.signedDuration("grpc-keepalive-timeout"),

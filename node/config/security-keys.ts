@@ -3,7 +3,7 @@ import type { Flag } from "./flag.ts";
 import { editDistance } from "./nearest.ts";
 
 const SECURITY_WORD =
-  /secur|cert|tls|ssl|cipher|auth|bcrypt|crl|trust|allowed|whitelist|allowlist|cors|passw|grpc.gateway|listen|\b(ca|key)\b/;
+  /secur|transport|ca-?file|cert|tls|ssl|cipher|auth|bcrypt|crl|trust|allowed|whitelist|allowlist|cors|passw|grpc.gateway|listen|\b(ca|key)\b/;
 /** A key that differs from a flag in more than this share of its letters is no misspelling of it. */
 const MISSPELLED_SHARE_MAX = 1 / 3;
 

@@ -36,7 +36,6 @@ const MEANINGS: Readonly<Record<string, Partial<Config>>> = {
   "auth-token=": { authToken: { kind: "none" } },
   "compaction-batch-limit=-1": { compactionBatchRevisions: 2 ** 31 - 1 },
   "compaction-sleep-interval=-1s": { compactionSleepMs: 0 },
-  "grpc-keepalive-min-time=0": { keepaliveMinTimeMs: 300_000 },
   "grpc-keepalive-min-time=-1s": { keepaliveMinTimeMs: 300_000 },
   "max-learners=0": { maxLearners: 0 },
   "max-txn-ops=0": { maxTxnOps: 0 },
@@ -67,6 +66,10 @@ describe("a setting at zero, empty or negative", () => {
       }
     });
     assert.deepEqual(rejected, []);
+  });
+
+  it("lets clients ping at any rate with --grpc-keepalive-min-time=0, unlike etcd", () => {
+    assert.equal(config("grpc-keepalive-min-time=0").keepaliveMinTimeMs, 0);
   });
 
   const usual = loadConfig([], {});
