@@ -1,7 +1,8 @@
 /** Finds the data that an etcd with the same settings has left, so that a new member does not hide them with an empty store. */
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
+import { walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
 
 export interface EtcdData {
@@ -12,8 +13,6 @@ export interface EtcdData {
   /** Whether the user has chosen directories without etcd's data, and so has asked for an empty store. */
   readonly isPassedOver: boolean;
 }
-
-const ETCD_WAL_FILE = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
 
 /** Null if there are none, or if the member has data of its own. `variable` is the value of ETCD_DATA_DIR. */
 export function findEtcdData(config: Config, variable: string | undefined): EtcdData | null {
@@ -45,7 +44,7 @@ function mayHaveDatabase(directory: string): boolean {
 
 function hasEtcdWal(directory: string): boolean {
   try {
-    return readdirSync(directory).some((name) => ETCD_WAL_FILE.test(name));
+    return walFilesOf(directory).length > 0;
   } catch {
     // Opening the log reports what is wrong with the directory.
     return false;

@@ -79,8 +79,23 @@ describe("a member that finds etcd's data", () => {
 
   it("in NAME.etcd serves them after the printed command, with the same flags", async () => {
     const cwd = folderWith("a.etcd");
-    assert.deepEqual(await migrate(await refusal(member(), { cwd }), cwd), []);
+    const message = await refusal(member(), { cwd });
+    assert.doesNotMatch(message, /WAL/);
+    assert.deepEqual(await migrate(message, cwd), []);
     await assertKept(member(), { cwd });
+  });
+
+  it("warns of writes that only the WAL has, and quotes the flags to start with", async () => {
+    const cwd = folderWith("my data");
+    const etcd = [tool("etcd"), ...FLAGS, "--data-dir=my data"];
+    await ask(etcd, { cwd }, "put", "late", "yes");
+    // As after a crash, the database is older than the WAL.
+    cpSync(join(original, "member/snap/db"), join(cwd, "my data/member/snap/db"));
+    const message = await refusal(member("--data-dir=my data"), { cwd });
+    assert.match(message, /last writes are only in its WAL/);
+    assert.match(message, /start this member with '--data-dir=my data\/quorate'\./);
+    assert.equal((await ask(etcd, { cwd }, "get", "late")).answer, "late\nyes\n");
+    assert.doesNotMatch(await refusal(member("--data-dir=my data"), { cwd }), /WAL/);
   });
 
   it("in ETCD_DATA_DIR and --wal-dir serves them from new directories, and etcd still can", async () => {
@@ -121,6 +136,7 @@ describe("a member that finds etcd's data", () => {
       const message = await refusal(member(...flags), { cwd: dataDir });
       const cluster = /--initial-cluster=(\S+)/.exec(message)?.[1] ?? "";
       assert.deepEqual(cluster.split(",").toSorted(), etcd.initialCluster.split(",").toSorted());
+      assert.match(message, /ends at entry [1-9]\d*\. Take that of the member with the highest/);
       assert.ok(message.includes(`this same file for ${etcd.member(1).name},`), message);
     } finally {
       await etcd.stop();
