@@ -11,6 +11,9 @@ export type ListenAddress = TcpAddress | { readonly path: string };
 
 /** The kernel lowers this to its own limit, `net.core.somaxconn`, which Go uses. Node's default is 511. */
 const BACKLOG = 65_535;
+/** Another member holds the lock of a port until its threads have started. */
+const LOCK_RETRY_MS = 20;
+const LOCK_ATTEMPTS = 500;
 
 /**
  * Finds clients that disappeared without closing the connection, as etcd does: after 30 s of silence, by nine probes 15 s apart.
@@ -39,12 +42,52 @@ export async function listenOn(
 }
 
 /**
- * Returns the port for listeners with `reusePort`. They would share it with another process as well: so this first listens
- * alone, which fails if the address is in use.
+ * Calls `listen`, which opens listeners with `reusePort`, and resolves with their port. They would share it with another member
+ * as well. So this first listens alone, which fails if the address is in use, and holds a lock until they listen.
+ *
+ * Resolves with null, without calling `listen`, if the system or a sandbox lacks `reusePort` or the lock.
  */
-export async function findPort(at: TcpAddress): Promise<number> {
+export async function listenShared(
+  wanted: TcpAddress,
+  listen: (at: TcpAddress) => Promise<void>,
+): Promise<number | null> {
+  // Other systems do not distribute connections among listeners.
+  if (process.platform !== "linux") return null;
+  const at = { ...wanted, port: wanted.port === 0 ? await probe(wanted, false) : wanted.port };
+  const lock = await lockPort(at.port);
+  if (lock === null) return null;
+  try {
+    await probe(at, false);
+    if ((await probe(at, true).catch(() => null)) === null) return null;
+    await listen(at);
+    return at.port;
+  } finally {
+    lock.close();
+  }
+}
+
+/** Listens for a moment. */
+async function probe(at: TcpAddress, reusePort: boolean): Promise<number> {
   const listener = createServer();
-  const port = await listenOn(listener, at, false);
+  const port = await listenOn(listener, at, reusePort);
   await new Promise((resolve) => listener.close(resolve));
   return port;
+}
+
+/**
+ * The lock is an abstract Unix socket: like a port, it belongs to the network namespace, and ends with its process. It covers
+ * all hosts, because their addresses can overlap. Null if it is not available.
+ */
+async function lockPort(port: number): Promise<Server | null> {
+  for (let left = LOCK_ATTEMPTS; left > 0; left--) {
+    const lock = createServer((socket) => socket.destroy());
+    try {
+      await listenOn(lock, { path: `\0quorate-port-${port}` }, false);
+      return lock;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") return null;
+    }
+    await new Promise((resolve) => setTimeout(resolve, LOCK_RETRY_MS));
+  }
+  return null;
 }

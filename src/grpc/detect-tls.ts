@@ -1,6 +1,7 @@
 /** Distinguishes TLS from plaintext on a port that accepts both. */
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { Crowding } from "./crowding.ts";
 
 /** First byte of a TLS handshake. No HTTP method begins with it. */
 const TLS_HANDSHAKE = 0x16;
@@ -15,11 +16,13 @@ export function detectTls(socket: Socket, onDetected: (isTls: boolean) => void):
   socket.resume();
 }
 
-/** Closes `socket` after `timeoutMs`, unless the returned function is called before. */
-export function closeAfter(socket: Duplex, timeoutMs: number): () => void {
+/** Closes `socket` after `timeoutMs`, or sooner if the server is crowded, unless the returned function is called before. */
+export function closeAfter(socket: Duplex, timeoutMs: number, crowding: Crowding): () => void {
+  const stopWatching = crowding.watch(socket);
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   const clear = (): void => {
     clearTimeout(timer);
+    stopWatching();
     socket.off("close", clear);
   };
   socket.once("close", clear);

@@ -1,5 +1,6 @@
 /** What node:http does not do for a connection: limit the memory of all connections together, and close it after its replies. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Crowding } from "./crowding.ts";
 import type { ServerSocket } from "./peer.ts";
 
 /** Each connection may hold so much, whatever the others do, so that ordinary requests are always served. */
@@ -17,15 +18,18 @@ export class Http1Connection {
   /** The request whose body is arriving; null if the next bytes are headers. */
   #receiving: IncomingMessage | null = null;
   #unanswered = 0;
+  /** Whether a request was answered since `#wasUnused` was last called. */
+  #hasAnswered = false;
   #draining = false;
   #isUpgraded = false;
 
   /** Call this after node:http got the socket, so that its parser sees each chunk first. */
-  constructor(socket: ServerSocket, budget: Http1Budget) {
+  constructor(socket: ServerSocket, budget: Http1Budget, crowding: Crowding) {
     this.#socket = socket;
     this.#budget = budget;
     socket.on("data", (chunk: Buffer) => this.#onParsed(chunk.length));
     socket.on("close", () => this.#release());
+    crowding.watch(socket, () => this.#wasUnused());
   }
 
   /** Counts memory until the connection's requests are answered. Returns false if there is not enough left. */
@@ -39,6 +43,7 @@ export class Http1Connection {
     this.#receiving = request;
     this.#unanswered++;
     response.on("close", () => {
+      this.#hasAnswered = true;
       if (--this.#unanswered > 0) return;
       this.#release();
       if (this.#draining) this.#socket.destroySoon();
@@ -55,6 +60,12 @@ export class Http1Connection {
   drain(): void {
     this.#draining = true;
     if (this.#unanswered === 0) this.#socket.destroySoon();
+  }
+
+  #wasUnused(): boolean {
+    const wasUnused = !this.#hasAnswered && this.#unanswered === 0;
+    this.#hasAnswered = false;
+    return wasUnused;
   }
 
   #onParsed(bytes: number): void {

@@ -1,5 +1,6 @@
 /** HTTP/1.1 on the same port as HTTP/2, by node:http. */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Crowding } from "./crowding.ts";
 import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
 import { FAILED, NOT_FOUND, TOO_LARGE } from "./http-exchange.ts";
 import { type Http1Budget, Http1Connection } from "./http1-connection.ts";
@@ -11,6 +12,7 @@ export interface Http1Options {
   readonly handler: HttpHandler | null;
   readonly streams: HttpStreams | null;
   readonly limits: Limits;
+  readonly crowding: Crowding;
   readonly onError: (error: unknown, where: string) => void;
 }
 
@@ -56,7 +58,10 @@ export class Http1 {
     socket.pause();
     if (first !== null && first.length > 0) socket.unshift(first);
     this.#server.emit("connection", socket);
-    this.#connections.set(socket, new Http1Connection(socket, this.#budget));
+    this.#connections.set(
+      socket,
+      new Http1Connection(socket, this.#budget, this.#options.crowding),
+    );
     socket.on("close", () => this.#connections.delete(socket));
     socket.resume();
   }

@@ -18,6 +18,7 @@ export const defaultLimits: Limits = {
   heldBytesMax: 268_435_456,
   handshakeTimeoutMs: 300_000,
   connectionsMax: 16_384,
+  crowdedIdleMs: 10_000,
   keepaliveMinTimeMs: 5_000,
   keepaliveIntervalMs: 7_200_000,
   keepaliveTimeoutMs: 20_000,

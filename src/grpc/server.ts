@@ -1,8 +1,15 @@
 /** The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes the connections on. */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import type { SecureContextOptions, Server as TlsServer, TLSSocket } from "node:tls";
-import { findPort, keepAlive, type ListenAddress, listenOn, type TcpAddress } from "./accept.ts";
+import {
+  keepAlive,
+  type ListenAddress,
+  listenOn,
+  listenShared,
+  type TcpAddress,
+} from "./accept.ts";
 import { Connection } from "./connection.ts";
+import { Crowding } from "./crowding.ts";
 import { type Counters, Engine, type EngineOptions } from "./engine.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
 import { Http1 } from "./http1.ts";
@@ -42,6 +49,7 @@ export interface GrpcServerOptions extends EngineOptions {
 export class GrpcServer {
   readonly counters: Counters;
   readonly #engine: Engine;
+  readonly #crowding: Crowding;
   readonly #http1: Http1;
   readonly #connections: Set<Connection> = new Set();
   /** All open sockets, each with a function to call when it closes, or null. */
@@ -59,13 +67,14 @@ export class GrpcServer {
   constructor(options: GrpcServerOptions) {
     this.#engine = new Engine(options);
     this.#threadCount = options.networkThreads ?? 0;
-    // Other systems do not distribute connections among listeners.
-    this.#manyListeners = options.manyClients === true && process.platform === "linux";
+    this.#manyListeners = options.manyClients === true;
     this.counters = this.#engine.counters;
+    this.#crowding = new Crowding(options.limits, () => this.counters.connections);
     this.#http1 = new Http1({
       handler: options.http,
       streams: options.streams ?? null,
       limits: options.limits,
+      crowding: this.#crowding,
       onError: options.onError,
     });
   }
@@ -75,18 +84,11 @@ export class GrpcServer {
    * a Unix socket.
    */
   async listen(at: ListenAddress, tls: TlsListenerOptions | null): Promise<{ port: number }> {
-    if (this.#threadCount > 0 && "port" in at) {
-      return { port: await this.#listenOnThreads(await this.#openThreads(), at, tls) };
-    }
-    const create = tls === null ? () => this.#listenPlain() : this.#listenTls(tls);
-    const shared = this.#manyListeners && "port" in at ? { ...at, port: await findPort(at) } : null;
-    let port = 0;
-    for (let count = shared === null ? 1 : LISTENERS_PER_ADDRESS; count > 0; count--) {
-      const listener = create();
-      this.#listeners.push(listener);
-      port = await listenOn(listener, shared ?? at, shared !== null);
-      listener.on("error", (error) => this.#engine.options.onError(error, "listener"));
-    }
+    const onThreads =
+      this.#threadCount > 0 && "port" in at
+        ? await this.#listenOnThreads(await this.#openThreads(), at, tls)
+        : null;
+    const port = onThreads ?? (await this.#listenOnLoop(at, tls));
     this.#startSweeper();
     return { port };
   }
@@ -146,6 +148,23 @@ export class GrpcServer {
     this.#onAllClosed.delete(resolve);
   }
 
+  async #listenOnLoop(wanted: ListenAddress, tls: TlsListenerOptions | null): Promise<number> {
+    const create = tls === null ? () => this.#listenPlain() : this.#listenTls(tls);
+    const add = async (at: ListenAddress, reusePort: boolean): Promise<number> => {
+      const listener = create();
+      this.#listeners.push(listener);
+      const port = await listenOn(listener, at, reusePort);
+      listener.on("error", (error) => this.#engine.options.onError(error, "listener"));
+      return port;
+    };
+    const addAll = async (at: TcpAddress): Promise<void> => {
+      for (let count = 0; count < LISTENERS_PER_ADDRESS; count++) await add(at, true);
+    };
+    const shared =
+      this.#manyListeners && "port" in wanted ? await listenShared(wanted, addAll) : null;
+    return shared ?? (await add(wanted, false));
+  }
+
   #listenPlain(): TcpServer {
     const listener = createTcpServer({ noDelay: true }, (socket) => {
       if (this.#admit(socket)) this.#detectHttp(socket, this.#deadline(socket));
@@ -159,7 +178,7 @@ export class GrpcServer {
       this.#serveSecure(socket),
     );
     this.#tlsListeners.push(secure);
-    const queue = new HandshakeQueue(secure);
+    const queue = new HandshakeQueue(secure, this.#crowding);
     return () =>
       createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
         if (!this.#admit(socket)) return;
@@ -174,8 +193,7 @@ export class GrpcServer {
     const { limits, options, counters } = this.#engine;
     this.#threads = new Threads({
       count: this.#threadCount,
-      socketsMax: limits.connectionsMax,
-      handshakeTimeoutMs: limits.handshakeTimeoutMs,
+      limits,
       onAccepted: () => {
         counters.connections++;
         counters.connectionsAccepted++;
@@ -184,7 +202,6 @@ export class GrpcServer {
       onRefused: () => counters.connectionsRefused++,
       onError: (error) => options.onError(error, "network thread"),
     });
-    this.#startSweeper();
     return this.#threads;
   }
 
@@ -194,12 +211,12 @@ export class GrpcServer {
     else this.#detectHttp(socket, this.#deadline(socket));
   }
 
-  /** Listens with the network threads. */
+  /** Listens with the network threads. Resolves with null if the system does not allow that. */
   async #listenOnThreads(
     threads: NetworkThreads,
     at: TcpAddress,
     tls: TlsListenerOptions | null,
-  ): Promise<number> {
+  ): Promise<number | null> {
     const reject = (socket: ThreadSocket, reason: string): void => {
       tls?.onRejected?.(addressOf(socket), reason);
       socket.destroy();
@@ -244,7 +261,8 @@ export class GrpcServer {
 
   /** Closes `socket` after the handshake timeout, unless the returned function is called before. */
   #deadline(socket: ServerSocket, waitedMs: number = 0): () => void {
-    return closeAfter(socket, Math.max(0, this.#engine.limits.handshakeTimeoutMs - waitedMs));
+    const leftMs = Math.max(0, this.#engine.limits.handshakeTimeoutMs - waitedMs);
+    return closeAfter(socket, leftMs, this.#crowding);
   }
 
   /** Counts a new socket. Returns false, and closes it, if there are too many. */

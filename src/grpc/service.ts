@@ -146,6 +146,8 @@ export interface Limits {
   /** For the first bytes of a connection, for its TLS and HTTP/2 handshakes, and for the headers of an HTTP/1 request. */
   readonly handshakeTimeoutMs: number;
   readonly connectionsMax: number;
+  /** Near `connectionsMax`, a connection that has not begun, or an HTTP/1 one without a request, is closed after so long. */
+  readonly crowdedIdleMs: number;
   /** A client that sends PING more often is disconnected with too_many_pings (gRPC proposal A8). */
   readonly keepaliveMinTimeMs: number;
   /** How long a connection may be silent before the server sends a PING, and how long the server waits for the answer. */

@@ -11,6 +11,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 import { chainOf, findRejection, parseCertificates } from "../x509/chain.ts";
+import type { Crowding } from "./crowding.ts";
 import { addressOf } from "./peer.ts";
 
 /** What a check of a client needs to know. */
@@ -46,15 +47,23 @@ const HANDSHAKES_PER_TURN = 4;
  */
 export class HandshakeQueue {
   readonly #listener: Server;
+  readonly #crowding: Crowding;
+  /** For each TCP socket, what to call after its handshake. */
+  readonly #onSecure: WeakMap<Socket, () => void> = new WeakMap();
   #waiting: Socket[] = [];
   #scheduled = false;
 
-  constructor(listener: Server) {
+  constructor(listener: Server, crowding: Crowding) {
     this.#listener = listener;
+    this.#crowding = crowding;
+    listener.on("secureConnection", (socket) => {
+      this.#onSecure.get(Reflect.get(socket, "_parent") as Socket)?.();
+    });
   }
 
   /** `socket` must be paused, with all its data unread. */
   push(socket: Socket): void {
+    this.#onSecure.set(socket, this.#crowding.watch(socket));
     this.#waiting.push(socket);
     if (!this.#scheduled) this.#begin();
   }

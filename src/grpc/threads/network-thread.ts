@@ -7,8 +7,10 @@ import { serialize } from "node:v8";
 import type { TLSSocket, Server as TlsServer } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
 import { keepAlive, listenOn } from "../accept.ts";
+import { Crowding } from "../crowding.ts";
 import { closeAfter, detectTls } from "../detect-tls.ts";
 import { readInPlace } from "../in-place.ts";
+import type { Limits } from "../service.ts";
 import { createTlsListener, HandshakeQueue, setCertificates } from "../tls.ts";
 import { RingReceiver, RingSender } from "./byte-ring.ts";
 import { type Answer, Kind, type Opening, type Order, type Rejection } from "./protocol.ts";
@@ -27,8 +29,7 @@ export interface ThreadData {
     readonly toLoop: SharedArrayBuffer;
     /** One int32 that all threads share: their open sockets. */
     readonly sockets: SharedArrayBuffer;
-    readonly socketsMax: number;
-    readonly handshakeTimeoutMs: number;
+    readonly limits: Limits;
   };
 }
 
@@ -52,6 +53,7 @@ interface Carried {
 class NetworkThread {
   readonly #data: ThreadData["networkThread"];
   readonly #sockets: Int32Array;
+  readonly #crowding: Crowding;
   readonly #toLoop: RingSender;
   readonly #fromLoop: RingReceiver;
   readonly #connections: Map<number, Carried> = new Map();
@@ -73,6 +75,7 @@ class NetworkThread {
   constructor(data: ThreadData["networkThread"]) {
     this.#data = data;
     this.#sockets = new Int32Array(data.sockets);
+    this.#crowding = new Crowding(data.limits, () => Atomics.load(this.#sockets, 0));
     this.#toLoop = new RingSender(data.toLoop, () => this.#onRoom());
     this.#fromLoop = new RingReceiver(data.toThread, (kind, connection, payload) =>
       this.#onRecord(kind, connection, payload),
@@ -95,7 +98,11 @@ class NetworkThread {
       if (!this.#admit(socket)) return;
       if (queue === null) this.#carryPlain(socket, listener, null, 0);
       else if (tls?.allowPlaintext === true) {
-        const clearDeadline = closeAfter(socket, this.#data.handshakeTimeoutMs);
+        const clearDeadline = closeAfter(
+          socket,
+          this.#data.limits.handshakeTimeoutMs,
+          this.#crowding,
+        );
         const sinceMs = performance.now();
         detectTls(socket, (isTls) => {
           clearDeadline();
@@ -135,17 +142,17 @@ class NetworkThread {
         allowPlaintext: false,
         onPlaintext: null,
       },
-      this.#data.handshakeTimeoutMs,
+      this.#data.limits.handshakeTimeoutMs,
       (socket) => this.#carry(socket, listener, socket, 0),
     );
     this.#tlsListeners.push(secure);
-    return new HandshakeQueue(secure);
+    return new HandshakeQueue(secure, this.#crowding);
   }
 
   /** Counts a new socket. Returns false, and closes it, if all threads together have too many. */
   #admit(socket: Socket): boolean {
     socket.on("error", ignore);
-    if (Atomics.add(this.#sockets, 0, 1) >= this.#data.socketsMax) {
+    if (Atomics.add(this.#sockets, 0, 1) >= this.#data.limits.connectionsMax) {
       Atomics.sub(this.#sockets, 0, 1);
       socket.destroy();
       this.#send(Kind.refused, 0);

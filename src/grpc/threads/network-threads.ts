@@ -7,7 +7,8 @@ import { deserialize } from "node:v8";
 import { Worker } from "node:worker_threads";
 import { threadScript } from "../../base/thread-script.ts";
 import { AssertionError } from "../../base/assert.ts";
-import { findPort, type TcpAddress } from "../accept.ts";
+import { listenShared, type TcpAddress } from "../accept.ts";
+import type { Limits } from "../service.ts";
 import { createRing, RingReceiver, RingSender } from "./byte-ring.ts";
 import { type Answer, Kind, type Opening, type Order, type Rejection } from "./protocol.ts";
 import type { ThreadData } from "./network-thread.ts";
@@ -23,13 +24,12 @@ export interface ThreadListener {
 
 export interface NetworkThreadsOptions {
   readonly count: number;
-  /** Sockets of all threads together. */
-  readonly socketsMax: number;
-  readonly handshakeTimeoutMs: number;
+  /** `connectionsMax` counts the sockets of all threads together. */
+  readonly limits: Limits;
   /** The threads have one socket more, or so many fewer. */
   readonly onAccepted: () => void;
   readonly onReleased: (count: number) => void;
-  /** A connection was refused, because there were `socketsMax`. */
+  /** A connection was refused, because there were `connectionsMax`. */
   readonly onRefused: () => void;
   /** A thread could not accept a connection; or it has ended by itself, which is a bug in Quorate. */
   readonly onError: (error: unknown) => void;
@@ -49,15 +49,15 @@ export class NetworkThreads {
     );
   }
 
-  /** Listens on one more address, and resolves with the port. Rejects with the system's error if the address is in use. */
-  async listen(at: TcpAddress, listener: ThreadListener): Promise<number> {
-    const port = await findPort(at);
+  /** Listens on one more address, with the results of `listenShared`. */
+  async listen(wanted: TcpAddress, listener: ThreadListener): Promise<number | null> {
     this.#listeners.push(listener);
     const number = this.#listeners.length - 1;
     const { options = null, allowPlaintext = false } = listener.tls ?? {};
     const tls = options === null ? null : { options, allowPlaintext };
-    await this.#order({ kind: "listen", listener: number, at: { ...at, port }, tls });
-    return port;
+    return await listenShared(wanted, async (at) => {
+      await this.#order({ kind: "listen", listener: number, at, tls });
+    });
   }
 
   /** Uses new certificates for all further handshakes. */
@@ -112,9 +112,8 @@ class NetworkThread {
   ) {
     const toThread = createRing();
     const toLoop = createRing();
-    const { socketsMax, handshakeTimeoutMs } = options;
     const workerData: ThreadData = {
-      networkThread: { toThread, toLoop, sockets, socketsMax, handshakeTimeoutMs },
+      networkThread: { toThread, toLoop, sockets, limits: options.limits },
     };
     const script = threadScript(import.meta.url, "network-thread");
     // The flags of this process may not suit a thread: `--eval` with `--input-type` ends it.

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { connect, type Socket } from "node:net";
+import { connect, type ListenOptions, Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CLIENT_PREFACE } from "../../../../src/grpc/frame.ts";
@@ -60,6 +60,61 @@ for (const threads of [0, 2]) {
       await assert.rejects(other.listen({ host: HOST, port }, null), { code: "EADDRINUSE" });
       await other.close();
     });
+
+    it("do not share their port with a server that starts at the same time", async () => {
+      await server.close();
+      // The second start falls into each step of the first.
+      for (const ticks of threads > 0 ? [20] : [0, 1, 2, 3, 4, 5]) {
+        for (const at of [{ host: HOST, port }, { port }]) {
+          const [first, second] = [newServer(threads), newServer(0)];
+          const later = async (): Promise<unknown> => {
+            if (threads > 0) await nextTurn();
+            for (let left = ticks; left > 0; left--)
+              await new Promise((go) => process.nextTick(go));
+            return await second.listen(at, null);
+          };
+          const outcomes = [first.listen({ host: HOST, port }, null), later()].map((start) =>
+            start.then(
+              () => "listens",
+              (error: NodeJS.ErrnoException) => String(error.code),
+            ),
+          );
+          const results = await Promise.all(outcomes);
+          await Promise.all([first.close(), second.close()]);
+          assert.deepEqual(results.toSorted(), ["EADDRINUSE", "listens"], `after ${ticks} ticks`);
+        }
+      }
+    });
+
+    it("leave the same port of another address to a server that starts at the same time", async () => {
+      const others = [newServer(0), newServer(0)];
+      const starts = others.map((other, at) =>
+        other.listen({ host: `127.0.0.${at + 2}`, port }, null),
+      );
+      await Promise.all(starts).finally(() => Promise.all(others.map((other) => other.close())));
+    });
+
+    for (const [what, code] of [
+      ["reusePort", "ENOPROTOOPT"],
+      ["path", "EAFNOSUPPORT"],
+    ] as const) {
+      it(`are a single one where the system rejects \`${what}\``, async (context) => {
+        await server.close();
+        const listen = Reflect.get(Server.prototype, "listen") as (...all: unknown[]) => Server;
+        function refuse(this: Server, at: ListenOptions, done: () => void): Server {
+          if (!at[what]) return listen.call(this, at, done);
+          process.nextTick(() => this.emit("error", Object.assign(new Error(code), { code })));
+          return this;
+        }
+        context.mock.method(Server.prototype, "listen", refuse);
+        server = newServer(threads);
+        ({ port } = await server.listen({ host: HOST, port: 0 }, null));
+        assert.equal(sockets("listening").trim().split("\n").length, 1);
+        const socket = open();
+        socket.write(CLIENT_PREFACE);
+        await once(socket, "data");
+      });
+    }
 
     if (threads > 0) return;
     it("accept several waiting connections in a turn of the event loop", async () => {

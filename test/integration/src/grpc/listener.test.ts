@@ -11,6 +11,7 @@ import {
 import { ErrorCode, FrameType, readUint32 } from "../../../../src/grpc/frame.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
+import { Crowding } from "../../../../src/grpc/crowding.ts";
 import { HandshakeQueue } from "../../../../src/grpc/tls.ts";
 import { issueSelfSigned } from "../../../../src/x509/authority.ts";
 import { until } from "../../../support/tools.ts";
@@ -344,7 +345,7 @@ describe("HandshakeQueue", () => {
     const listener = createTlsServer();
     listener.removeAllListeners("connection");
     listener.on("connection", (socket: Socket) => void begun.push(socket));
-    const queue = new HandshakeQueue(listener);
+    const queue = new HandshakeQueue(listener, new Crowding(defaultLimits, () => 0));
     const sockets = Array.from({ length: 10 }, () => new Socket());
     for (const socket of sockets) queue.push(socket);
     sockets[5]?.destroy();

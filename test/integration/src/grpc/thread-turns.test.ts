@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { it } from "node:test";
+import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { NetworkThreads } from "../../../../src/grpc/threads/network-threads.ts";
 import { until } from "../../../support/tools.ts";
 
@@ -12,8 +13,7 @@ it("a connection that sends much does not queue megabytes before the bytes of an
   const nothing = (): void => {};
   const threads = new NetworkThreads({
     count: 1,
-    socketsMax: 10,
-    handshakeTimeoutMs: 10_000,
+    limits: defaultLimits,
     onAccepted: nothing,
     onReleased: nothing,
     onRefused: nothing,
