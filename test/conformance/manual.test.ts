@@ -111,6 +111,8 @@ describe("the commands of the manual", { timeout: 1_200_000 }, () => {
     execFileSync("tar", packed, { cwd: ROOT, input });
     execFileSync("tar", ["-xf", join(home, "tracked.tar")], { cwd: checkout });
     symlinkSync(realpathSync(join(ROOT, "node_modules")), join(checkout, "node_modules"));
+    // The last step of `npm ci`.
+    execFileSync("npm", ["run", "prepare"], { cwd: checkout });
     namespace = await Namespace.create();
   });
   after(async () => {
