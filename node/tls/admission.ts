@@ -1,43 +1,17 @@
 /** The checks of a certificate that OpenSSL does not make: revocation, allowed names, and the address of a peer. */
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
-import { isIP } from "node:net";
-import { dialHost, withoutLastDot, withoutZone } from "../../src/base/urls.ts";
+import { withoutZone } from "../../src/base/urls.ts";
 import { plainAddress } from "../../src/grpc/peer.ts";
 import type { SecureSocket } from "../../src/grpc/tls.ts";
-import { chainOf } from "../../src/x509/chain.ts";
+import { isFor } from "../../src/x509/hosts.ts";
+import { chainOf } from "../../src/x509/shown.ts";
 import { toSerial } from "../../src/x509/revocation.ts";
 import type { TlsSettings } from "../config/tls.ts";
 import { addressesOf, namesOf } from "../../src/client/lookups.ts";
 
-/** Compares alternative names only, not the common name. A star stands for one label (RFC 6125). */
-const HOST_RULES = {
-  subject: "never",
-  wildcards: true,
-  partialWildcards: false,
-  multiLabelWildcards: false,
-} as const;
-
-/** Of the names in a message. */
-const NAMES_LENGTH_MAX = 300;
 /** After so long without an answer, the next lookup begins beside it. */
 const NEXT_LOOKUP_MS = 100;
-
-function isFor(certificate: X509Certificate, host: string): boolean {
-  const bare = withoutZone(dialHost(host));
-  const found =
-    isIP(bare) === 0
-      ? certificate.checkHost(withoutLastDot(bare), HOST_RULES)
-      : certificate.checkIP(bare);
-  return found !== undefined;
-}
-
-/** Why a server with this certificate is not `host`; null if it is. */
-export function findNameError(certificate: X509Certificate, host: string): string | null {
-  if (isFor(certificate, host)) return null;
-  const names = certificate.subjectAltName?.slice(0, NAMES_LENGTH_MAX) ?? "no host";
-  return `the certificate is not for ${host}, but for ${names}: reissue it with ${host} in its subjectAltName`;
-}
 
 /** Why the other end's certificate is not accepted; null if it is, or if there is none. */
 export function findCertificateError(

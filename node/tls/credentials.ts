@@ -11,7 +11,8 @@ import { dialHost } from "../../src/base/urls.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { TlsListenerOptions } from "../../src/grpc/tls.ts";
 import { findRejection } from "../../src/x509/chain.ts";
-import { findCertificateError, findNameError, checkClient } from "./admission.ts";
+import { findNameError } from "../../src/x509/hosts.ts";
+import { findCertificateError, checkClient } from "./admission.ts";
 import { ExpiryWatch } from "./expiry.ts";
 import { shakeHands } from "./handshake.ts";
 import {

@@ -86,7 +86,12 @@ export function requirePeerCertificates(
   const isServer = ownUrls().length > 0;
   const others = voterUrls();
   const needs = { server: isServer, client: others.length > 0 ? others.every(usesTls) : isServer };
-  const flaw = peer.flaws.find(({ role, fails }) => needs[role] && fails !== "sameTrust");
+  // The others may not ask for a certificate at all. Only a member that has served with them has published its client URLs.
+  if ((members().get(id)?.clientUrls.length ?? 0) > 0) needs.client = false;
+  // A wrong date ends with a reload, or when the clock is set.
+  const flaw = peer.flaws.find(
+    ({ role, fails }) => needs[role] && (fails === "all" || fails === "verified"),
+  );
   if (flaw !== undefined)
     throw new QuorateError("configuration", `members could not connect: ${flaw.message}`);
 }

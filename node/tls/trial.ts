@@ -23,10 +23,10 @@ export interface Flaw {
   /** The member's role in the connections that fail. */
   readonly role: Role;
   /**
-   * Which of them fail: all, those whose other end verifies like this member, or those whose other end also trusts no more CAs
-   * than this member.
+   * Which of them fail: all, those whose other end verifies like this member, the same because of a date, or those whose other
+   * end also trusts no more CAs than this member.
    */
-  readonly fails: "all" | "verified" | "sameTrust";
+  readonly fails: "all" | "verified" | "dated" | "sameTrust";
   /** Names the flag, the cause, and what to do. */
   readonly message: string;
 }
@@ -53,9 +53,12 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
   const flaws: Flaw[] = [];
   const add = (file: NamedFile, role: Role): void => {
     const rejection = verdicts[role];
+    if (rejection === null) return;
+    const isOwnTrust = rejection.isUnknownIssuer || rejection.datesOf === "trusted";
     // A member's CAs are those of its clients, which often differ from the CA that they expect of it.
-    if (rejection === null || (rejection.isUnknownIssuer && side === "client")) return;
-    const fails = rejection.isUnknownIssuer ? "sameTrust" : "verified";
+    if (isOwnTrust && side === "client") return;
+    const sure = rejection.datesOf === "shown" ? "dated" : "verified";
+    const fails = isOwnTrust ? "sameTrust" : sure;
     flaws.push(flawOf(file, role, fails, rejection.reason));
   };
   add(pair.certificate, "server");

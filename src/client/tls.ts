@@ -1,10 +1,17 @@
 /** Reads certificates and keys for grpc-js. */
 import { X509Certificate } from "node:crypto";
-import { checkServerIdentity, createSecureContext, TLSSocket } from "node:tls";
+import {
+  checkServerIdentity,
+  createSecureContext,
+  type PeerCertificate,
+  TLSSocket,
+} from "node:tls";
 import { ChannelCredentials, credentials, type VerifyOptions } from "@grpc/grpc-js";
 import { decodePemFile } from "../base/text.ts";
 import { readUserPem } from "../base/user-file.ts";
 import { findRejection, openSslReason, parseCertificates } from "../x509/chain.ts";
+import { findNameError } from "../x509/hosts.ts";
+import { leafOf } from "../x509/shown.ts";
 import { ClientError } from "./error.ts";
 
 /** PEM as text, as bytes, or in a file. */
@@ -25,12 +32,14 @@ export interface TlsOptions {
 /**
  * Like `createSsl` of grpc-js, but as in Go, a CA may be trusted without the one that signed it: an issuer such as Vault often
  * gives out only that. Null: the CAs of Node.js, or no certificate.
+ * `names` are those that `options` accept in the place of the host.
  */
 export function secureChannel(
   ca: Buffer | null,
   key: Buffer | null,
   cert: Buffer | null,
   options: VerifyOptions = {},
+  names: readonly string[] = [],
 ): ChannelCredentials {
   if (ca === null) return credentials.createSsl(null, key, cert, options);
   const pair = key === null || cert === null ? {} : { key, cert };
@@ -46,10 +55,18 @@ export function secureChannel(
     if (socket.authorized) return null;
     // Node.js does not check the name once OpenSSL has rejected the chain.
     const { servername } = socket;
-    if (typeof servername !== "string") return String(socket.authorizationError);
-    const wrongName = checkName(servername, socket.getPeerCertificate());
+    const leaf = leafOf(socket);
+    if (typeof servername !== "string" || leaf === null) return String(socket.authorizationError);
+    const shown = { raw: leaf.raw, subject: {}, subjectaltname: leaf.subjectAltName };
+    const wrongName = checkName(servername, shown as PeerCertificate);
+    if (wrongName !== undefined) return wrongName.message;
+    // Go's rules for the chain come with Go's stricter rules for the name.
+    const reasons = (names.length > 0 ? names : [servername]).map((name) =>
+      findNameError(leaf, name),
+    );
+    if (!reasons.includes(null)) return reasons.join("; ");
     trusted ??= parseCertificates(ca.toString("latin1"));
-    return wrongName?.message ?? findRejection(socket, trusted, "server")?.reason ?? null;
+    return findRejection(socket, trusted, "server")?.reason ?? null;
   });
 }
 
@@ -116,7 +133,7 @@ export function readCredentials(tls: TlsOptions): ChannelCredentials {
   };
   const [ca, key, cert] = [readPem(tls.ca), readPem(tls.key), readPem(tls.cert)];
   try {
-    return secureChannel(ca, key, cert, options);
+    return secureChannel(ca, key, cert, options, names);
   } catch (thrown) {
     const sources = [tls.ca, tls.cert, tls.key].flatMap((pem) =>
       typeof pem === "object" && "file" in pem ? [pem.file] : [],

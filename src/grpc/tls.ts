@@ -10,7 +10,7 @@ import {
   type TlsOptions,
   type TLSSocket,
 } from "node:tls";
-import { chainOf, findRejection, parseCertificates } from "../x509/chain.ts";
+import { findRejection, keepAccepted, parseCertificates } from "../x509/chain.ts";
 import type { Crowding } from "./crowding.ts";
 import { addressOf } from "./peer.ts";
 
@@ -124,12 +124,18 @@ export function createTlsListener(
     socket.destroy();
   };
   const mustProve = tls.options.requestCert === true && tls.options.rejectUnauthorized !== false;
-  if (mustProve) listener.on("keylog", takeOverVerdict);
+  const reasons = new WeakMap<TLSSocket, string | null>();
+  const trusted = (): readonly X509Certificate[] => authorities.get(listener) ?? [];
+  if (mustProve) {
+    listener.on("keylog", (_line, socket) =>
+      takeOverVerdict(socket, () => reasons.set(socket, keepAccepted(socket, trusted()))),
+    );
+  }
   listener.on("secureConnection", (socket) => {
     socket.on("error", ignore);
     if (mustProve) {
-      const rejection = findRejection(socket, authorities.get(listener) ?? [], "client");
-      if (rejection !== null) return reject(socket, rejection.reason);
+      const reason = reasons.get(socket) ?? findRejection(socket, trusted(), "client")?.reason;
+      if (reason !== undefined) return reject(socket, reason);
       socket.authorized = true;
     }
     admitClient(tls, deadlineMs, socket, onSocket, reject);
@@ -141,37 +147,21 @@ export function createTlsListener(
 /**
  * Keeps Node.js from closing a connection whose chain OpenSSL rejects, so that `findRejection` decides. The public way,
  * `rejectUnauthorized: false`, would also drop the alert that tells a client without a certificate that it needs one. Only the
- * event `keylog` reveals every socket before its handshake ends.
+ * event `keylog` reveals every socket before its handshake ends. `onAccepted` runs before Node.js handles a chain that OpenSSL
+ * has accepted.
  */
-function takeOverVerdict(_line: Buffer, socket: TLSSocket & SocketInternals): void {
+function takeOverVerdict(socket: TLSSocket & SocketInternals, onAccepted: () => void): void {
   if (socket._rejectUnauthorized === false) return;
   socket._rejectUnauthorized = false;
-  socket.prependOnceListener("secure", () => keepChain(socket));
+  socket.prependOnceListener("secure", () => {
+    if (socket.ssl?.verifyError?.() === null) onAccepted();
+  });
 }
 
 /** Private fields of node:tls's sockets. */
 interface SocketInternals {
   _rejectUnauthorized?: boolean;
   readonly ssl?: { verifyError?(): Error | null } | null;
-}
-
-/**
- * Makes `getPeerCertificate` return all certificates that the client has sent, since any of them may be revoked. Node.js
- * forgets them when it accepts a client, and omits some if they are out of order.
- */
-function keepChain(socket: TLSSocket & SocketInternals): void {
-  const leaf = socket.getPeerCertificate(true);
-  socket.getPeerCertificate = () => leaf;
-  // `getPeerX509Certificate` leaks the chain's memory, so strangers must not reach it. For the others Node.js calls it anyway.
-  if (socket.ssl?.verifyError?.() !== null) return;
-  const chain = chainOf(leaf);
-  let last = chain.at(-1);
-  let sent = socket.getPeerX509Certificate()?.issuerCertificate;
-  for (; sent !== undefined && last !== undefined; sent = sent.issuerCertificate) {
-    const der = sent.raw;
-    if (chain.some(({ raw }) => raw.equals(der))) continue;
-    last = last.issuerCertificate = sent.toLegacyObject() as DetailedPeerCertificate;
-  }
 }
 
 /** Checks a client after its handshake. */

@@ -7,9 +7,10 @@
  * verified again, and whatever is not checked here, such as name constraints, leaves it rejected.
  */
 import { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import type { TLSSocket } from "node:tls";
 import { decodePem } from "./pem.ts";
 import { readRestrictions } from "./restrictions.ts";
+import { keepChain, leafOf, takeShown } from "./shown.ts";
 
 export type Role = "server" | "client";
 
@@ -18,6 +19,8 @@ export interface Rejection {
   readonly reason: string;
   /** No signatures lead to a trusted certificate. With other CAs, the chain may be valid. */
   readonly isUnknownIssuer: boolean;
+  /** Set if the cause is the dates of a certificate that was shown, or of a trusted one. */
+  readonly datesOf?: "shown" | "trusted";
 }
 
 const EXTENDED_USAGE = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as const;
@@ -27,6 +30,11 @@ const CURVES: ReadonlySet<string> = new Set(["prime256v1", "secp384r1", "secp521
 /** Both bound the work that the other end can cause before it has proved anything. */
 const CHAIN_MAX = 16;
 const SIGNATURES_MAX = 32;
+/** What rejected chains may leak in `takeShown`. A parsed certificate takes about three times its size and 4 KiB. */
+const LEAK_BYTES_MAX = 32 * 2 ** 20;
+let leakedBytes = 0;
+/** The intermediate CAs of accepted chains, by fingerprint. Beyond that limit they stand in for those that are shown. */
+const intermediates = new Map<string, X509Certificate>();
 /** Of a name in a message. */
 const NAME_LENGTH_MAX = 200;
 
@@ -50,18 +58,6 @@ export function parseCertificates(pem: string): X509Certificate[] {
   });
 }
 
-/** The certificate of the other end and those above it; empty if it has shown none. */
-export function chainOf(leaf: Partial<DetailedPeerCertificate>): DetailedPeerCertificate[] {
-  const chain: DetailedPeerCertificate[] = [];
-  let at = leaf as DetailedPeerCertificate | undefined;
-  // A root certificate is its own issuer.
-  while (at?.raw !== undefined && !chain.includes(at)) {
-    chain.push(at);
-    at = at.issuerCertificate;
-  }
-  return chain;
-}
-
 /**
  * Why the chain of the other end, which has the given role, is not accepted; null if it is. For a socket after its handshake.
  * Does not check host names.
@@ -74,9 +70,7 @@ export function findRejection(
   if (socket.authorized) return null;
   let rejection: Rejection | null;
   try {
-    const shown = chainOf(socket.getPeerCertificate(true)).slice(0, CHAIN_MAX);
-    const chain = shown.map(({ raw }) => new X509Certificate(raw));
-    rejection = verifyChain(chain, trusted, role, Date.now());
+    rejection = verifyShown(socket, trusted, role);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     rejection = { reason: `a certificate is damaged (${why}): reissue it`, isUnknownIssuer: false };
@@ -85,30 +79,76 @@ export function findRejection(
   return { ...rejection, reason: `${rejection.reason} (${String(socket.authorizationError)})` };
 }
 
-/** `shown` begins with the leaf. Throws if a certificate is malformed. */
-function verifyChain(
-  shown: readonly X509Certificate[],
+/** Throws if a certificate is malformed. */
+function verifyShown(
+  socket: TLSSocket,
   trusted: readonly X509Certificate[],
   role: Role,
-  nowMs: number,
 ): Rejection | null {
-  const [leaf, ...others] = shown;
-  if (leaf === undefined) return { reason: "no certificate was shown", isUnknownIssuer: false };
-  let first: string | null = null;
+  const mayLeak = leakedBytes < LEAK_BYTES_MAX;
+  const [leaf = null, ...shown] = mayLeak
+    ? takeShown(socket)
+    : [leafOf(socket)].filter((each) => each !== null);
+  if (leaf === null) return { reason: "no certificate was shown", isUnknownIssuer: false };
+  const bytes = shown.reduce((sum, { raw }) => sum + 3 * raw.length + 4096, 0);
+  leakedBytes += bytes;
+  const others = mayLeak ? shown.slice(0, CHAIN_MAX) : [...intermediates.values()];
+  let first: Rejection | null = null;
   for (const path of pathsOf(leaf, others, trusted)) {
-    const reason = findPathError(path, role, nowMs);
-    if (reason === null) return null;
-    first ??= reason;
+    const rejection = findPathError(path, role, Date.now());
+    first ??= rejection;
+    if (rejection !== null) continue;
+    leakedBytes -= bytes;
+    for (const each of path.slice(1, -1)) intermediates.set(each.fingerprint256, each);
+    keepChain(socket, leaf, [...path.slice(1), ...shown]);
+    return null;
   }
+  if (first !== null) return first;
   // No other CA would help against a wrong usage.
   const usage = findUsageError(leaf, role);
-  if (usage !== null) first ??= `the certificate ${quoted(leaf.subject)} ${usage}`;
-  if (first !== null) return { reason: first, isUnknownIssuer: false };
-  const top = others.at(-1) ?? leaf;
+  const named = `the certificate ${quoted(leaf.subject)}`;
+  if (usage !== null) return { reason: `${named} ${usage}`, isUnknownIssuer: false };
+  const advice = mayLeak
+    ? ", or append the intermediate CAs to the certificate"
+    : "; after too many rejected chains, this process no longer reads their intermediate CAs";
   return {
-    reason: `the certificate ${quoted(leaf.subject)} is from ${quoted(top.issuer)}, which is not a trusted CA: trust that CA, or append the intermediate CAs to the certificate, in order`,
+    reason: `${named} is from ${quoted((shown.at(-1) ?? leaf).issuer)}, which is not a trusted CA: trust that CA${advice}`,
     isUnknownIssuer: true,
   };
+}
+
+/**
+ * For a client whose chain OpenSSL has accepted: makes `getPeerCertificate` return all that it has sent and the CAs above,
+ * since any of them may be revoked. Node.js forgets them when it accepts a client. Returns the reason against the client, if any.
+ */
+export function keepAccepted(
+  socket: TLSSocket,
+  trusted: readonly X509Certificate[],
+): string | null {
+  const chain = takeShown(socket);
+  const [leaf] = chain;
+  if (leaf === undefined) return "no certificate was shown";
+  for (const each of chain) {
+    if (hasUnknownCurve(each))
+      return `the certificate ${quoted(each.subject)} ${findKeyError(each)}`;
+    if (each.checkIssued(each)) continue;
+    const issuer = trusted.find(
+      (ca) => each.checkIssued(ca) && findTimeError(ca, Date.now()) === null,
+    );
+    if (issuer !== undefined && !chain.includes(issuer)) chain.push(issuer);
+  }
+  keepChain(socket, leaf, chain.slice(1));
+  return null;
+}
+
+/** Go cannot read such a certificate. It does read one with an unknown kind of key, for which `publicKey` throws. */
+function hasUnknownCurve(certificate: X509Certificate): boolean {
+  try {
+    const curve = certificate.publicKey.asymmetricKeyDetails?.namedCurve;
+    return curve !== undefined && curve !== "secp224r1" && !CURVES.has(curve);
+  } catch {
+    return false;
+  }
 }
 
 /** All sequences from the leaf to a trusted certificate in which each is signed by the next. */
@@ -124,8 +164,8 @@ function pathsOf(
     const { issuer } = last;
     const hasSigned = (each: X509Certificate): boolean =>
       each.subject === issuer &&
-      !path.some(({ raw }) => raw.equals(each.raw)) &&
       ++signatures <= SIGNATURES_MAX &&
+      !path.some((below) => isSameHolder(below, each)) &&
       last.verify(each.publicKey);
     for (const each of trusted.filter(hasSigned)) paths.push([...path, each]);
     for (const each of others.filter(hasSigned)) extend([...path, each], each);
@@ -134,20 +174,43 @@ function pathsOf(
   return paths;
 }
 
-function findPathError(path: readonly X509Certificate[], role: Role, nowMs: number): string | null {
+/** As in Go, a path has no two such certificates. */
+function isSameHolder(a: X509Certificate, b: X509Certificate): boolean {
+  return (
+    a.subject === b.subject &&
+    a.subjectAltName === b.subjectAltName &&
+    a.publicKey.equals(b.publicKey)
+  );
+}
+
+function findPathError(
+  path: readonly X509Certificate[],
+  role: Role,
+  nowMs: number,
+): Rejection | null {
   const named = (depth: number): string =>
     `the ${depth === 0 ? "certificate" : "CA"} ${quoted(path[depth]?.subject)}`;
+  const at = (depth: number, error: string): Rejection => ({
+    reason: `${named(depth)} ${error}`,
+    isUnknownIssuer: false,
+  });
   for (const [depth, certificate] of path.entries()) {
+    const above = path[depth + 1];
+    const late = findTimeError(certificate, nowMs);
+    if (late !== null)
+      return { ...at(depth, late), datesOf: above === undefined ? "trusted" : "shown" };
     const error =
-      findTimeError(certificate, nowMs) ??
       findKeyError(certificate) ??
       findUsageError(certificate, role) ??
-      findPlaceError(certificate, depth, depth === path.length - 1);
-    if (error !== null) return `${named(depth)} ${error}`;
+      findPlaceError(certificate, depth, above);
+    if (error !== null) return at(depth, error);
   }
   const constrained = path.findIndex(({ raw }) => readRestrictions(raw).hasOthers);
   if (constrained < 0) return null;
-  return `${named(constrained)} has constraints or critical extensions, with which only OpenSSL's rules apply: reissue ${named(0)} within them, with a subject of its own, keyUsage digitalSignature, extendedKeyUsage ${role}Auth and no nsCertType`;
+  return at(
+    constrained,
+    `has constraints or critical extensions, with which only OpenSSL's rules apply: reissue ${named(0)} within them, with a subject of its own, keyUsage digitalSignature, extendedKeyUsage ${role}Auth and no nsCertType`,
+  );
 }
 
 /** Each comparison is false for a date that cannot be read. */
@@ -171,6 +234,8 @@ export function findKeyError({ publicKey }: X509Certificate): string | null {
 function findUsageError(certificate: X509Certificate, role: Role): string | null {
   // Despite its name, this is the extended key usage.
   const usages = certificate.keyUsage as readonly string[] | undefined;
+  if (usages === undefined && readRestrictions(certificate.raw).hasExtendedUsage)
+    return "has a malformed extension: reissue it";
   return usages === undefined ||
     usages.includes(EXTENDED_USAGE[role]) ||
     usages.includes(ANY_EXTENDED_USAGE)
@@ -182,9 +247,15 @@ function findUsageError(certificate: X509Certificate, role: Role): string | null
 function findPlaceError(
   certificate: X509Certificate,
   depth: number,
-  isTrusted: boolean,
+  above: X509Certificate | undefined,
 ): string | null {
-  const { isVersion1, hasStrongSignature, pathLengthMax } = readRestrictions(certificate.raw);
+  const { isVersion1, hasStrongSignature, pathLengthMax, issuer, defect } = readRestrictions(
+    certificate.raw,
+  );
+  if (defect !== null) return `has ${defect}: reissue it`;
+  const isTrusted = above === undefined;
+  if (!isTrusted && issuer !== readRestrictions(above.raw).subject)
+    return "encodes the name of its issuer differently than the issuer does: reissue it";
   if (!isTrusted && !hasStrongSignature)
     return "has a weak or unusual signature, such as SHA-1: reissue it with SHA-256";
   if (depth === 0) return null;

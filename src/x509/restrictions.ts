@@ -10,6 +10,12 @@ export interface Restrictions {
   readonly pathLengthMax: number;
   /** Whether it constrains names or policies, or has a critical extension that is not among `UNDERSTOOD`. */
   readonly hasOthers: boolean;
+  readonly hasExtendedUsage: boolean;
+  /** The encoded names, in hexadecimal. */
+  readonly issuer: string;
+  readonly subject: string;
+  /** Why Go would not read it; null if it would. `X509Certificate` treats a malformed extension like a missing one. */
+  readonly defect: string | null;
 }
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
@@ -26,6 +32,20 @@ const BASIC_CONSTRAINTS = hex(oid("2.5.29.19"));
 const UNDERSTOOD = setOf("2.5.29.19", "2.5.29.15", "2.5.29.37", "2.5.29.17", "2.5.29.32");
 /** Name constraints, policy mappings and policy constraints, which bind even if they are not critical. */
 const CONSTRAINTS = setOf("2.5.29.30", "2.5.29.33", "2.5.29.36");
+const KEY_USAGE = hex(oid("2.5.29.15"));
+const EXTENDED_USAGE = hex(oid("2.5.29.37"));
+const ALTERNATIVE_NAMES = hex(oid("2.5.29.17"));
+const EC_KEY = hex(oid("1.2.840.10045.2.1"));
+/** The extensions that are lists, with the tag of their items: extended key usages, policies, CRL distribution points. */
+const ITEM_TAGS: ReadonlyMap<string, number> = new Map([
+  [EXTENDED_USAGE, Tag.oid],
+  [hex(oid("2.5.29.32")), Tag.sequence],
+  [hex(oid("2.5.29.31")), Tag.sequence],
+]);
+/** Mail addresses, host names, URIs and IP addresses. */
+const NAME_TAGS: ReadonlySet<number> = new Set(
+  [1, 2, 6, 7].map((number) => contextTag(number, false)),
+);
 
 /** Throws QuorateError "invalidArgument" if `der` is not a certificate. */
 export function readRestrictions(der: Uint8Array): Restrictions {
@@ -33,6 +53,13 @@ export function readRestrictions(der: Uint8Array): Restrictions {
   const fields = partsOf(body);
   const list = fields.find(({ tag }) => tag === contextTag(3, true));
   const values = new Map<string, Uint8Array>();
+  const [serial, , issuer, , subject, key] = fields.slice(fields[0]?.tag === Tag.integer ? 0 : 1);
+  if (serial === undefined || issuer === undefined || subject === undefined)
+    throw malformed("it is not a certificate");
+  const [keyType, parameters] = partsOf(partsOf(key)[0]);
+  let defect = (serial.content[0] ?? 0) >= 0x80 ? "a negative serial" : null;
+  if (keyType !== undefined && hex(keyType.whole) === EC_KEY && parameters?.tag !== Tag.oid)
+    defect = "a key that spells out its curve instead of naming it";
   let hasOthers = false;
   for (const extension of list === undefined ? [] : partsOf(readOne(list.content))) {
     const [name, second, third] = partsOf(extension);
@@ -41,6 +68,7 @@ export function readRestrictions(der: Uint8Array): Restrictions {
     if (values.has(id)) throw malformed("an extension appears twice");
     values.set(id, (third ?? second).content);
     const isCritical = third !== undefined && second.content[0] !== 0;
+    if (!isWellFormed(id, (third ?? second).content, isCritical)) defect = "a malformed extension";
     hasOthers ||= CONSTRAINTS.has(id) || (isCritical && !UNDERSTOOD.has(id));
   }
   const [signature] = partsOf(algorithm);
@@ -49,7 +77,22 @@ export function readRestrictions(der: Uint8Array): Restrictions {
     hasStrongSignature: signature !== undefined && STRONG_SIGNATURES.has(hex(signature.whole)),
     pathLengthMax: pathLengthOf(values.get(BASIC_CONSTRAINTS)),
     hasOthers,
+    hasExtendedUsage: values.has(EXTENDED_USAGE),
+    issuer: hex(issuer.whole),
+    subject: hex(subject.whole),
+    defect,
   };
+}
+
+function isWellFormed(id: string, value: Uint8Array, isCritical: boolean): boolean {
+  const itemTag = ITEM_TAGS.get(id);
+  if (id !== KEY_USAGE && id !== ALTERNATIVE_NAMES && itemTag === undefined) return true;
+  const { tag, content } = readOne(value);
+  if (id === KEY_USAGE) return tag === Tag.bitString;
+  if (tag !== Tag.sequence) return false;
+  const tags = readAll(content).map((item) => item.tag);
+  if (id === ALTERNATIVE_NAMES) return !isCritical || tags.some((each) => NAME_TAGS.has(each));
+  return tags.every((each) => each === itemTag);
 }
 
 function pathLengthOf(basicConstraints: Uint8Array | undefined): number {

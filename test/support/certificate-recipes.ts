@@ -234,6 +234,36 @@ export const REJECTED: Readonly<Record<string, readonly [Recipe, RegExp]>> = {
     (shop) => shop.below({ extensions: [...CA, "extendedKeyUsage=codeSigning"] }),
     /the CA 'CN=issuer' is not for/,
   ],
+  "a CA on the curve secp256k1": [
+    (shop) => shop.below({ key: pem(ecKey("secp256k1")) }, [ODD]),
+    /'CN=issuer' has a key of type secp256k1/,
+  ],
+  "an unknown CA on the curve secp256k1": [
+    (shop) => ({
+      ...shop.below({ key: pem(ecKey("secp256k1")), by: shop.authority() }),
+      ca: shop.root.cert,
+    }),
+    /not a trusted CA/,
+  ],
+  "a CA that spells out its curve": [
+    (shop) => {
+      const { privateKey } = generateKeyPairSync("ec", {
+        namedCurve: "P-256",
+        paramEncoding: "explicit",
+      });
+      return shop.below({ key: pem(privateKey) });
+    },
+    /spells out its curve/,
+  ],
+  "a CA with a malformed extendedKeyUsage": [
+    (shop) => {
+      const issuer = { subject: "issuer", by: shop.root, key: pem(ecKey()) };
+      const { cert, key } = shop.member([], { by: shop.authority(issuer) });
+      const twin = shop.authority({ ...issuer, extensions: [...CA, "2.5.29.37=DER:0500"] });
+      return { cert: cert + twin.cert, key, ca: shop.root.cert };
+    },
+    /has a malformed extension/,
+  ],
   "a signature with SHA-1": [
     (shop) => shop.member([ODD], { options: ["-sha1"] }),
     /reissue it with .*SHA-256/,

@@ -1,5 +1,5 @@
 /** For `follow check`: whether members can go on with the certificates of the cluster at --endpoints. */
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
@@ -11,8 +11,9 @@ import {
   openSslReason,
   parseCertificates,
 } from "../../../src/x509/chain.ts";
+import { findNameError } from "../../../src/x509/hosts.ts";
+import { leafOf } from "../../../src/x509/shown.ts";
 import { portOf } from "../../config/flag-reader.ts";
-import { findNameError } from "../../tls/admission.ts";
 import { shakeHands } from "../../tls/handshake.ts";
 import { hasWeakKey, tryHandshake } from "../../tls/trial.ts";
 
@@ -72,7 +73,8 @@ async function checkPeer(
 }
 
 function judge(socket: TLSSocket, host: string, trusted: readonly X509Certificate[]): Outcome {
-  const leaf = new X509Certificate(socket.getPeerCertificate().raw);
+  const leaf = leafOf(socket);
+  if (leaf === null) return notChecked("no certificate was shown");
   if (hasWeakKey(leaf))
     return { result: "rejected", reason: `the certificate ${findKeyError(leaf)}` };
   const rejection = findRejection(socket, trusted, "server");

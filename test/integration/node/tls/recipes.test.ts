@@ -1,6 +1,6 @@
 /** Certificates from common recipes, at each end of each kind of connection. `test/conformance` gives the same ones to etcd. */
 import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, connect } from "node:net";
 import { get } from "node:https";
@@ -13,8 +13,9 @@ import { join } from "node:path";
 import { Client, Metadata, status } from "@grpc/grpc-js";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { peerConnector } from "../../../../node/peer/dialer.ts";
-import { openTls } from "../../../../node/tls/open.ts";
+import { openTls, requirePeerCertificates } from "../../../../node/tls/open.ts";
 import { readCredentials, type TlsOptions } from "../../../../src/client/tls.ts";
+import type { Members } from "../../../../src/state-machine/members.ts";
 import {
   ACCEPTED,
   type Files,
@@ -132,6 +133,34 @@ describe("a member tries its own certificates", () => {
     await until("the reload", 30_000, () => credentials.reloads === 1);
   });
 
+  it("and starts despite an expired CA, or without clientAuth if it has served", async () => {
+    const start = async (files: Files, clientUrls: readonly string[]): Promise<void> => {
+      install(files);
+      const list = [1n, 2n].map((id) => ({
+        id,
+        peerUrls: [`https://127.0.0.1:${id}`],
+        clientUrls,
+      }));
+      const members = { list: () => list, get: () => list[0] } as unknown as Members;
+      const peer = await scene.opened(scene.peerSettings());
+      requirePeerCertificates(peer, loadConfig([], {}), 1n, () => members);
+    };
+    await start(shop.below({ days: -1 }), []);
+    const forServers = shop.member([], {
+      extensions: ["subjectAltName=IP:127.0.0.1", "extendedKeyUsage=serverAuth"],
+    });
+    await assert.rejects(start(forServers, []), /reissue it with clientAuth/);
+    await start(forServers, ["https://127.0.0.1:3"]);
+  });
+
+  it("but gives up a CA of which an expired twin remains", async () => {
+    const rest = shop.authority({ key: shop.root.key, days: -1 }).cert + scene.pki.trusted;
+    install({ ...shop.member(), ca: rest + shop.root.cert });
+    const credentials = await scene.opened(scene.peerSettings());
+    scene.pki.writeTrusted(rest);
+    await until("the reload", 30_000, () => credentials.reloads === 1);
+  });
+
   it("but gives up a CA that was removed, even its own", async () => {
     const credentials = await scene.opened(scene.peerSettings());
     scene.pki.writeTrusted(shop.root.cert);
@@ -173,6 +202,19 @@ describe("a certificate that only Go's rules accept", () => {
     assert.equal(await libraryError(url, files, "kv.example.org"), null);
   });
 
+  it("must have the host in its alternative names, without a partial wildcard", async () => {
+    const subject = "kv.example.org";
+    for (const names of [[], ["subjectAltName=DNS:k*.example.org"]]) {
+      const files = shop.member([], { subject, extensions: [...names, "nsCertType=email"] });
+      install(files);
+      const url = await scene.served(
+        await scene.opened(scene.peerSettings("--peer-skip-client-san-verification")),
+      );
+      assert.notEqual(await libraryError(url, files, subject), null);
+      assert.notEqual(await libraryError(url, { ...files, serverName: [subject] }), null);
+    }
+  });
+
   it("may be for a name that the URL ends with a dot", async () => {
     install(shop.member(["nsCertType=email"]));
     const credentials = await scene.opened(scene.peerSettings());
@@ -210,4 +252,47 @@ describe("a client below a revoked intermediate CA is rejected", () => {
       assert.ok(scene.logged(/serial 1267 is revoked/));
     });
   }
+});
+
+describe("a client that OpenSSL accepts", () => {
+  it("is rejected for a CA on a curve that Node.js cannot describe", async () => {
+    const { privateKey } = generateKeyPairSync("ec", { namedCurve: "brainpoolP256r1" });
+    const files = shop.below({
+      key: privateKey.export({ type: "pkcs8", format: "pem" }).toString(),
+    });
+    scene.pki.writeTrusted(files.ca);
+    assert.equal(
+      await userAt(await scene.served(await scene.opened(scene.clientSettings())), files),
+      null,
+    );
+    await until("the log line", 10_000, () => scene.logged(/key of type brainpoolP256r1: reissue/));
+  });
+
+  it("is rejected if a trusted CA above it is revoked", async () => {
+    const files = shop.member([], {
+      by: shop.authority({ subject: "issuer", by: shop.root, serial: 4711 }),
+    });
+    const [now, later] = [new Date(), new Date(Date.now() + HOUR_MS)];
+    scene.pki.replace("crl", issueRevocationList(scene.pki.authority, [4711n], 1n, now, later));
+    scene.pki.writeTrusted(shop.root.cert + files.ca);
+    const settings = scene.clientSettings(`--client-crl-file=${scene.pki.path("crl")}`);
+    assert.equal(await userAt(await scene.served(await scene.opened(settings)), files), null);
+    assert.ok(scene.logged(/serial 1267 is revoked/));
+  });
+});
+
+// Last, since the limit holds for the whole process.
+describe("after many rejected chains", () => {
+  it("a member reads no more intermediate CAs, and still accepts those that it knows", async () => {
+    const known = shop.below({}, ["nsCertType=email"]);
+    scene.pki.writeTrusted(shop.root.cert);
+    const url = await scene.served(await scene.opened(scene.clientSettings()));
+    assert.equal(await userAt(url, known), "member");
+    const stranger = shop.member([], { by: shop.authority() });
+    const long = { ...stranger, cert: stranger.cert + stranger.ca.repeat(200) };
+    for (let i = 0; i < 40; i++) assert.equal(await userAt(url, long), null);
+    assert.equal(await userAt(url, shop.below({}, ["nsCertType=email"])), null);
+    for (const files of [known, shop.below({}), shop.member(["nsCertType=email"])])
+      assert.equal(await userAt(url, files), "member");
+  });
 });

@@ -1,0 +1,31 @@
+/** Whether a certificate is for a host, by Go's rules. */
+import type { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import { dialHost, withoutLastDot, withoutZone } from "../base/urls.ts";
+
+/** Compares alternative names only, not the common name. A star stands for one label (RFC 6125). */
+const HOST_RULES = {
+  subject: "never",
+  wildcards: true,
+  partialWildcards: false,
+  multiLabelWildcards: false,
+} as const;
+
+/** Of the names in a message. */
+const NAMES_LENGTH_MAX = 300;
+
+export function isFor(certificate: X509Certificate, host: string): boolean {
+  const bare = withoutZone(dialHost(host));
+  const found =
+    isIP(bare) === 0
+      ? certificate.checkHost(withoutLastDot(bare), HOST_RULES)
+      : certificate.checkIP(bare);
+  return found !== undefined;
+}
+
+/** Why a server with this certificate is not `host`; null if it is. */
+export function findNameError(certificate: X509Certificate, host: string): string | null {
+  if (isFor(certificate, host)) return null;
+  const names = certificate.subjectAltName?.slice(0, NAMES_LENGTH_MAX) ?? "no host";
+  return `the certificate is not for ${host}, but for ${names}: reissue it with ${host} in its subjectAltName`;
+}
