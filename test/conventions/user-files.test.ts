@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { readTree, withoutComments } from "./scan.ts";
 
-/** Folders and files that read only what Quorate, its build or the system wrote. */
+/** Folders and files that read only what Quorate, its build, etcd or the system wrote. */
 const OWN_FILES: readonly string[] = [
   "node/boot/boot-disk.ts",
   "node/cli/offline/archived-log.ts",
   "node/collectors/",
   "node/dev/",
   "node/discovery/srv.ts",
+  "node/etcd-database/wal.ts",
   "node/integrity/",
   "node/runtime/",
   "node/storage/",
