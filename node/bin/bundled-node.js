@@ -1,7 +1,8 @@
 // The Node that runs the programs where the installed one is too old. It is no dependency of the package: npm would link it to
 // the application's node_modules/.bin, which comes first on the PATH of all scripts, and restores such a link if it is deleted.
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,8 +16,8 @@ export function isRecent(version) {
   return Number.parseInt(version, 10) >= OLDEST;
 }
 
-/** The path of a recent Node. Fetches one the first time. The message of an error says why there is none. */
-export function bundledNode() {
+/** The path of a recent Node. Fetches one the first time, if it may. The message of an error says why there is none. */
+export function bundledNode(mayFetch = true) {
   const require = createRequire(join(here, "bundled/package.json"));
   const found = require.resolve
     .paths(NAME)
@@ -24,10 +25,12 @@ export function bundledNode() {
     .find((manifest) => existsSync(manifest) && isRecent(require(manifest).version));
   if (found !== undefined) return join(dirname(found), "bin/node");
 
-  const version = require("./package.json").optionalDependencies[NAME];
+  const { optionalDependencies, integrity } = require("./package.json");
+  const version = optionalDependencies[NAME];
   if (version === undefined) throw new Error(`install Node ${OLDEST}`);
+  if (!mayFetch) throw new Error("run `quorate --version` once, which fetches it");
   try {
-    fetchNode(version);
+    fetchNode(version, integrity[NAME]);
   } catch (error) {
     const cause = error.stderr?.trim() || error.message;
     throw new Error(
@@ -37,7 +40,7 @@ export function bundledNode() {
   return join(modules, NAME, "bin/node");
 }
 
-function fetchNode(version) {
+function fetchNode(version, expected) {
   mkdirSync(modules, { recursive: true });
   const work = mkdtempSync(join(modules, ".fetch-"));
   try {
@@ -48,6 +51,12 @@ function fetchNode(version) {
     const flags = ["--prefer-offline", "--loglevel=error", `--pack-destination=${work}`];
     execFileSync("npm", ["pack", `${NAME}@${version}`, ...flags], options);
     const archive = join(work, `${NAME}-${version}.tgz`);
+    // npm compares the archive only with what the registry says, and the application's lock file does not name it.
+    const actual = `sha512-${createHash("sha512").update(readFileSync(archive)).digest("base64")}`;
+    if (actual !== expected)
+      throw new Error(
+        `the registry's ${NAME}@${version} has the checksum ${actual}, not ${expected}`,
+      );
     const files = ["package.json", "LICENSE", "bin/node"].map((file) => `package/${file}`);
     execFileSync("tar", ["-xzf", archive, "-C", work, "--no-same-owner", ...files], options);
     renameSync(join(work, "package"), join(modules, NAME));

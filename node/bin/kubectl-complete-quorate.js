@@ -1,4 +1,5 @@
 #!/usr/bin/env node
 import { launch } from "./launch.js";
 
-await launch("kubectl_complete-quorate", "operator/plugin/completion");
+// A download would freeze the shell without a word, for more than a minute if there is no network.
+await launch("kubectl_complete-quorate", "operator/plugin/completion", { mayFetch: false });

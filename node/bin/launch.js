@@ -17,7 +17,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
  * Runs `folder`/main.ts, or the program `name` that was built from it. A checkout may have both, and uses the sources. Most of a
  * start is spent on finding and compiling hundreds of modules, so the build has few.
  */
-export async function launch(name, folder) {
+export async function launch(name, folder, { mayFetch = true } = {}) {
   const source = join(root, folder, "main.ts");
   const main = existsSync(source) ? source : join(root, "dist/bin", `${name}.js`);
   if (isRecent(process.versions.node)) {
@@ -27,7 +27,7 @@ export async function launch(name, folder) {
   }
   let node;
   try {
-    node = bundledNode();
+    node = bundledNode(mayFetch);
   } catch (error) {
     console.error(
       `${name}: needs Node ${OLDEST} or newer, this is ${process.version}: ${error.message}`,
