@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -28,6 +29,7 @@ const manifest = JSON.parse(readFileSync(join(ROOT, MANIFEST), "utf8")) as {
 };
 
 interface Installation {
+  readonly root: string;
   /** Runs a file of node/bin as if on Node 20. */
   start(file: string): Promise<Finished>;
   /** Makes the package expect the registry's archive. */
@@ -71,6 +73,7 @@ async function install(context: TestContext): Promise<Installation> {
     npm_config_cache: join(root, "cache"),
   };
   return {
+    root,
     start: (file) =>
       run([process.execPath, OLD_NODE, join(root, "node/bin", file)], { env, timeoutMs: 120_000 }),
     pin: () =>
@@ -117,4 +120,15 @@ test("completion waits for no download, and uses the Node that another command h
   deepEqual(quorate.requests, []);
   await quorate.start("kubectl-quorate.js");
   equal((await quorate.start("kubectl-complete-quorate.js")).stdout, "started\n");
+});
+
+test("the install script links Node for the scripts of a checkout, but not in an installed package", async (context) => {
+  const quorate = await install(context);
+  quorate.pin();
+  const link = join(quorate.root, "node_modules/.bin/node");
+  await quorate.start("postinstall.js");
+  deepEqual([quorate.fetched(), existsSync(link)], [[NAME], false]);
+  writeFileSync(join(quorate.root, "node/main.ts"), "");
+  await quorate.start("postinstall.js");
+  equal(await succeed([link]), "started\n");
 });
