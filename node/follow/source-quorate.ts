@@ -98,8 +98,8 @@ export class QuorateSource implements Source {
    */
   async #wasDenied(command: Command, log: FollowedLog): Promise<boolean> {
     await log.drain();
-    const { auth, authoriser } = this.#context.machine;
-    return auth.enabled && authoriser.checkRoot(command) !== null;
+    const { auth, authorizer } = this.#context.machine;
+    return auth.enabled && authorizer.checkRoot(command) !== null;
   }
 }
 

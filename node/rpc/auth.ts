@@ -48,7 +48,7 @@ import {
   proposeInternal,
   type Answer,
 } from "../consensus/propose.ts";
-import type { Unary } from "./authorise.ts";
+import type { Unary } from "./authorize.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { outdated, type Principal } from "./principal.ts";

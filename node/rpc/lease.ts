@@ -146,7 +146,7 @@ class KeepAliveCall implements StreamReceiver {
     const lost = lostIdentity(context, this.#principal);
     if (lost !== null) return lost;
     const current = renewed(context, this.#principal);
-    return context.machine.authoriser.checkKeys(current, { kind: "leaseWrite", id });
+    return context.machine.authorizer.checkKeys(current, { kind: "leaseWrite", id });
   }
 
   /**
@@ -245,7 +245,7 @@ function keysError(
 ): ApiError | null {
   if (principal === null || !context.machine.auth.enabled) return null;
   for (const key of keys) {
-    const error = context.machine.authoriser.checkKeys(principal, {
+    const error = context.machine.authorizer.checkKeys(principal, {
       kind: "range",
       value: rangeRequest({ key }),
     });
@@ -304,7 +304,7 @@ function leasesError(
 ): ApiError | null {
   if (principal === null) return null;
   for (const { id } of listed) {
-    const error = machine.authoriser.checkKeys(principal, { kind: "leaseRead", id });
+    const error = machine.authorizer.checkKeys(principal, { kind: "leaseRead", id });
     if (error !== null) return error;
   }
   return null;

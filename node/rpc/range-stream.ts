@@ -18,7 +18,7 @@ import {
   takeoverError,
   toQuorateError,
 } from "../consensus/propose.ts";
-import { guardUnary, needsGuard } from "./authorise.ts";
+import { guardUnary, needsGuard } from "./authorize.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import type { Principal } from "./principal.ts";
 import { failOutdated, failRevision, recordDuration, toQuery } from "./range.ts";

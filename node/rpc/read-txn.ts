@@ -2,7 +2,7 @@
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { TxnRequest } from "../../src/api/gen/kv.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
-import { isEmptyTxn } from "../../src/state-machine/authorise.ts";
+import { isEmptyTxn } from "../../src/state-machine/authorize.ts";
 import { Executor } from "../../src/state-machine/txn.ts";
 import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
 import type { Timeline } from "../metrics/log-timeline.ts";

@@ -24,7 +24,7 @@ import {
   needsGuard,
   type Open,
   type Unary,
-} from "./authorise.ts";
+} from "./authorize.ts";
 import * as cluster from "./cluster.ts";
 import { downgrade } from "./downgrade.ts";
 import * as election from "./election.ts";

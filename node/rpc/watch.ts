@@ -153,7 +153,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   }
 
   #permissionError(principal: Principal, range: KeyRange): ApiError | null {
-    return this.#context.machine.authoriser.checkKeys(principal, { kind: "watch", value: range });
+    return this.#context.machine.authorizer.checkKeys(principal, { kind: "watch", value: range });
   }
 
   #createError(request: WatchCreateRequest): ApiError | null {

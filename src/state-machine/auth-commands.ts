@@ -6,7 +6,7 @@ import { decodeRole, decodeUser, encodeRole, encodeUser } from "../api/gen/auth.
 import type { Command, CommandKind } from "../api/gen/command.ts";
 import type { RoleCodec } from "../auth/role-record.ts";
 import type { UserCodec } from "../auth/users.ts";
-import { toApiError } from "./authorise.ts";
+import { toApiError } from "./authorize.ts";
 
 /** Encoders return a view that is valid until anything else is encoded, so the store copies it at once. */
 export const AUTH_CODECS: { readonly user: UserCodec; readonly role: RoleCodec } = {

@@ -8,7 +8,7 @@ import type { CommandKind } from "../api/gen/command.ts";
 import type { RequestOp, TxnRequest } from "../api/gen/kv.ts";
 import { ROOT } from "../auth/names.ts";
 import { compareBytes } from "../base/bytes.ts";
-import { Authoriser } from "./authorise.ts";
+import { Authorizer } from "./authorize.ts";
 import type { Origin } from "./command.ts";
 import type { StateMachine } from "./state-machine.ts";
 import { ALWAYS_COMPACTED } from "./txn.ts";
@@ -20,7 +20,7 @@ export interface PortableWrite {
   readonly origin: Origin | null;
 }
 
-type Machine = Pick<StateMachine, "auth" | "authoriser" | "lessor" | "store" | "versions">;
+type Machine = Pick<StateMachine, "auth" | "authorizer" | "lessor" | "store" | "versions">;
 
 /** Whether `write` can be proposed as it is, which nearly all can. `origin` is null while authentication is off. */
 export function isPortable(machine: Machine, write: Write, origin: Origin | null): boolean {
@@ -41,7 +41,7 @@ export function toPortable(
       ? { kind: "txn", value: withoutNegativeRevisions(machine, write.value) }
       : write;
   if (origin === null || !machine.auth.enabled) return { write: portable, origin };
-  const error = machine.authoriser.checkKeys(origin, write);
+  const error = machine.authorizer.checkKeys(origin, write);
   if (error !== null) return { error };
   // All rules permit the user root. The entry keeps its revision of users and roles, so it still fails if they change meanwhile.
   // The keys of a put's lease are not checked again: one that is attached meanwhile counts as attached after this write.
@@ -50,10 +50,10 @@ export function toPortable(
 }
 
 function isPermittedBy36({ auth, lessor }: Machine, write: Write, origin: Origin): boolean {
-  return new Authoriser(auth, lessor, { uses37Rules: false }).checkKeys(origin, write) === null;
+  return new Authorizer(auth, lessor, { uses37Rules: false }).checkKeys(origin, write) === null;
 }
 
-/** Whether the request has a part for which 3.7 needs fewer permissions. See Authoriser. */
+/** Whether the request has a part for which 3.7 needs fewer permissions. See Authorizer. */
 function hasVersionedPermission(request: Write | RequestOp["request"]): boolean {
   switch (request?.kind) {
     case "put":

@@ -31,7 +31,7 @@ import { Store } from "../mvcc/store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 import { Alarms } from "./alarms.ts";
 import { applyAuth, AUTH_CODECS } from "./auth-commands.ts";
-import { Authoriser } from "./authorise.ts";
+import { Authorizer } from "./authorize.ts";
 import { readRequestId, type RequestId } from "./command.ts";
 import { applyRevision, differenceOf, missingLeaseOf } from "./followed-revision.ts";
 import { type ChangePoint, Following } from "./following.ts";
@@ -53,7 +53,7 @@ export class StateMachine {
   readonly alarms: Alarms;
   readonly versions: Versions;
   readonly auth: Auth;
-  readonly authoriser: Authoriser;
+  readonly authorizer: Authorizer;
   readonly following: Following;
   readonly #options: StateMachineOptions;
   readonly #executor: Executor;
@@ -134,7 +134,7 @@ export class StateMachine {
         return uses37Rules();
       },
     };
-    this.authoriser = new Authoriser(auth, lessor, rules);
+    this.authorizer = new Authorizer(auth, lessor, rules);
     this.#executor = new Executor(store, lessor, rules);
   }
 
@@ -267,7 +267,7 @@ export class StateMachine {
   }
 
   #permissionError(command: Command, kind: CommandKind): ApiError | null {
-    return this.auth.enabled && !command.own ? this.authoriser.checkEntry(command, kind) : null;
+    return this.auth.enabled && !command.own ? this.authorizer.checkEntry(command, kind) : null;
   }
 
   /** Applies commands that do not write keys directly. */

@@ -1,7 +1,7 @@
 /** docs/reference/permissions.md: what each RPC needs while authentication is on. */
 import { METHODS } from "../../../src/api/gen/methods.ts";
 import type { AnyMethod } from "../../../src/api/method.ts";
-import { ACCESS, REQUEST_ACCESS } from "../../rpc/authorise.ts";
+import { ACCESS, REQUEST_ACCESS } from "../../rpc/authorize.ts";
 import { code, GENERATED, page, table } from "./markdown.ts";
 
 const INTRODUCTION = `What a call needs while authentication is enabled. [Users and roles](../users-and-roles.md) explains roles and

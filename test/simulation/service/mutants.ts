@@ -52,7 +52,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a write is applied although its permission was revoked meanwhile": {
     file: "src/state-machine/state-machine.ts",
-    find: "? this.authoriser.checkEntry(command, kind) :",
+    find: "? this.authorizer.checkEntry(command, kind) :",
     replace: "? null :",
     claim: "nobody is served without permission",
   },
@@ -63,7 +63,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a reply agrees with the state at its revision",
   },
   "a member without a leader denies permissions": {
-    file: "node/rpc/authorise.ts",
+    file: "node/rpc/authorize.ts",
     find: "fail(call, API_ERRORS.noLeader);",
     replace: "fail(call, found.error);",
     claim: "nobody is refused with permission",

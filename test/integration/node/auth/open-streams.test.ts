@@ -1,7 +1,7 @@
 /** Streams and calls that are open while users, roles or permissions change. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
-import type { Unary } from "../../../../node/rpc/authorise.ts";
+import type { Unary } from "../../../../node/rpc/authorize.ts";
 import * as cluster from "../../../../node/rpc/cluster.ts";
 import * as kv from "../../../../node/rpc/kv.ts";
 import * as lease from "../../../../node/rpc/lease.ts";

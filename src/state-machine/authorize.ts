@@ -45,7 +45,7 @@ export type KeyRequest =
 const FIRST_KEY = Buffer.from([0]);
 
 /** All methods return null if the request is permitted. They may only be used while authentication is enabled. */
-export class Authoriser {
+export class Authorizer {
   readonly #auth: Auth;
   readonly #lessor: Lessor;
   readonly #versions: Pick<Versions, "uses37Rules">;

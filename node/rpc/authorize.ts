@@ -26,7 +26,7 @@ import {
 } from "../../src/api/gen/methods.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
-import { isEmptyTxn, type KeyRequest } from "../../src/state-machine/authorise.ts";
+import { isEmptyTxn, type KeyRequest } from "../../src/state-machine/authorize.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import {
   checkDeleteRange,
@@ -107,7 +107,7 @@ function keys<Request>(
       const request = decode(message);
       const keyRequest = toKeyRequest(request);
       const denied = (principal: Principal): ApiError | null =>
-        context.machine.authoriser.checkKeys(principal, keyRequest);
+        context.machine.authorizer.checkKeys(principal, keyRequest);
       const needsNoUser = keyRequest.kind === "txn" && isEmptyTxn(keyRequest.value);
       return { invalid: validate(request, context), denied, needsNoUser };
     },
@@ -139,8 +139,8 @@ export const ACCESS: ReadonlyMap<string, Access> = new Map<string, Access>([
   [Lease.leaseGrant.path, "user"],
   [
     Lease.leaseRevoke.path,
-    ({ authoriser }, principal, message) =>
-      authoriser.checkKeys(principal, {
+    ({ authorizer }, principal, message) =>
+      authorizer.checkKeys(principal, {
         kind: "leaseWrite",
         id: decodeLeaseRevokeRequest(message).id,
       }),
@@ -156,10 +156,10 @@ export const ACCESS: ReadonlyMap<string, Access> = new Map<string, Access>([
   [Maintenance.status.path, "user"],
   [
     Maintenance.alarm.path,
-    ({ authoriser }, principal, message) =>
+    ({ authorizer }, principal, message) =>
       decodeAlarmRequest(message).action === AlarmAction.get
-        ? authoriser.checkUser(principal)
-        : authoriser.checkRoot(principal),
+        ? authorizer.checkUser(principal)
+        : authorizer.checkRoot(principal),
   ],
   [Maintenance.defragment.path, "root"],
   [Maintenance.hash.path, "root"],
@@ -231,21 +231,21 @@ export const REQUEST_ACCESS: ReadonlyMap<string, string> = new Map([
 ]);
 
 function checkTimeToLive(
-  { authoriser }: StateMachine,
+  { authorizer }: StateMachine,
   principal: Principal,
   message: Uint8Array,
 ): ApiError | null {
   const { id, keys } = decodeLeaseTimeToLiveRequest(message);
   return keys
-    ? authoriser.checkKeys(principal, { kind: "leaseRead", id })
-    : authoriser.checkUser(principal);
+    ? authorizer.checkKeys(principal, { kind: "leaseRead", id })
+    : authorizer.checkUser(principal);
 }
 
 function checkMemberAdd({ machine }: MemberContext, message: Uint8Array): CheckedRequest {
   const { peerUrls } = decodeMemberAddRequest(message);
   return {
     invalid: parsePeerUrls(peerUrls) === null ? API_ERRORS.memberBadUrls : null,
-    denied: (principal) => machine.authoriser.checkRoot(principal),
+    denied: (principal) => machine.authorizer.checkRoot(principal),
   };
 }
 
@@ -255,7 +255,7 @@ function checkUserGet(
   principal: Principal,
   message: Uint8Array,
 ): ApiError | null {
-  const error = machine.authoriser.checkRoot(principal);
+  const error = machine.authorizer.checkRoot(principal);
   return decodeAuthUserGetRequest(message).name === principal.user ? null : error;
 }
 
@@ -265,7 +265,7 @@ function checkRoleGet(
   principal: Principal,
   message: Uint8Array,
 ): ApiError | null {
-  const error = machine.authoriser.checkRoot(principal);
+  const error = machine.authorizer.checkRoot(principal);
   const roles = machine.auth.users.get(principal.user)?.roles ?? [];
   return roles.includes(decodeAuthRoleGetRequest(message).role) ? null : error;
 }
@@ -282,8 +282,8 @@ function permissionError(
   if (typeof access !== "string") return API_ERRORS.permissionDenied;
   if (access === "publicUnlessBadToken") return null;
   return access === "root"
-    ? machine.authoriser.checkRoot(principal)
-    : machine.authoriser.checkUser(principal);
+    ? machine.authorizer.checkRoot(principal)
+    : machine.authorizer.checkUser(principal);
 }
 
 function isUnguarded(path: string): boolean {
