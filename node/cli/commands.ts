@@ -9,7 +9,7 @@ import {
   ENDED_BY_SIGNAL,
   printHelp,
   type RunCommand,
-} from "./command-io.ts";
+} from "./base/command-io.ts";
 import { isCommand } from "./is-command.ts";
 
 interface Command {
@@ -93,7 +93,7 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
 }
 
 async function hintFor(name: string): Promise<string> {
-  const { hint, meantBy, similar } = await import("./hints.ts");
+  const { hint, meantBy, similar } = await import("./base/hints.ts");
   const ofCtl = (await import("./ctl/commands.ts")).firstWords();
   const guess = ofCtl.includes(name)
     ? name

@@ -6,9 +6,9 @@ import {
   startingWith,
 } from "../../src/base/command-completion.ts";
 import { FLAG_SECTIONS } from "../config/flags.ts";
-import type { CommandIo } from "./command-io.ts";
+import type { CommandIo } from "./base/command-io.ts";
 import { commandNames } from "./commands.ts";
-import { SCRIPTS, scriptOf } from "./completion-scripts.ts";
+import { SCRIPTS, scriptOf } from "./base/completion-scripts.ts";
 import { ctlCommands } from "./ctl/commands.ts";
 import type { Flag } from "./ctl/flags.ts";
 import { FORMATS, GLOBAL_FLAGS } from "./ctl/globals.ts";

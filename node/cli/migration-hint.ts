@@ -5,7 +5,7 @@ import type { Config } from "../config/config.ts";
 import { type EtcdCluster, readEtcdCluster } from "../etcd-database/members.ts";
 import { lastRequestIndex } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
-import { commandLine, shellWord } from "./greeting.ts";
+import { commandLine, shellWord } from "./base/greeting.ts";
 
 type Members = Config["initialCluster"];
 

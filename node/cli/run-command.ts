@@ -1,7 +1,7 @@
 /** Runs the process as a command instead of a member. */
 import type { Writable } from "node:stream";
 import { QuorateError } from "../../src/base/errors.ts";
-import { type CommandIo, ENDED_BY_SIGNAL } from "./command-io.ts";
+import { type CommandIo, ENDED_BY_SIGNAL } from "./base/command-io.ts";
 import { runCommand } from "./commands.ts";
 import { endBySignal, type EndSignal, onEndSignal } from "../runtime/end-signals.ts";
 

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { withoutScheme } from "../../src/base/urls.ts";
 import { onEndSignal } from "../runtime/end-signals.ts";
-import { greetingText } from "../cli/greeting.ts";
+import { greetingText } from "../cli/base/greeting.ts";
 import { type DevPki, openDevPki } from "./pki.ts";
 
 const CLIENT_PORT = 2379;

@@ -1,6 +1,6 @@
 /** All commands of `quorate ctl`: finds the one that the arguments name, and writes the help texts. */
 import { helpLine } from "../../../src/base/terminal-text.ts";
-import { hint, meantBy, similar } from "../hints.ts";
+import { hint, meantBy, similar } from "../base/hints.ts";
 import { AUTH_COMMANDS, USER_COMMANDS } from "./auth.ts";
 import { COMPLETION_COMMAND } from "./completion.ts";
 import type { CtlCommand } from "./context.ts";

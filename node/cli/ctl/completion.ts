@@ -1,4 +1,4 @@
-import { SCRIPTS, scriptOf } from "../completion-scripts.ts";
+import { SCRIPTS, scriptOf } from "../base/completion-scripts.ts";
 import type { CtlCommand } from "./context.ts";
 import { badArgs } from "./exit.ts";
 

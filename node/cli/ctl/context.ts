@@ -3,13 +3,13 @@ import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { assert, assertDefined } from "../../../src/base/assert.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { Client } from "../../../src/client/client.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import type { Flag, Flags } from "./flags.ts";
 import { type Format, FORMATS, formatOf, openClient } from "./globals.ts";
 import type * as Messages from "./go-json.ts";
 import { Input } from "./input.ts";
-import { drawTable } from "./table.ts";
+import { drawTable } from "../base/table.ts";
 
 export interface CtlCommand {
   /** Arguments in the synopsis. */

@@ -1,6 +1,6 @@
 /** `quorate ctl` has the commands, arguments, output and exit codes of etcdctl, so that an image needs no second tool. */
 import { ClientError } from "../../../src/client/client.ts";
-import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../command-io.ts";
+import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
 import type { Found } from "./commands.ts";
 import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";

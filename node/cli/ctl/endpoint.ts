@@ -13,7 +13,7 @@ import { CtlError, Exit, messageOf } from "./exit.ts";
 import type { Flag } from "./flags.ts";
 import type { Format } from "./globals.ts";
 import { messageJson, stringJson } from "./go-json.ts";
-import { sizeText } from "../size-text.ts";
+import { sizeText } from "../base/size-text.ts";
 import { durationText, quote } from "./go-text.ts";
 
 const ENDPOINT_FORMATS: readonly Format[] = ["simple", "fields", "json", "table"];

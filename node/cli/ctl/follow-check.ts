@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType, type Client, ClientError, CompactedError } from "../../../src/client/client.ts";
 import { isFreezeId } from "../../../src/api/freeze-alarm.ts";
 import type { StatusResponse } from "../../../src/api/gen/maintenance.ts";
-import { sizeText } from "../size-text.ts";
+import { sizeText } from "../base/size-text.ts";
 import type { Context } from "./context.ts";
 import { Exit } from "./exit.ts";
 import { checkCertificates } from "./follow-certificates.ts";

@@ -5,7 +5,7 @@
 import type { Readable } from "node:stream";
 import { ReadStream } from "node:tty";
 import { LineDecoder } from "../../../src/base/text.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { PasswordEntry } from "./password-entry.ts";
 

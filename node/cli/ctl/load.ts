@@ -3,7 +3,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import { decodeLines } from "../../../src/base/text.ts";
 import { descriptorOf, isPipe, streamUserBytes } from "../../../src/base/user-file.ts";
 import type { Client } from "../../../src/client/client.ts";
-import { type KeyLine, parseKeyLine } from "../key-lines.ts";
+import { type KeyLine, parseKeyLine } from "../base/key-lines.ts";
 import type { Context, CtlCommand } from "./context.ts";
 import { badArgs } from "./exit.ts";
 

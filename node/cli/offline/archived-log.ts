@@ -20,7 +20,7 @@ import {
 import { QuorateError } from "../../../src/base/errors.ts";
 import { timeText } from "../../../src/base/time-text.ts";
 import type { EtcdFacts } from "../../etcd-database/import.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./arguments.ts";
 import { Progress } from "./output.ts";
 

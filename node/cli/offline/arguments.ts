@@ -2,8 +2,8 @@
 import { parseArgs } from "node:util";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { helpLine } from "../../../src/base/terminal-text.ts";
-import { type CommandIo, printHelp } from "../command-io.ts";
-import { similar } from "../hints.ts";
+import { type CommandIo, printHelp } from "../base/command-io.ts";
+import { similar } from "../base/hints.ts";
 
 export interface Option {
   readonly type: "string" | "boolean";

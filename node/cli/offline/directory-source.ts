@@ -16,7 +16,7 @@ import { DataDir, type Identity } from "../../storage/data-dir.ts";
 import { ReadOnlyLog } from "../../storage/read-only-log.ts";
 import { replayWholeLog } from "../../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../storage/unfinished-restore.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import { quietOptions } from "./quiet-options.ts";
 

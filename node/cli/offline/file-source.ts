@@ -9,7 +9,7 @@ import { bumped } from "../../etcd-database/bump.ts";
 import { following } from "../../etcd-database/following.ts";
 import type { EtcdFacts, EtcdReading, ImportedRecord } from "../../etcd-database/import.ts";
 import { thawed } from "../../etcd-database/thaw.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import { Progress } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";

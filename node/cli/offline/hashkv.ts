@@ -2,7 +2,7 @@
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { HistoryHasher, type HistoryHash, keptBelow } from "../../../src/mvcc/hash.ts";
 import { FIRST_REVISION } from "../../../src/mvcc/revision.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import type { EtcdFile } from "../../etcd-database/import.ts";
 import { indexOf } from "../../etcd-database/key-index.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";

@@ -17,7 +17,7 @@ import type { Config } from "../../config/config.ts";
 import { bump as bumpRevision } from "../../etcd-database/bump.ts";
 import { ClusterKey } from "../../etcd-database/layout.ts";
 import { applyEntry } from "../../storage/replay-log.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./arguments.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";

@@ -1,7 +1,7 @@
 /** The history hash of a stopped member, after applying all entries that it knows to be committed. */
 import type { HistoryHash } from "../../../src/mvcc/hash.ts";
 import { replayLog } from "../../storage/replay-log.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { loadConfig } from "../../config/config.ts";
 import { DataDir } from "../../storage/data-dir.ts";
 import { openMember } from "../../boot/open-member.ts";

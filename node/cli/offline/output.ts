@@ -1,8 +1,8 @@
 /** Results on standard output in one of three formats, and progress on standard error. */
 import { columnsOf } from "../../../src/base/terminal-text.ts";
-import { CLEAR_LINE, type CommandIo } from "../command-io.ts";
-import { drawTable } from "../ctl/table.ts";
-import { sizeText } from "../size-text.ts";
+import { CLEAR_LINE, type CommandIo } from "../base/command-io.ts";
+import { drawTable } from "../base/table.ts";
+import { sizeText } from "../base/size-text.ts";
 import { type Arguments, type Option, usageError } from "./arguments.ts";
 
 export type Format = "simple" | "table" | "json";

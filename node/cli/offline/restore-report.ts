@@ -2,7 +2,7 @@
 import { type HostUrl, hostUrl } from "../../../src/base/urls.ts";
 import type { Config } from "../../config/config.ts";
 import { portOf } from "../../config/flag-reader.ts";
-import { commandLine } from "../greeting.ts";
+import { commandLine } from "../base/greeting.ts";
 import type { Arguments } from "./arguments.ts";
 
 export interface Restored {

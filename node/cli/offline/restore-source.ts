@@ -4,7 +4,7 @@ import { FollowSource } from "../../../src/api/gen/command.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import { parseTime } from "../../../src/base/time-text.ts";
 import type { Config } from "../../config/config.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { type Arguments, type Usage, usageError } from "./arguments.ts";
 import type { MemberSource } from "./build-member.ts";
 import { DirectorySource } from "./directory-source.ts";

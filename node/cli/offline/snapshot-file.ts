@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { codeOf, isPipe } from "../../../src/base/user-file.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { readAt, sourceOf } from "../../etcd-database/file-bytes.ts";
 import { EtcdFile } from "../../etcd-database/import.ts";
 import { Progress } from "./output.ts";

@@ -1,7 +1,7 @@
 /** `quorate snapshot restore FILE`: creates the data directory of one member of a new cluster from a snapshot. */
 import { createHash } from "node:crypto";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { loadConfig } from "../../config/config.ts";
 import type { Config } from "../../config/config.ts";
 import { type Bootstrap, bootstrapNew } from "../../boot/bootstrap.ts";

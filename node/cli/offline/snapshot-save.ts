@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { explainDisk } from "../../storage/disk-error.ts";
 import { syncDirectory } from "../../storage/sync-directory.ts";
 import { readArguments, type Usage } from "./arguments.ts";
-import { sizeText } from "../size-text.ts";
+import { sizeText } from "../base/size-text.ts";
 import { FORMAT_OPTIONS, formatOf, printResult, Progress } from "./output.ts";
 import { Remote, REMOTE_OPTIONS } from "./remote.ts";
 

@@ -1,9 +1,9 @@
 /** `quorate snapshot status FILE`: checks a snapshot and prints a summary. */
 import { crc32c } from "../../../src/base/checksum.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { indexOf } from "../../etcd-database/key-index.ts";
 import { readArguments, type Usage } from "./arguments.ts";
-import { sizeText } from "../size-text.ts";
+import { sizeText } from "../base/size-text.ts";
 import { FORMAT_OPTIONS, formatOf, printResult, Progress } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
 

@@ -1,6 +1,6 @@
 /** `quorate snapshot save|status|restore|extract`. */
-import { type CommandIo, printHelp, type RunCommand } from "../command-io.ts";
-import { hint, similar } from "../hints.ts";
+import { type CommandIo, printHelp, type RunCommand } from "../base/command-io.ts";
+import { hint, similar } from "../base/hints.ts";
 import { usageError } from "./arguments.ts";
 
 /** Loaded on demand: only `save` needs the gRPC client. */

@@ -1,4 +1,4 @@
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import {
   CLUSTER_VERSION,
   ETCD_VERSION,

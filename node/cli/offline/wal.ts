@@ -1,12 +1,12 @@
 /** `quorate wal verify --data-dir DIR`: checks the write-ahead log of a stopped member without changing it. */
 import { existsSync } from "node:fs";
 import type { Recovered } from "../../../src/wal/recover.ts";
-import type { CommandIo } from "../command-io.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { DataDir } from "../../storage/data-dir.ts";
 import { takeLock } from "../../boot/open-member.ts";
 import { ReadOnlyDevice, recoverReadOnly } from "../../storage/read-only-log.ts";
 import { type Arguments, readArguments, usageError, type Usage } from "./arguments.ts";
-import { sizeText } from "../size-text.ts";
+import { sizeText } from "../base/size-text.ts";
 import { FORMAT_OPTIONS, formatOf, printResult } from "./output.ts";
 
 export const USAGE: Usage = {

@@ -1,6 +1,6 @@
 /** Runs a command in this process and collects its output. */
 import { PassThrough, Readable } from "node:stream";
-import { type CommandIo } from "../../../../node/cli/command-io.ts";
+import { type CommandIo } from "../../../../node/cli/base/command-io.ts";
 import { runCommand } from "../../../../node/cli/commands.ts";
 
 export interface CommandOutcome {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { SCRIPTS } from "../../../../node/cli/completion-scripts.ts";
+import { SCRIPTS } from "../../../../node/cli/base/completion-scripts.ts";
 import { command } from "./command-io.ts";
 
 /** The words that can follow `line`, whose last word is being typed. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { parseKeyLine, toKeyLine } from "../../../../node/cli/key-lines.ts";
+import { parseKeyLine, toKeyLine } from "../../../../node/cli/base/key-lines.ts";
 
 describe("a key in a line of JSON", () => {
   it("is readable if it is text, and never changes on its way", () => {

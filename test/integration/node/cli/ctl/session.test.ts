@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { ENDED_BY_SIGNAL } from "../../../../../node/cli/command-io.ts";
+import { ENDED_BY_SIGNAL } from "../../../../../node/cli/base/command-io.ts";
 import { Cluster, refusingEndpoint } from "../../../../support/cluster.ts";
 import { command, type CommandOutcome } from "../../../../unit/node/cli/command-io.ts";
 import { QUICK } from "../../../../process/support.ts";

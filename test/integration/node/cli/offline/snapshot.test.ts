@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { ENDED_BY_SIGNAL } from "../../../../../node/cli/command-io.ts";
+import { ENDED_BY_SIGNAL } from "../../../../../node/cli/base/command-io.ts";
 import { DataDir } from "../../../../../node/storage/data-dir.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
 import { command, type CommandOutcome } from "../../../../unit/node/cli/command-io.ts";

@@ -15,8 +15,8 @@ import {
   splitLine,
   unquote,
 } from "../../../../../node/cli/ctl/go-text.ts";
-import { sizeText } from "../../../../../node/cli/size-text.ts";
-import { drawTable } from "../../../../../node/cli/ctl/table.ts";
+import { sizeText } from "../../../../../node/cli/base/size-text.ts";
+import { drawTable } from "../../../../../node/cli/base/table.ts";
 import { parseCompare } from "../../../../../node/cli/ctl/txn.ts";
 
 describe("quote and unquote", () => {

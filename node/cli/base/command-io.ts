@@ -1,5 +1,5 @@
 import type { Readable, Writable } from "node:stream";
-import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
+import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
 
 /** The parts of the process that a command uses. Tests replace them. */
 export interface CommandIo {

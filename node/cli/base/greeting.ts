@@ -1,5 +1,5 @@
 /** Printed on the terminal where members were started: how to connect to them, and how to stop them. */
-import { withoutScheme } from "../../src/base/urls.ts";
+import { withoutScheme } from "../../../src/base/urls.ts";
 
 /** Default endpoints of `quorate ctl`. */
 const DEFAULT_ENDPOINTS: ReadonlySet<string> = new Set(["127.0.0.1:2379", "localhost:2379"]);

@@ -1,5 +1,5 @@
 /** What to try instead of an unknown command. */
-import { editDistance, nearest } from "../config/nearest.ts";
+import { editDistance, nearest } from "../../config/nearest.ts";
 
 /** The commands that users mean by the words of other tools, and of etcdctl's API version 2. */
 const MEANT: readonly (readonly [words: readonly string[], command: string])[] = [

@@ -2,7 +2,7 @@
  * Keys with their values as lines of JSON: `{"key":"/a","value":"x"}`. What is not UTF-8 is in base64, under the names
  * `keyBase64` and `valueBase64`.
  */
-import { QuorateError } from "../../src/base/errors.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
 
 export interface KeyLine {
   readonly key: Buffer;
