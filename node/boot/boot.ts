@@ -206,7 +206,7 @@ export class Boot {
         break;
       default: {
         const isUnderWay = decision.kind === "forceNew" && decision.ticket.nonce === this.#forcing;
-        // An open call cannot be cancelled. After a restart, the process decides by the new file at once.
+        // An open call cannot be canceled. After a restart, the process decides by the new file at once.
         const ends = decision.kind === "fenced" || decision.kind === "forceNew";
         if (ends && !isUnderWay) this.#restart();
       }

@@ -1,11 +1,11 @@
 /** Metrics `quorate_follow_…` of a cluster that follows another one. */
 import { FollowState } from "../../src/api/gen/command.ts";
-import type { Follower } from "../follow/follower.ts";
+import type { SourceReader } from "../follow/source-reader.ts";
 import { DOUBTS } from "../follow/successor-watch.ts";
 import type { Member } from "../member/member.ts";
 import {
   expose,
-  exposeLabelled,
+  exposeLabeled,
   type MetricsRegistry,
   type Sample,
 } from "../metrics/text-format.ts";
@@ -16,8 +16,8 @@ const STATES = [
 ] as const;
 
 export function exposeFollow(registry: MetricsRegistry, member: Member): void {
-  const { follower } = member;
-  exposeLabelled(
+  const { sourceReader } = member;
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_follow_state",
@@ -29,9 +29,9 @@ export function exposeFollow(registry: MetricsRegistry, member: Member): void {
     },
   );
   exposeTakeover(registry, member);
-  const known = (name: string, help: string, read: (from: Follower) => number | null): void =>
-    exposeLabelled(registry, "gauge", `quorate_follow_${name}`, help, [], () => {
-      const value = read(follower);
+  const known = (name: string, help: string, read: (from: SourceReader) => number | null): void =>
+    exposeLabeled(registry, "gauge", `quorate_follow_${name}`, help, [], () => {
+      const value = read(sourceReader);
       return value === null ? [] : [[{}, value]];
     });
   known(
@@ -50,7 +50,7 @@ export function exposeFollow(registry: MetricsRegistry, member: Member): void {
     "On the leader: when the data of both clusters were last found equal.",
     ({ equal }) => (equal === null ? null : equal.unixMs / 1000),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_follow_staleness_seconds",
@@ -66,12 +66,12 @@ export function exposeFollow(registry: MetricsRegistry, member: Member): void {
     "counter",
     "quorate_follow_failures_total",
     "Connections to the followed cluster that have failed.",
-    () => follower.failures,
+    () => sourceReader.failures,
   );
 }
 
 function exposeTakeover(registry: MetricsRegistry, member: Member): void {
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_follow_second_writer",

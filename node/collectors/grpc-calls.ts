@@ -6,7 +6,7 @@ import type { CallStats, MethodStats } from "../metrics/grpc-calls.ts";
 import {
   expose,
   exposeHistograms,
-  exposeLabelled,
+  exposeLabeled,
   type MetricsRegistry,
   type Labels,
   type Sample,
@@ -28,7 +28,7 @@ interface MethodLabels {
 
 export function exposeCalls(registry: MetricsRegistry, { calls, clients }: CallParts): void {
   const methods = Array.from(calls.byPath.values(), toLabels);
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "grpc_server_started_total",
@@ -36,7 +36,7 @@ export function exposeCalls(registry: MetricsRegistry, { calls, clients }: CallP
     METHOD_LABELS,
     () => methods.map(({ own, stats }): Sample => [own, stats.started]),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "grpc_server_handled_total",
@@ -60,7 +60,7 @@ export function exposeCalls(registry: MetricsRegistry, { calls, clients }: CallP
         ),
     );
   }
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "etcd_server_client_requests_total",
@@ -86,7 +86,7 @@ export function exposeCalls(registry: MetricsRegistry, { calls, clients }: CallP
 
 /** A unary call has one message in each direction, and a response only with the status OK. */
 function exposeMessages(registry: MetricsRegistry, methods: readonly MethodLabels[]): void {
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "grpc_server_msg_received_total",
@@ -94,7 +94,7 @@ function exposeMessages(registry: MetricsRegistry, methods: readonly MethodLabel
     METHOD_LABELS,
     () => methods.map(({ own, stats }): Sample => [own, stats.messages?.received ?? stats.started]),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "grpc_server_msg_sent_total",

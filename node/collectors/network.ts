@@ -2,7 +2,7 @@
 import type { MemberId } from "../../src/raft/types.ts";
 import {
   exposeHistograms,
-  exposeLabelled,
+  exposeLabeled,
   type MetricsRegistry,
   type Labels,
   type Sample,
@@ -32,7 +32,7 @@ export function exposeNetwork(registry: MetricsRegistry, { member, received }: N
     labels: LinkLabels,
     read: (link: Link) => number,
   ): void =>
-    exposeLabelled(registry, type, `etcd_network_${name}`, help, labels.names, () =>
+    exposeLabeled(registry, type, `etcd_network_${name}`, help, labels.names, () =>
       member.links.all().map((link): Sample => [labels.valuesFor(link.peer), read(link)]),
     );
   const to: LinkLabels = { names: ["To"], valuesFor: (peer) => ({ To: hex(peer) }) };
@@ -69,7 +69,7 @@ export function exposeNetwork(registry: MetricsRegistry, { member, received }: N
     to,
     (link) => link.failures,
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "etcd_network_peer_received_bytes_total",
@@ -100,7 +100,7 @@ function exposeTransfers(
     help: string,
     read: (transfers: Transfers) => number,
   ): void =>
-    exposeLabelled(registry, type, `etcd_network_snapshot_${verb}_${name}`, help, [label], () =>
+    exposeLabeled(registry, type, `etcd_network_snapshot_${verb}_${name}`, help, [label], () =>
       Array.from(stats.byPeer, ([peer, transfers]): Sample => [
         { [label]: hex(peer) },
         read(transfers),

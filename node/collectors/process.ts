@@ -1,6 +1,6 @@
 /** Metrics `process_…` and `os_fd_…` of the operating system, with the names that all Prometheus client libraries use. */
 import { readdirSync, readFileSync } from "node:fs";
-import { expose, exposeLabelled, type MetricsRegistry } from "../metrics/text-format.ts";
+import { expose, exposeLabeled, type MetricsRegistry } from "../metrics/text-format.ts";
 import { fromProc, limitOf } from "../runtime/process-limits.ts";
 
 const MICROSECONDS = 1e6;
@@ -90,7 +90,7 @@ function exposeScrapes(registry: MetricsRegistry): void {
     "Current number of scrapes being served.",
     () => scrapes.inFlight,
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "promhttp_metric_handler_requests_total",

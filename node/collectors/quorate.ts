@@ -7,7 +7,7 @@ import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import {
   expose,
   exposeHistogram,
-  exposeLabelled,
+  exposeLabeled,
   type MetricsRegistry,
   type Sample,
 } from "../metrics/text-format.ts";
@@ -46,7 +46,7 @@ function exposeBudgets(registry: MetricsRegistry, member: Member): void {
     ["value-cache", config.valueCacheBytes, () => member.machine.store.cacheBytes],
     ["responses", config.responseBudgetBytes, () => member.responses.bytes],
   ];
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_budget_used_bytes",
@@ -54,7 +54,7 @@ function exposeBudgets(registry: MetricsRegistry, member: Member): void {
     ["budget"],
     () => budgets.map(([budget, , used]): Sample => [{ budget }, used()]),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_budget_limit_bytes",
@@ -85,7 +85,7 @@ function exposeMemory(registry: MetricsRegistry, member: Member): void {
 
 function exposeLoop(registry: MetricsRegistry, { member, slow }: QuorateParts): void {
   const { stats } = member;
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_info",
@@ -132,7 +132,7 @@ function exposeLoop(registry: MetricsRegistry, { member, slow }: QuorateParts): 
     "Lines of the log output that were dropped because the output was too slow or full.",
     () => member.logger.dropped,
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "quorate_slow_requests_total",
@@ -161,7 +161,7 @@ function exposeRaft(registry: MetricsRegistry, member: Member): void {
     () => member.machine.members.list().length,
   );
   gauge("learners", "Learners of the cluster.", () => member.machine.membership().learners.length);
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_alarm",
@@ -175,7 +175,7 @@ function exposeRaft(registry: MetricsRegistry, member: Member): void {
         ] as const
       ).map(([alarm, type]): Sample => [{ alarm }, member.machine.alarms.isRaised(type) ? 1 : 0]),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_follower_lag_entries",
@@ -217,7 +217,7 @@ function exposeLog(registry: MetricsRegistry, member: Member): void {
     () => (member.wal.full || member.dataDir.space.isFull ? 1 : 0),
   );
   gauge("log_readers", "Open streams that read the log.", () => member.logReaders.streamCount);
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_log_reader_lag_entries",
@@ -299,7 +299,7 @@ function exposeClients(registry: MetricsRegistry, { clients }: QuorateParts): vo
 }
 
 function exposePeers(registry: MetricsRegistry, member: Member): void {
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_peer_queued_bytes",

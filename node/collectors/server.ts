@@ -4,7 +4,7 @@ import { NO_MEMBER } from "../../src/raft/types.ts";
 import {
   expose,
   exposeHistograms,
-  exposeLabelled,
+  exposeLabeled,
   type MetricsRegistry,
   type Sample,
 } from "../metrics/text-format.ts";
@@ -52,7 +52,7 @@ function exposeLeadership(registry: MetricsRegistry, member: Member): void {
     "The total number of successful learner promotions while this member is leader.",
     () => member.stats.learnerPromotions,
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "etcd_server_learner_promote_failures",
@@ -158,7 +158,7 @@ function exposeApplies(registry: MetricsRegistry, member: Member): void {
 }
 
 function exposeIdentity(registry: MetricsRegistry, member: Member): void {
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "etcd_server_id",
@@ -166,7 +166,7 @@ function exposeIdentity(registry: MetricsRegistry, member: Member): void {
     ["server_id"],
     () => [[{ server_id: member.identity.memberId.toString(16) }, 1]],
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "etcd_server_version",
@@ -174,7 +174,7 @@ function exposeIdentity(registry: MetricsRegistry, member: Member): void {
     ["server_version"],
     () => [[{ server_version: ETCD_VERSION }, 1]],
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "etcd_cluster_version",
@@ -188,7 +188,7 @@ function exposeIdentity(registry: MetricsRegistry, member: Member): void {
 }
 
 function exposeBuild(registry: MetricsRegistry, member: Member): void {
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "etcd_server_go_version",
@@ -201,7 +201,7 @@ function exposeBuild(registry: MetricsRegistry, member: Member): void {
     ["AllBeta", "BETA"],
     ...Array.from(GATES, ([name, { stage }]): [string, string] => [name, stage.toUpperCase()]),
   ]);
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "etcd_server_feature_enabled",
@@ -213,7 +213,7 @@ function exposeBuild(registry: MetricsRegistry, member: Member): void {
         enabled ? 1 : 0,
       ]),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "etcd_debugging_server_alarms",
@@ -249,7 +249,7 @@ function exposeHealth(registry: MetricsRegistry, member: Member): void {
     "The total number of failed health checks",
     () => health.failed,
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "etcd_server_healthcheck",
@@ -261,7 +261,7 @@ function exposeHealth(registry: MetricsRegistry, member: Member): void {
         lastOk ? 1 : 0,
       ]),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "counter",
     "etcd_server_healthchecks_total",

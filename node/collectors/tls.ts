@@ -1,11 +1,11 @@
 /** Metrics `quorate_tls_…`. */
-import { exposeLabelled, type MetricsRegistry, type Sample } from "../metrics/text-format.ts";
+import { exposeLabeled, type MetricsRegistry, type Sample } from "../metrics/text-format.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import type { MemberTls } from "../tls/open.ts";
 
 export function exposeTls(registry: MetricsRegistry, { client, peer }: MemberTls): void {
   const both = [client, peer];
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_tls_certificate_expiry_seconds",
@@ -13,7 +13,7 @@ export function exposeTls(registry: MetricsRegistry, { client, peer }: MemberTls
     ["use"],
     () => both.flatMap((side) => expiries(side, Date.now())),
   );
-  exposeLabelled(
+  exposeLabeled(
     registry,
     "gauge",
     "quorate_tls_plaintext_connections",
@@ -22,7 +22,7 @@ export function exposeTls(registry: MetricsRegistry, { client, peer }: MemberTls
     () => both.map((each): Sample => [{ side: each.settings.side }, each.plaintext.open]),
   );
   const counter = (name: string, help: string, read: (credentials: Credentials) => number): void =>
-    exposeLabelled(registry, "counter", name, help, ["side"], () =>
+    exposeLabeled(registry, "counter", name, help, ["side"], () =>
       both.map((each): Sample => [{ side: each.settings.side }, read(each)]),
     );
   counter(

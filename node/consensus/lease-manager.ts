@@ -48,7 +48,7 @@ export class LeaseManager {
    * Called when this member is elected, and when the cluster stops following another one. Until then no lease expires
    * here: the other cluster decides that.
    */
-  onLeading(): void {
+  onLeadershipGained(): void {
     const now = this.#context.clock.now();
     this.#lastTickMs = now;
     this.#confirming = null;
@@ -58,7 +58,7 @@ export class LeaseManager {
   }
 
   /** Called when another member leads, and when the cluster begins to follow another one. */
-  onFollowing(): void {
+  onLeadershipLost(): void {
     this.#confirming = null;
     this.#context.machine.lessor.demote();
   }

@@ -14,7 +14,7 @@ const STREAMS_MAX = 32;
 const STREAM_SILENT_MS = 30_000;
 
 /** The name by which a cluster reads the log of the one that it follows. */
-export function followerName(clusterId: bigint): string {
+export function standbyReaderName(clusterId: bigint): string {
   return `follower-${clusterId.toString(16)}`;
 }
 

@@ -87,7 +87,7 @@ export interface MemberContext {
   readonly machine: StateMachine;
   readonly watch: WatchStore;
   readonly leases: LeaseRenewer;
-  readonly follower: FollowControl;
+  readonly sourceReader: FollowControl;
   readonly successor: SuccessorControl;
   readonly freshness: FreshnessControl;
   readonly peers: PeerCalls;

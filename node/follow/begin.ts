@@ -13,7 +13,7 @@ import {
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Client, LogGoneError } from "../../src/client/client.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
-import { followerName } from "../consensus/log-readers.ts";
+import { standbyReaderName } from "../consensus/log-readers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize, toQuorateError } from "../consensus/propose.ts";
 import { openOther } from "./connection.ts";
@@ -87,7 +87,7 @@ async function assertReadable(
   client: Client,
   { clusterId, index, term }: StoredFollow,
 ): Promise<void> {
-  const reader = followerName(identity.clusterId);
+  const reader = standbyReaderName(identity.clusterId);
   const position = { clusterId, fromIndex: index + 1, previousTerm: term };
   try {
     (await client.log.read({ reader, ...position })).close();

@@ -10,7 +10,7 @@ import { type Deferred, deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Client, ClientError, type LogReader, LogGoneError } from "../../src/client/client.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import { followerName } from "../consensus/log-readers.ts";
+import { standbyReaderName } from "../consensus/log-readers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { repeat, runTogether, unlessAborted } from "./run-together.ts";
 import { type FollowedCommand, type FollowedLog, type Source, SourceGoneError } from "./source.ts";
@@ -70,7 +70,7 @@ export class QuorateSource implements Source {
     const { clusterId, index, term } = machine.following.record;
     const position = { clusterId, fromIndex: index + 1, previousTerm: term };
     try {
-      const reader = followerName(identity.clusterId);
+      const reader = standbyReaderName(identity.clusterId);
       return await this.#client.log.read({ reader, ...position, signal });
     } catch (error) {
       throw explain(error, index);

@@ -24,7 +24,7 @@ import { isDiskFull } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
 import { SpaceQuota } from "./space-quota.ts";
 import { Freshness } from "../rpc/freshness.ts";
-import { Follower } from "../follow/follower.ts";
+import { SourceReader } from "../follow/source-reader.ts";
 import { SuccessorWatch } from "../follow/successor-watch.ts";
 import { LeaseManager } from "../consensus/lease-manager.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
@@ -40,7 +40,7 @@ import { AttributesPublisher } from "./publish-attributes.ts";
 import { MemberRaftStorage, REPLICATION_LIMITS } from "../consensus/raft-storage.ts";
 import type { RequestIds } from "../consensus/request-ids.ts";
 import { LogRetention } from "./log-retention.ts";
-import { followerName, LogReaders } from "../consensus/log-readers.ts";
+import { standbyReaderName, LogReaders } from "../consensus/log-readers.ts";
 import type { LogTimes } from "../storage/log-times.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { ResponseBudget } from "../consensus/response-budget.ts";
@@ -81,7 +81,7 @@ export class Member implements MemberContext {
   readonly loop: RaftLoop;
   readonly watch: WatchStore;
   readonly leases: LeaseManager;
-  readonly follower: Follower = new Follower(this);
+  readonly sourceReader: SourceReader = new SourceReader(this);
   readonly successor: SuccessorWatch = new SuccessorWatch(this);
   readonly freshness: Freshness = new Freshness(this);
   readonly authenticator: Authenticator;
@@ -199,7 +199,7 @@ export class Member implements MemberContext {
   async stop(): Promise<void> {
     this.#periodicTasks.stop();
     this.integrity.stop();
-    this.follower.stop();
+    this.sourceReader.stop();
     this.successor.stop();
     this.watch.stop();
     this.loop.stop();
@@ -359,24 +359,24 @@ export class Member implements MemberContext {
         this.logger.info({ enabled, authRevision }, "users, roles or permissions changed");
         this.authenticator.openStreams.recheck();
       },
-      onFollowing: () => this.#onSource(),
+      onFollowState: () => this.#onFollowState(),
     });
   }
 
   /** The cluster begins or ends to follow another one, or their data have diverged. */
-  #onSource(): void {
+  #onFollowState(): void {
     const { isActive, record } = this.#machine.following;
     if (!isActive) this.watch.replaceHistory(this.#machine.store); // a promotion raises the revision
-    this.follower.onChange(record);
+    this.sourceReader.onChange(record);
     this.successor.update();
     if (!isActive && record.freezeId !== 0n) {
       // The cluster that was followed may follow this one now, and needs the log from here on.
-      const name = followerName(record.clusterId);
+      const name = standbyReaderName(record.clusterId);
       this.logReaders.begin(name, record.endedIndex, this.clock.now());
     }
     if (!this.isLeader()) return;
-    if (isActive) this.leases.onFollowing();
-    else this.leases.onLeading();
+    if (isActive) this.leases.onLeadershipLost();
+    else this.leases.onLeadershipGained();
   }
 
   #installSnapshot(mark: SnapshotMark): void {
@@ -422,15 +422,15 @@ export class Member implements MemberContext {
       this.logger.warn({ leader: before.leader, term: next.term }, "lost leader");
     }
     if (next.role === "leader" && before.role !== "leader") {
-      this.leases.onLeading();
+      this.leases.onLeadershipGained();
       this.version.tick();
     }
     if (next.role !== "leader" && before.role === "leader") {
-      this.leases.onFollowing();
-      this.#periodicTasks.onFollowing();
+      this.leases.onLeadershipLost();
+      this.#periodicTasks.onLeadershipLost();
     }
     if (next.role !== before.role) {
-      this.follower.update();
+      this.sourceReader.update();
       this.successor.update();
     }
     if (next.leader === NO_MEMBER) return;

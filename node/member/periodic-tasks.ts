@@ -53,7 +53,7 @@ export class PeriodicTasks {
     this.#disk.stop();
   }
 
-  onFollowing(): void {
+  onLeadershipLost(): void {
     this.#autoCompaction.reset();
   }
 

@@ -19,7 +19,7 @@ export interface RequestTimes {
    * request.
    */
   readonly succeeded: Histogram;
-  /** Timed out, cancelled, or rejected before it was proposed. */
+  /** Timed out, canceled, or rejected before it was proposed. */
   readonly failed: Histogram;
 }
 

@@ -95,7 +95,7 @@ export function expose(
 }
 
 /** Adds a gauge or counter with labels. It has as many samples as `read` returns. */
-export function exposeLabelled(
+export function exposeLabeled(
   registry: MetricsRegistry,
   type: "gauge" | "counter",
   name: string,

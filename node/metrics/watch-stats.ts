@@ -8,7 +8,7 @@ export class WatchStats {
   readonly events: Histogram = new Histogram(SEND_SECONDS);
   /** The same durations, divided by the number of events in the response. */
   readonly perEvent: Histogram = new Histogram(SEND_SECONDS);
-  /** Responses that report a created or cancelled watcher. */
+  /** Responses that report a created or canceled watcher. */
   readonly control: Histogram = new Histogram(SEND_SECONDS);
   readonly progress: Histogram = new Histogram(SEND_SECONDS);
   /** Chooses the responses with events that are measured. */

@@ -40,7 +40,7 @@ export function status(context: MemberContext, call: ServerCall): void {
 /** Begins after everything that was committed before the call, such as the end of a switch. */
 export async function statusAsLeader(context: MemberContext): Promise<FollowStatusResponse> {
   await linearize(context);
-  const response = { ...(await context.follower.status()), ...context.successor.report() };
+  const response = { ...(await context.sourceReader.status()), ...context.successor.report() };
   const { alarms, store } = context.machine;
   return { ...response, isFrozen: alarms.isFrozen, header: headerOf(context, store.revision) };
 }
@@ -68,7 +68,7 @@ export async function switchAsLeader(
       `quorate: the source may be frozen for up to ${FREEZE_MS_MAX} ms, not for ${maxFreezeMs}`,
     );
   }
-  const response = await context.follower.switch(maxFreezeMs === 0 ? FREEZE_MS : maxFreezeMs);
+  const response = await context.sourceReader.switch(maxFreezeMs === 0 ? FREEZE_MS : maxFreezeMs);
   return { ...response, header: headerOf(context, context.machine.store.revision) };
 }
 
@@ -85,7 +85,7 @@ export function promote(context: MemberContext, call: ServerCall): void {
 }
 
 export async function promoteAsLeader(context: MemberContext): Promise<FollowPromoteResponse> {
-  const response = await context.follower.promote();
+  const response = await context.sourceReader.promote();
   return { ...response, header: headerOf(context, context.machine.store.revision) };
 }
 
@@ -102,7 +102,7 @@ export function begin(context: MemberContext, call: ServerCall): void {
 }
 
 export async function beginAsLeader(context: MemberContext): Promise<FollowBeginResponse> {
-  await context.follower.begin();
+  await context.sourceReader.begin();
   const { following, store } = context.machine;
   return { header: headerOf(context, store.revision), follow: following.record };
 }

@@ -35,7 +35,7 @@ export class Freshness implements FreshnessControl {
       runOnLeader(
         context,
         "write", // an error tells at once that the other cluster does not answer
-        () => context.follower.catchUp(),
+        () => context.sourceReader.catchUp(),
         (leader) => context.peers.followCatchUp(leader),
       ),
     );

@@ -187,7 +187,7 @@ class LogCall implements StreamReceiver, LogStream {
 
   #assertNotFollowing(): void {
     if (!this.#context.machine.following.isActive) return;
-    const { code, text } = FOLLOW_ERRORS.logOfFollower;
+    const { code, text } = FOLLOW_ERRORS.logOfStandby;
     throw new QuorateError(code, text);
   }
 

@@ -142,7 +142,7 @@ function followMethods(context: MemberContext): (readonly [string, Method])[] {
       Peer.followCatchUp.path,
       unary(encodeFollowCatchUpResponse, () =>
         asLeader(async () => {
-          await context.follower.catchUp();
+          await context.sourceReader.catchUp();
           return {};
         }),
       ),

@@ -55,9 +55,9 @@ const RESTS = {
   Restoring: "the archive's pod is stopped, so that the restore can use its volume",
 } as const;
 
-type Judgement = readonly [status: "True" | "False" | "Unknown", reason: string, message: string];
+type Judgment = readonly [status: "True" | "False" | "Unknown", reason: string, message: string];
 
-function judge(facts: ArchiveFacts): Judgement {
+function judge(facts: ArchiveFacts): Judgment {
   const { report, obstacle, rest } = facts;
   if (obstacle !== null) return ["False", obstacle.reason, obstacle.message];
   if (rest !== null) return ["Unknown", rest, RESTS[rest]];
@@ -71,7 +71,7 @@ function judge(facts: ArchiveFacts): Judgement {
   );
 }
 
-function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgement | null {
+function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null {
   const to = report.known ? report.value.restorableTo : (before?.restorableTo ?? null);
   const why = report.known ? (report.value.problem?.message ?? "") : report.why;
   const because = why === "" ? "" : `: ${why}`;
@@ -86,7 +86,7 @@ function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgement | null
 }
 
 /** A gap is no fault any more once later changes can be restored. */
-function judgeGaps({ report }: ArchiveFacts): Judgement | null {
+function judgeGaps({ report }: ArchiveFacts): Judgment | null {
   const last = report.known ? report.value.gaps.at(-1) : undefined;
   if (!report.known || last === undefined) return null;
   const { restorableTo } = report.value;
@@ -104,7 +104,7 @@ function judgeProof({
   proofFailure,
   since,
   before,
-}: ArchiveFacts): Judgement | null {
+}: ArchiveFacts): Judgment | null {
   const periodMs = proofPeriodMs(spec);
   if (periodMs === null) return null;
   if (proofFailure !== null)

@@ -100,7 +100,7 @@ function decide(
   });
 }
 
-/** The time that the backup was scheduled for. If a user created the backup and labelled it, its creation time. */
+/** The time that the backup was scheduled for. If a user created the backup and labeled it, its creation time. */
 function scheduledAt({ metadata }: QuorateBackup): number {
   return Date.parse(metadata.annotations?.[SCHEDULED_AT] ?? metadata.creationTimestamp ?? "");
 }

@@ -43,7 +43,7 @@ function trimmed({ apiVersion, kind, metadata }: KubeObject): KubeObject {
   return { apiVersion, kind, metadata };
 }
 
-function labelled(resource: Resource): Source {
+function labeled(resource: Resource): Source {
   return {
     resource,
     labelSelector: CLUSTER_LABEL,
@@ -66,7 +66,7 @@ export function clusterController(restores: BackupPorts): ControllerDefinition {
       { resource: QUORATE_CLUSTER, keysOf: ownKey },
       { resource: QUORATE_TASK, keysOf: keyOfClusterRef },
       { resource: QUORATE_BACKUP, keysOf: keyOfClusterRef },
-      ...OWNED.map(labelled),
+      ...OWNED.map(labeled),
     ],
     build: ({ api, config, logger, recorder, gauges, time, version }) => {
       const admins = new MemberAdminPool();

@@ -1,6 +1,6 @@
 /** Renders docs/reference/kubernetes.md: the custom resources and the permissions that the chart grants. */
 import { emitReference, escape, introduction } from "../api/generate/emit-reference.ts";
-import { RESOURCE_SCHEMAS } from "../api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../api/schema/catalog.ts";
 import {
   CLUSTER_RULES,
   EDIT_RULES,

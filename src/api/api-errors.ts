@@ -94,7 +94,7 @@ export type ApiErrorName =
   | "downgradeInProcess"
   | "noInflightDowngrade"
   | "canceled"
-  | "requestCancelled"
+  | "requestCanceled"
   | "contextCanceled"
   | "deadlineExceeded"
   | "electionNoLeader"
@@ -200,8 +200,8 @@ export const API_ERRORS: Readonly<Record<ApiErrorName, ApiError>> = {
 
   /** From etcd's client library. Servers send `contextCanceled`. */
   canceled: etcdError("cancelled", "request canceled"),
-  /** The server itself cancelled the proposal. */
-  requestCancelled: etcdError("unknown", "request cancelled"),
+  /** The server itself canceled the proposal. */
+  requestCanceled: etcdError("unknown", "request cancelled"),
   contextCanceled: plainError("cancelled", "context canceled"),
   deadlineExceeded: plainError("deadlineExceeded", "context deadline exceeded"),
 

@@ -18,7 +18,7 @@ export type FollowErrorName =
   | "gap"
   | "diverged"
   | "downgrade"
-  | "logOfFollower"
+  | "logOfStandby"
   | "unreachable"
   | "stale"
   | "begun"
@@ -66,7 +66,7 @@ export const FOLLOW_ERRORS: Readonly<Record<FollowErrorName, ApiError>> = {
   /** For a linearizable read that began before the entry with which the cluster began to follow another one. */
   begun: quorateError("unavailable", "this cluster has begun to follow another one: try again"),
   /** For readers of the log. */
-  logOfFollower: quorateError(
+  logOfStandby: quorateError(
     precondition,
     "this cluster follows another one: read the log of that one",
   ),

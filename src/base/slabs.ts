@@ -9,7 +9,7 @@ export class SlabAllocator {
     this.#slabBytes = slabBytes;
   }
 
-  /** Returns uninitialised bytes. */
+  /** Returns uninitialized bytes. */
   take(size: number): Buffer {
     const max = this.#slabBytes;
     if (size > max >> 3) return Buffer.allocUnsafeSlow(size);

@@ -309,7 +309,7 @@ function failureOf(error: ServiceError | null): Failure {
   return { code, text, sent };
 }
 
-/** Returns whether the error comes from a live member, as far as that can be recognised. */
+/** Returns whether the error comes from a live member, as far as that can be recognized. */
 function isFromServer(error: ServiceError): boolean {
   switch (statusOf(error)) {
     case status.UNAVAILABLE:

@@ -45,7 +45,7 @@ const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.enable_retries": 0,
 };
 
-export interface Cancellable {
+export interface Cancelable {
   cancel(): void;
 }
 
@@ -63,9 +63,9 @@ export class Endpoint {
   #waiting = 0;
   /** Why the last connection attempt failed; empty if none did. */
   #connectError = "";
-  #dialling: Promise<void> | null = null;
+  #dialing: Promise<void> | null = null;
   #probing: Promise<boolean> | null = null;
-  readonly #streams = new Set<Cancellable>();
+  readonly #streams = new Set<Cancelable>();
   #healthTimer: NodeJS.Timeout | null = null;
 
   constructor(name: string, settings: EndpointSettings) {
@@ -122,8 +122,8 @@ export class Endpoint {
   /** Resolves when the endpoint is connected, or when `until` resolves. Never rejects. */
   async ready(until: Promise<unknown>): Promise<void> {
     this.#waiting++;
-    this.#dialling ??= this.#dial().finally(() => (this.#dialling = null));
-    await Promise.race([this.#dialling, until]);
+    this.#dialing ??= this.#dial().finally(() => (this.#dialing = null));
+    await Promise.race([this.#dialing, until]);
     this.#waiting--;
   }
 
@@ -134,7 +134,7 @@ export class Endpoint {
   }
 
   /** Adds a stream, which is canceled if the member hangs. Returns a function that removes it. */
-  monitor(stream: Cancellable): () => void {
+  monitor(stream: Cancelable): () => void {
     this.#streams.add(stream);
     this.#healthTimer ??= setInterval(
       () => void this.#checkSilence(),

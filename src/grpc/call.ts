@@ -26,7 +26,7 @@ export interface CallHost {
    * Counts `bytes` more memory for this stream, or fewer if negative. Returns false, and counts nothing, if that is too much.
    */
   hold(stream: Stream, bytes: number): boolean;
-  /** Counts handlers that still run although the client has cancelled their call. */
+  /** Counts handlers that still run although the client has canceled their call. */
   onAbandoned(delta: 1 | -1): void;
 }
 
@@ -58,7 +58,7 @@ export class Call
   #request: Buffer | null = null;
   #handled = false;
   /**
-   * The client cancelled, or the deadline passed, while the handler was running. The connection counts the call until it
+   * The client canceled, or the deadline passed, while the handler was running. The connection counts the call until it
    * returns.
    */
   #abandoned = false;

@@ -38,7 +38,7 @@ export interface MessageCounts {
 export interface ServerCall {
   /** `/package.Service/Method`. */
   readonly path: string;
-  /** Whether the call was answered or cancelled, has passed its deadline, or has lost its connection. */
+  /** Whether the call was answered or canceled, has passed its deadline, or has lost its connection. */
   readonly ended: boolean;
   /** First value of a header, by lower-case name; undefined if absent. `-bin` values are still base64. */
   header(name: string): string | undefined;

@@ -255,7 +255,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     if (this.#abandoned >= this.engine.limits.abusiveFramesPerSecondMax) {
       throw new ConnectionError(
         ErrorCode.enhanceYourCalm,
-        "too many cancelled calls are still running",
+        "too many canceled calls are still running",
       );
     }
     const max = Math.min(this.engine.limits.concurrentStreamsMax, CONNECTION_STREAMS_MAX);

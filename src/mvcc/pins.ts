@@ -13,7 +13,7 @@ export interface Position {
 export class Pin implements Position {
   readonly main: number;
   readonly sub: number;
-  /** The neighbours in the list of all pins. */
+  /** The neighbors in the list of all pins. */
   previous: Pin | null = null;
   next: Pin | null = null;
   readonly #pins: Pins;

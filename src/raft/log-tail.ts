@@ -12,7 +12,7 @@ const ENTRY_COST_BYTES = 160;
 /** Fills the slots of evicted entries, so that their data can be garbage-collected before the slots are removed. */
 const EVICTED: Entry = makeEntry(NO_TERM, NO_INDEX, EntryKind.normal, new Uint8Array(0));
 
-/** Slots of evicted entries are removed once there are this many and they are half of the array: amortised O(1) an entry. */
+/** Slots of evicted entries are removed once there are this many and they are half of the array: amortized O(1) an entry. */
 const SLOTS_CUT_MIN = 1024;
 
 export class LogTail {

@@ -46,7 +46,7 @@ export interface StateMachineEvents {
   /** Called when users, roles or permissions have changed. */
   onAuth(): void;
   /** Called when this cluster begins or ends to follow another one, or their data diverge. The revision may be raised. */
-  onFollowing(): void;
+  onFollowState(): void;
   /** Called after each entry with a command. */
   onApplied(kind: CommandKind["kind"], succeeded: boolean): void;
 }

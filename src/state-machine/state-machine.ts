@@ -339,7 +339,7 @@ export class StateMachine {
   #follow(change: FollowChange): Reply {
     const error = this.following.change(change, this.#changePoint(0), this.alarms);
     if (error !== null) return this.#error(error);
-    this.#events?.onFollowing();
+    this.#events?.onFollowState();
     return this.#done();
   }
 
@@ -347,7 +347,7 @@ export class StateMachine {
     const error = this.following.promote(this.#changePoint(bump), this.alarms);
     if (error !== null) return this.#error(error);
     this.store.raise(bump);
-    this.#events?.onFollowing();
+    this.#events?.onFollowState();
     return this.#done();
   }
 
@@ -432,7 +432,7 @@ export class StateMachine {
     const difference = yield* differenceOf(followed, this.store);
     if (difference !== null) {
       this.following.diverge(difference);
-      this.#events?.onFollowing();
+      this.#events?.onFollowState();
       return this.#error(FOLLOW_ERRORS.diverged);
     }
     if (followed.revision !== 0) {

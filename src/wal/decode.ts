@@ -147,7 +147,7 @@ class EntryCursor {
   }
 }
 
-/** Summarises a verified batch for `LogMap`. */
+/** Summarizes a verified batch for `LogMap`. */
 export function readSummary(bytes: Uint8Array, head: ParsedHeader): BatchSummary {
   const runs: TermRun[] = [];
   const cursor = new EntryCursor(bytes, head);

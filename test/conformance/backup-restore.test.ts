@@ -121,7 +121,7 @@ describe("transfer restore", { timeout: 600_000 }, () => {
     }
   });
 
-  it("a watch from before the restore is cancelled as compacted, because the revision was raised", async () => {
+  it("a watch from before the restore is canceled as compacted, because the revision was raised", async () => {
     const { revision } = await world.backUp("raised");
     const restored = await world.prepare();
     try {

@@ -8,7 +8,7 @@ import {
   installManifest,
   templateArguments,
 } from "../../operator/deploy/install-manifest.ts";
-import { RESOURCE_SCHEMAS } from "../../operator/api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../../operator/api/schema/catalog.ts";
 import { ROOT } from "../conventions/scan.ts";
 import { refusalsOf } from "../support/openshift.ts";
 import { CHART, type Rendered, helm, objectsOf, render, renderRelease } from "./support/helm.ts";

@@ -74,7 +74,7 @@ describe("etcdctl", () => {
 });
 
 describe("etcdctl downgrade", () => {
-  sameAsEtcd("versions are read and refused alike, and nothing is cancelled alike", [
+  sameAsEtcd("versions are read and refused alike, and nothing is canceled alike", [
     ...VERSIONS.map((version) => `downgrade validate ${version}`),
     "downgrade validate $older -w json",
     "downgrade enable $oldest",

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { describe, it } from "node:test";
 import { TcpProxy } from "../process/client/support.ts";
 import { Cluster } from "../support/cluster.ts";
-import { clientOf, startFollower, switchTo } from "../support/following.ts";
+import { clientOf, startStandby, switchTo } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { PatientClient } from "./support/deployments.ts";
 import { ControlPlane, TOKEN } from "./support/kubernetes.ts";
@@ -45,13 +45,13 @@ describe("a kube-apiserver", { timeout: 300_000 }, () => {
   it("goes on in the new cluster, and watches of its clients continue", async (context) => {
     const etcd = await Cluster.start({ product: "etcd", members: 1 });
     const address = await TcpProxy.open(etcd.member(0).endpoint);
-    let [plane, follower, to, watch] = [null, null, null, null];
+    let [plane, standby, to, watch] = [null, null, null, null];
     const from = clientOf(etcd);
     let keep = true;
     try {
       plane = await ControlPlane.start([`http://${address.endpoint}`], { controllers: false });
-      follower = await startFollower(etcd, { members: 3 });
-      to = clientOf(follower);
+      standby = await startStandby(etcd, { members: 3 });
+      to = clientOf(standby);
       const client = new PatientClient(plane);
       const { body } = await client.do([200], "GET", MAPS);
       watch = new MapWatch(plane, body.metadata.resourceVersion);
@@ -61,7 +61,7 @@ describe("a kube-apiserver", { timeout: 300_000 }, () => {
       for (const name of wanted.slice(0, 20)) await create(name);
       await to.kv.range("x");
       const switching = switchTo(to).then(({ refusedMs }) => {
-        address.moveTo(follower.member(0).endpoint);
+        address.moveTo(standby.member(0).endpoint);
         return refusedMs;
       });
       for (const name of wanted.slice(20)) await create(name);
@@ -78,7 +78,7 @@ describe("a kube-apiserver", { timeout: 300_000 }, () => {
       await plane?.stop({ keep });
       for (const each of [from, to]) each?.close();
       address.close();
-      await follower?.stop({ keep });
+      await standby?.stop({ keep });
       await etcd.stop({ keep });
     }
   });

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Cluster } from "../support/cluster.ts";
-import { clientOf, followStatus, startFollower, switchTo } from "../support/following.ts";
+import { clientOf, followStatus, startStandby, switchTo } from "../support/following.ts";
 import { tool, until } from "../support/tools.ts";
 import { succeed } from "./support/migration.ts";
 import { MovingWriters } from "./support/moving-writers.ts";
@@ -20,7 +20,7 @@ describe("a million keys of an etcd", () => {
   it("are followed and taken over while clients write, who are refused for at most two seconds", async (context) => {
     const etcd = await Cluster.start({ product: "etcd", members: 1, flags: [QUOTA] });
     await using from = clientOf(etcd);
-    let follower = null;
+    let standby = null;
     try {
       const words = `--endpoints=${etcd.endpoints} --clients=200 --conns=10 put --sequential-keys --key-size=16 --val-size=256`;
       const size = [`--key-space-size=${KEYS}`, `--total=${KEYS}`];
@@ -29,8 +29,8 @@ describe("a million keys of an etcd", () => {
       const clusters = [from];
       writers = new MovingWriters(clusters, WRITERS, EVERY_MS);
       const began = performance.now();
-      follower = await startFollower(etcd, { members: 3, flags: [QUOTA] });
-      await using to = clientOf(follower);
+      standby = await startStandby(etcd, { members: 3, flags: [QUOTA] });
+      await using to = clientOf(standby);
       clusters.push(to);
       await until("both have equal data", 900_000, async () => {
         const status = await followStatus(to).catch(() => null); // the machine is busy
@@ -55,7 +55,7 @@ describe("a million keys of an etcd", () => {
       context.diagnostic(figures);
       assert.ok(refusedMs <= REFUSED_MS_MAX, figures);
     } finally {
-      await follower?.stop();
+      await standby?.stop();
       await etcd.stop();
     }
   });

@@ -16,7 +16,7 @@ import {
   awaitEqual,
   clientOf,
   followStatus,
-  startFollower,
+  startStandby,
   switchTo,
 } from "../support/following.ts";
 import { until } from "../support/tools.ts";
@@ -38,7 +38,7 @@ async function withEtcd(members, body) {
   };
   try {
     const [etcd, from] = add(await Cluster.start({ product: "etcd", members }));
-    await body({ etcd, from, follow: async (options) => add(await startFollower(etcd, options)) });
+    await body({ etcd, from, follow: async (options) => add(await startStandby(etcd, options)) });
     keep = false;
   } finally {
     for (const client of clients) client.close();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Cluster } from "../support/cluster.ts";
 import { b64, differences, GatewaySession, type GatewayStep } from "./support/gateway.ts";
-import { Normaliser } from "./support/normalise.ts";
+import { Normalizer } from "./support/normalize.ts";
 import { withTwins } from "./support/twins.ts";
 
 function sameAsEtcd(
@@ -237,7 +237,7 @@ function webSockets({ clientUrl }: { readonly clientUrl: string }): {
   readonly said: string[];
   readonly open: (path: string) => Promise<WebSocket & { next: () => Promise<string> }>;
 } {
-  const normaliser = new Normaliser([]);
+  const normalizer = new Normalizer([]);
   const said: string[] = [];
   const open = async (path: string): Promise<WebSocket & { next: () => Promise<string> }> => {
     const socket = new WebSocket(clientUrl.replace("http", "ws") + path);
@@ -260,7 +260,7 @@ function webSockets({ clientUrl }: { readonly clientUrl: string }): {
     const next = async (): Promise<string> => {
       while (queue.length === 0 && !closed) await new Promise<void>((resolve) => (wake = resolve));
       const text = queue.shift() ?? "(closed)";
-      said.push(normaliser.text(text.replaceAll(/(?<=[,:]) (?=["{[])/g, "")));
+      said.push(normalizer.text(text.replaceAll(/(?<=[,:]) (?=["{[])/g, "")));
       return text;
     };
     return Object.assign(socket, { next });

@@ -131,7 +131,7 @@ describe("the commands of the manual", { timeout: 1_200_000 }, () => {
       // On a busy machine a command may need longer than the five seconds that it has by default.
       ETCDCTL_COMMAND_TIMEOUT: "60s",
       ETCDCTL_DIAL_TIMEOUT: "60s",
-      // Without colours and moving cursors.
+      // Without colors and moving cursors.
       TERM: "dumb",
       // `quorate` without npx is the program that docs/running.md installs.
       PATH: [join(home, "quorate-try/node_modules/.bin"), ...own, dirname(tool("etcdctl"))].join(

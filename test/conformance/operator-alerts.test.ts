@@ -283,9 +283,9 @@ describe("the alerts for backups", () => {
   const rules = readRules(OPERATOR_ALERTS_FILE);
 
   /** Prometheus keeps the namespace of the pod, and renames that of the metric. With `honor_labels` it keeps the metric's. */
-  const scraped = (labels: Labels, honoured: boolean): Labels => {
+  const scraped = (labels: Labels, honored: boolean): Labels => {
     const { namespace = "", ...rest } = labels;
-    const own = honoured ? { namespace } : { exported_namespace: namespace };
+    const own = honored ? { namespace } : { exported_namespace: namespace };
     return { ...operator(0), ...own, ...rest };
   };
 
@@ -297,10 +297,10 @@ describe("the alerts for backups", () => {
         exp_labels: { ...rule.labels, ...labels },
         exp_annotations: rule.annotations,
       };
-      const tests = [false, true].map((honoured): RuleTest => ({
+      const tests = [false, true].map((honored): RuleTest => ({
         interval: "1m",
         input_series: series.map(([name, own, values]) => ({
-          series: `${name}${selector(scraped(own, honoured))}`,
+          series: `${name}${selector(scraped(own, honored))}`,
           values,
         })),
         alert_rule_test: [{ eval_time: at, alertname: alert, exp_alerts: [expected] }],

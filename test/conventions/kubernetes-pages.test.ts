@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parse } from "yaml";
-import { RESOURCE_SCHEMAS } from "../../operator/api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../../operator/api/schema/catalog.ts";
 import type { Node } from "../../operator/api/schema/node.ts";
 import { ROTATE_ANNOTATION } from "../../operator/cluster/plan/ca-rotation.ts";
 import { RETRY_ANNOTATION } from "../../operator/cluster/plan/rollout-rollback.ts";

@@ -152,3 +152,17 @@ export function missingScripts({ path, text }: SourceFile, scripts: readonly str
     .filter((command) => !scripts.includes(command.replace(/^npm (run )?/, "")))
     .map((command) => `${path} says "${command}", which is no script`);
 }
+
+const BRITISH =
+  /(cancel|label|model|dial|signal|travel)l(ed|ing|able)|(normal|initial|serial|summar|recogn|optim|organ|capital|amort)is(e|ing|ation)|(behavi|col|fav|hon|neighb)our|catalogue|judgement|licence|centre\b/i;
+/** gRPC's status code, in code that uses it by name, and the messages of etcd and grpc-js. */
+const GIVEN_SPELLING = /[."/|]cancelled|cancelled[":]|CANCELLED|"Cancelled/g;
+
+/** The spelling is American, as in etcd and Kubernetes. */
+export function americanSpelling({ path, text }: SourceFile): string[] {
+  if (EXAMPLES.test(path)) return [];
+  return text.split("\n").flatMap((line, at) => {
+    const word = BRITISH.exec(line.replaceAll(GIVEN_SPELLING, ""))?.[0];
+    return word === undefined ? [] : [`${path}:${at + 1} has the British spelling "${word}"`];
+  });
+}

@@ -62,6 +62,10 @@ describe("the sources", () => {
     assert.deepEqual([...CODE, ...PROSE, ...OTHER].flatMap(rules.noPrivatePath), []);
   });
 
+  it("the spelling is American", () => {
+    assert.deepEqual([...CODE, ...PROSE].flatMap(rules.americanSpelling), []);
+  });
+
   it("every file of the product is imported or started", () => {
     assert.deepEqual(rules.deadFiles(CODE, entryPoints()), []);
   });
@@ -133,6 +137,11 @@ describe("the rules", () => {
     breaks(rules.noPrivatePath, `const a = "/${"ro"}ot/x";`);
     breaks(rules.noPrivatePath, `see /${"ho"}me/ann/quorate`);
     keeps(rules.noPrivatePath, "/var/lib/quorate and $HOME/.cache and test/work/space");
+  });
+
+  it("British spelling is found, but not in gRPC's status code", () => {
+    breaks(rules.americanSpelling, "const isCancelled = true;");
+    keeps(rules.americanSpelling, 'const isCanceled = code === "cancelled";');
   });
 
   it("a file that only its unit test imports is dead", () => {

@@ -41,7 +41,7 @@ export class Watcher {
     this.#onChange = onChange;
   }
 
-  /** Opens a new stream, after cancelling the current one. */
+  /** Opens a new stream, after canceling the current one. */
   open(): void {
     if (this.#isClosed) return;
     this.#call?.cancel();

@@ -1,4 +1,4 @@
-/** The archive of a modelled cluster: its pod follows the spec, and the status of the cluster says what can be restored. */
+/** The archive of a modeled cluster: its pod follows the spec, and the status of the cluster says what can be restored. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Condition, QuorateClusterSpec } from "../../operator/api/gen/types.ts";

@@ -1,4 +1,4 @@
-/** An external CA that signs certificates for the modelled cluster. */
+/** An external CA that signs certificates for the modeled cluster. */
 import { SECRET } from "../../operator/kube/resources.ts";
 import type { Secret } from "../../operator/cluster/model/kube-types.ts";
 import { CertificateAuthority } from "../../src/x509/authority.ts";

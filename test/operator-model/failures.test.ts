@@ -62,7 +62,7 @@ async function operating(
   }
 }
 
-/** The controllers of a cluster and of its archive, with modelled members. */
+/** The controllers of a cluster and of its archive, with modeled members. */
 function controllersOf(sandbox: Sandbox): ControllerDefinition[] {
   const reconciler = sandbox.reconciler();
   return [

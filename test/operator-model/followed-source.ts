@@ -1,5 +1,5 @@
 /**
- * A cluster elsewhere that the modelled one follows: where a restore Job copies its data from, and what the leader reads then.
+ * A cluster elsewhere that the modeled one follows: where a restore Job copies its data from, and what the leader reads then.
  * Each write is a revision.
  */
 import { durationMs } from "../../operator/api/duration.ts";
@@ -18,9 +18,9 @@ export class FollowedSource {
   isAway = false;
   /** How many of the first writes it has forgotten. */
   compacted = 0;
-  /** Whether it has taken over from the modelled cluster. */
+  /** Whether it has taken over from the modeled cluster. */
   hasTakenOver = false;
-  /** Whether it takes writes although the modelled cluster has taken over. */
+  /** Whether it takes writes although the modeled cluster has taken over. */
   isRival = false;
   /** An address at which something else answers. */
   wrongEndpoint: string | null = null;
@@ -55,7 +55,7 @@ export class FollowedSource {
     this.begin(clusterId);
   }
 
-  /** The follower takes writes from now on. */
+  /** The standby takes writes from now on. */
   end(clusterId: string): void {
     this.#upToDateAt.delete(clusterId);
   }
@@ -80,7 +80,7 @@ export class FollowedSource {
     };
   }
 
-  /** Linearizable reads at a follower ask this cluster. */
+  /** Linearizable reads at a standby ask this cluster. */
   assertReadable({ clusterId }: Lineage): void {
     if (this.isAway && this.#upToDateAt.has(clusterId))
       throw new ConsensusError("the followed cluster does not answer");

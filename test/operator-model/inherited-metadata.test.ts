@@ -1,4 +1,4 @@
-/** `spec.inheritedMetadata` and the metadata of volume claims, on every object of a modelled cluster. */
+/** `spec.inheritedMetadata` and the metadata of volume claims, on every object of a modeled cluster. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { KubeObject } from "../../operator/kube/api.ts";

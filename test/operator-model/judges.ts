@@ -1,5 +1,5 @@
 /**
- * Checks the invariants of operator/DESIGN.md against the modelled cluster's real state, not against what the operator observed.
+ * Checks the invariants of operator/DESIGN.md against the modeled cluster's real state, not against what the operator observed.
  * Each violation is a sentence.
  */
 import type { BootFile } from "../../src/api/boot.ts";

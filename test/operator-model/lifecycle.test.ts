@@ -1,4 +1,4 @@
-/** The cluster controller on a modelled Kubernetes: what changes of the spec do, and in which order. */
+/** The cluster controller on a modeled Kubernetes: what changes of the spec do, and in which order. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Action } from "../../operator/cluster/model/action.ts";

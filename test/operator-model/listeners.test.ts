@@ -1,4 +1,4 @@
-/** Services and certificate names for clients from outside, on a modelled cluster. */
+/** Services and certificate names for clients from outside, on a modeled cluster. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { describe, it } from "node:test";

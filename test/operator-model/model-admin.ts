@@ -1,5 +1,5 @@
 /**
- * The operator's client for members, answered by the modelled members. The hook can delay a call, fail it, or lose its response.
+ * The operator's client for members, answered by the modeled members. The hook can delay a call, fail it, or lose its response.
  */
 import type { BootReport } from "../../src/api/boot.ts";
 import type {

@@ -1,4 +1,4 @@
-/** Single operations on a modelled cluster that is up to date: the steps, the result, and what is rejected. */
+/** Single operations on a modeled cluster that is up to date: the steps, the result, and what is rejected. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { JOB, PERSISTENT_VOLUME_CLAIM, POD, STATEFUL_SET } from "../../operator/kube/resources.ts";

@@ -196,7 +196,7 @@ describe("a restore in place", () => {
     });
   });
 
-  it("is cancelled if its task is deleted during the check", async () => {
+  it("is canceled if its task is deleted during the check", async () => {
     await settled(77, async (sandbox) => {
       shelve(sandbox);
       const pods = podUids(sandbox);

@@ -1,4 +1,4 @@
-/** A modelled Kubernetes cluster with the real controller in it. */
+/** A modeled Kubernetes cluster with the real controller in it. */
 import { Registry } from "prom-client";
 import { Prng } from "../../src/base/prng.ts";
 import {

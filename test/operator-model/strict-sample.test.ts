@@ -30,7 +30,7 @@ interface Pod {
 }
 
 const TEAM = "example.org/team";
-const LABELLED: readonly Resource[] = [POD, JOB, STATEFUL_SET, SERVICE, PERSISTENT_VOLUME_CLAIM];
+const LABELED: readonly Resource[] = [POD, JOB, STATEFUL_SET, SERVICE, PERSISTENT_VOLUME_CLAIM];
 
 function hasKey(key: string, object: object | undefined): boolean {
   return object !== undefined && key in object;
@@ -51,7 +51,7 @@ function podFlaws({ metadata, spec }: Pod): string[] {
 /** The pods of Jobs are judged by their template: the model's have only their volumes. */
 function flawsOf({ plural }: Resource, object: KubeObject): string[] {
   const { metadata, spec } = object as KubeObject & { readonly spec?: object };
-  if (spec === undefined || !LABELLED.some((each) => each.plural === plural)) return [];
+  if (spec === undefined || !LABELED.some((each) => each.plural === plural)) return [];
   if (metadata.ownerReferences?.some(({ kind }) => kind === JOB.kind) === true) return [];
   if (plural === POD.plural) return podFlaws(object as unknown as Pod);
   const flaws = hasKey(TEAM, metadata.labels) ? [] : ["no team"];
@@ -108,6 +108,6 @@ it("the sample for strict policies gives everything that is created labels, limi
     await sandbox.time.run(10);
     await operating;
   }
-  for (const { kind } of LABELLED) assert.ok(kinds.has(kind), kind);
+  for (const { kind } of LABELED) assert.ok(kinds.has(kind), kind);
   assert.deepEqual(flaws, []);
 });

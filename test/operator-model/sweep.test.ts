@@ -1,4 +1,4 @@
-/** The controllers' real code on a modelled cluster, killed before and after its awaits, in many randomized runs. */
+/** The controllers' real code on a modeled cluster, killed before and after its awaits, in many randomized runs. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { sweep } from "./sweep.ts";

@@ -1,4 +1,4 @@
-/** Backups that are VolumeSnapshots, and new clusters from them. No CSI driver is involved: the storage is modelled. */
+/** Backups that are VolumeSnapshots, and new clusters from them. No CSI driver is involved: the storage is modeled. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {

@@ -1,5 +1,5 @@
 /**
- * A modelled Kubernetes cluster with members: kubelets, volumes and a simplified Raft. The members' decisions about boot tickets
+ * A modeled Kubernetes cluster with members: kubelets, volumes and a simplified Raft. The members' decisions about boot tickets
  * are the real ones (`node/boot/decide.ts`), and the API server is the fake one.
  */
 import type { BootFile, BootReport } from "../../src/api/boot.ts";

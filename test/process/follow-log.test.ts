@@ -5,35 +5,35 @@ import { FollowState } from "../../src/api/gen/command.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
-import { awaitEqual, clientOf, followStatus, startFollower } from "../support/following.ts";
+import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, QUICK } from "./support.ts";
 
 /** Starts two clusters, of which the second follows the first. */
 async function withBoth({ members, sourceFlags = [], meanwhile = async () => {} }, body) {
-  const [sources, followers] = members;
+  const [sourceMembers, standbyMembers] = members;
   const flags = [...QUICK, ...sourceFlags];
-  const source = await Cluster.start({ product: "quorate", members: sources, flags });
+  const source = await Cluster.start({ product: "quorate", members: sourceMembers, flags });
   const from = clientOf(source);
-  let follower = null;
+  let standby = null;
   let to = null;
   let keep = true;
   try {
     await from.kv.put("first", "before");
-    follower = await startFollower(source, {
-      members: followers,
+    standby = await startStandby(source, {
+      members: standbyMembers,
       kind: "quorate",
       flags: QUICK,
       meanwhile: () => meanwhile(from),
     });
-    to = clientOf(follower);
-    await body({ source, follower, from, to });
+    to = clientOf(standby);
+    await body({ source, standby, from, to });
     keep = false;
   } finally {
     from.close();
     to?.close();
     await source.stop({ keep });
-    await follower?.stop({ keep });
+    await standby?.stop({ keep });
   }
 }
 
@@ -58,7 +58,7 @@ describe("a cluster that follows the log of another one", { timeout: 300_000 }, 
       assert.deepEqual(await to.auth.users(), ["rita"]);
       assert.deepEqual(await to.leases.list(), [72n]);
       await assert.rejects(to.kv.put("k", "v"), { message: FOLLOW_ERRORS.following.text });
-      await assert.rejects(to.log.read(), { message: FOLLOW_ERRORS.logOfFollower.text });
+      await assert.rejects(to.log.read(), { message: FOLLOW_ERRORS.logOfStandby.text });
 
       const { revision } = await to.call(Follow.switch, { maxFreezeMs: 0 }, "write");
       await assert.rejects(from.kv.put("k", "late"), {
@@ -70,14 +70,14 @@ describe("a cluster that follows the log of another one", { timeout: 300_000 }, 
   });
 
   it("misses and repeats nothing while leaders of both are killed", async () => {
-    await withBoth({ members: [3, 3] }, async ({ source, follower, from, to }) => {
+    await withBoth({ members: [3, 3] }, async ({ source, standby, from, to }) => {
       let written = 0;
       let stopped = false;
       const writing = (async () => {
         for (; !stopped; written++)
           await from.kv.put(`k${written % 50}`, `${written}`).catch(() => {});
       })();
-      for (const cluster of [follower, source]) {
+      for (const cluster of [standby, source]) {
         const leader = await awaitLeader(cluster);
         await leader.stop("SIGKILL");
         const before = written;

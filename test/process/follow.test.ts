@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 import { FollowState } from "../../src/api/gen/command.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
-import { awaitEqual, clientOf, followStatus, startFollower } from "../support/following.ts";
+import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { QUICK } from "./support.ts";
@@ -16,27 +16,27 @@ import { QUICK } from "./support.ts";
 async function withBoth(members, body) {
   const source = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
   const from = clientOf(source);
-  let follower = null;
+  let standby = null;
   let to = null;
   let keep = true;
   try {
     const lease = await from.leases.grant(1_000, { id: 71n });
     await from.kv.put("leased", "before", { lease: lease.id });
-    follower = await startFollower(source, { members, flags: QUICK });
-    to = clientOf(follower);
-    await body({ source, follower, from, to });
+    standby = await startStandby(source, { members, flags: QUICK });
+    to = clientOf(standby);
+    await body({ source, standby, from, to });
     keep = false;
   } finally {
     from.close();
     to?.close();
     await source.stop({ keep });
-    await follower?.stop({ keep });
+    await standby?.stop({ keep });
   }
 }
 
 describe("a cluster that follows another one", { timeout: 300_000 }, () => {
   it("has its keys and leases, takes no writes, and takes them once it was switched to", async () => {
-    await withBoth(1, async ({ follower, from, to }) => {
+    await withBoth(1, async ({ standby, from, to }) => {
       await from.leases.grant(2_000, { id: 72n });
       await from.leases.grant(3_000, { id: 73n });
       for (let at = 0; at < 300; at++) await from.kv.put(`k${at % 70}`, `${at}`, { lease: 72n });
@@ -50,7 +50,7 @@ describe("a cluster that follows another one", { timeout: 300_000 }, () => {
       assert.equal(sourceRevision, (await from.kv.range("k")).revision);
 
       const ctl = async (...args) =>
-        await command(["ctl", `--endpoints=${follower.endpoints}`, "follow", ...args]);
+        await command(["ctl", `--endpoints=${standby.endpoints}`, "follow", ...args]);
       assert.match((await ctl("status")).stdout, /^Follows the etcd cluster \w+, behind by 0 rev/);
       assert.match((await ctl("promote")).stderr, /add --acknowledge-data-loss/);
       const { revision } = await from.kv.range("k");
@@ -74,14 +74,14 @@ describe("a cluster that follows another one", { timeout: 300_000 }, () => {
   });
 
   it("goes on after the leader was killed, and tells that it cannot reach the other one", async () => {
-    await withBoth(3, async ({ source, follower, from, to }) => {
+    await withBoth(3, async ({ source, standby, from, to }) => {
       let written = 0;
       let stopped = false;
       const writing = (async () => {
         for (; !stopped; written++) await from.kv.put(`k${written % 50}`, `${written}`);
       })();
       const leader = await to.maintenance.leader();
-      const member = follower.members.find(({ clientUrl }) => clientUrl === leader);
+      const member = standby.members.find(({ clientUrl }) => clientUrl === leader);
       await member.stop("SIGKILL");
       const before = written;
       await until("writes went on", 60_000, () => written > before + 200);
@@ -101,10 +101,10 @@ describe("a cluster that follows another one", { timeout: 300_000 }, () => {
   });
 
   it("has snapshots like any other: restored, they take writes", async () => {
-    await withBoth(1, async ({ follower, from, to }) => {
+    await withBoth(1, async ({ standby, from, to }) => {
       await from.kv.put("k", "v");
       await awaitEqual(from, to);
-      const restored = await startFollower(follower, { kind: null, flags: QUICK });
+      const restored = await startStandby(standby, { kind: null, flags: QUICK });
       try {
         await using client = clientOf(restored);
         await awaitEqual(to, client);

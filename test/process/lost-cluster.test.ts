@@ -9,7 +9,7 @@ import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { Cluster } from "../support/cluster.ts";
-import { clientOf, followStatus, startFollower } from "../support/following.ts";
+import { clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { QUICK } from "./support.ts";
 
@@ -53,7 +53,7 @@ describe("a cluster that is lost", { timeout: 120_000 + LOSSES * 60_000 }, () =>
     let lostMsMax = 0;
     try {
       for (let round = 0; round < LOSSES; round++) {
-        const standby = await startFollower(current, { kind: "quorate", flags: QUICK });
+        const standby = await startStandby(current, { kind: "quorate", flags: QUICK });
         const [from, to] = [current, standby].map(clientOf);
         const lost = current;
         current = standby;

@@ -14,7 +14,7 @@ import {
   clientOf,
   followFlag,
   followStatus,
-  startFollower,
+  startStandby,
   switchTo,
 } from "../support/following.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
@@ -95,7 +95,7 @@ describe("two standbys of one cluster", { timeout: 300_000 }, () => {
       await using stack = new AsyncDisposableStack();
       const [east, from] = own(stack, await Cluster.start(ONE));
       await from.kv.put("k", "old");
-      const start = async () => own(stack, await startFollower(east, { kind, flags: QUICK }));
+      const start = async () => own(stack, await startStandby(east, { kind, flags: QUICK }));
       const standbys = await Promise.all([start(), start()]);
       const clients = standbys.map(([, client]) => client);
       for (const client of clients) await awaitEqual(from, client);
@@ -137,7 +137,7 @@ describe("a standby", { timeout: 300_000 }, () => {
       for (const name of ["root", "ann"]) await addRootUser(from, name);
       const flags = [...QUICK, ...rootFlags(east)];
       const meanwhile = () => from.auth.enable();
-      const [west] = own(stack, await startFollower(east, { kind: "quorate", flags, meanwhile }));
+      const [west] = own(stack, await startStandby(east, { kind: "quorate", flags, meanwhile }));
       const [root, ann] = ["root", "ann"].map((name) => asUser(stack, east, name, "secret"));
       for (const client of [root, ann]) await client.kv.put("k", "logged in");
       // The alarm passes the check before its proposal, since the revocation is not applied yet.
@@ -164,7 +164,7 @@ describe("a standby", { timeout: 300_000 }, () => {
       await stack.use(clientOf(full)).call(Maintenance.alarm, NOSPACE, "write");
       for (let entry = 0; entry < 10; entry++) await from.maintenance.alarms();
       const cluster = await Cluster.prepare({ ...ONE, flags: [...QUICK, followFlag(east)] });
-      const [west, to] = own(stack, await startFollower(full, { kind: "quorate", cluster }));
+      const [west, to] = own(stack, await startStandby(full, { kind: "quorate", cluster }));
       const comparisons = () =>
         readFileSync(west.member(0).logFile, "utf8").split("has the data of the followed").length -
         1;
@@ -185,7 +185,7 @@ describe("a standby", { timeout: 300_000 }, () => {
     await from.kv.put("k", "deleted");
     const { revision } = await from.kv.delete("k");
     await from.kv.compact(revision, { physical: true });
-    const [, to] = own(stack, await startFollower(east, { kind: "quorate", flags: QUICK }));
+    const [, to] = own(stack, await startStandby(east, { kind: "quorate", flags: QUICK }));
     assert.equal((await switchTo(to, /behind|given up|cannot be read/)).revision, revision);
   });
 
@@ -193,7 +193,7 @@ describe("a standby", { timeout: 300_000 }, () => {
     await using stack = new AsyncDisposableStack();
     const [east, from] = own(stack, await Cluster.start(ONE));
     await from.kv.put("k", "both");
-    const [west, to] = own(stack, await startFollower(east, { flags: QUICK }));
+    const [west, to] = own(stack, await startStandby(east, { flags: QUICK }));
     const record = async () => (await followStatus(to)).follow;
     await until("a switch was given up", WAIT_MS, async () => {
       await assert.rejects(to.call(Follow.switch, { maxFreezeMs: 1 }, "write"));
@@ -229,7 +229,7 @@ describe("a promotion", { timeout: 300_000 }, () => {
     await from.kv.put("k", "both");
     const options = { kind: "quorate", flags: [...QUICK, ...rootFlags(east)] };
     const meanwhile = () => from.auth.enable();
-    const [west] = own(stack, await startFollower(east, { ...options, meanwhile }));
+    const [west] = own(stack, await startStandby(east, { ...options, meanwhile }));
     const [old, to] = [east, west].map((cluster) => asUser(stack, cluster, "root", "secret"));
     await awaitEqual(old, to);
     await west.member(0).stop("SIGKILL");

@@ -8,7 +8,7 @@ import { rangeRequest } from "../../src/api/gen/kv.ts";
 import { KV } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
-import { clientOf, startFollower } from "../support/following.ts";
+import { clientOf, startStandby } from "../support/following.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { signalTo } from "./client/support.ts";
@@ -40,7 +40,7 @@ describe("read replicas", { timeout: 300_000 }, () => {
     from = clientOf(source);
     await from.kv.put("k", "first");
     const flags = [...QUICK, "--follow-max-staleness=3s"];
-    replicas = await startFollower(source, { members: 2, kind: "quorate", flags });
+    replicas = await startStandby(source, { members: 2, kind: "quorate", flags });
     readers = replicas.members.map(({ clientUrl }) => new Client({ endpoints: [clientUrl] }));
   });
   after(async () => {
@@ -139,7 +139,7 @@ describe("read replicas", { timeout: 300_000 }, () => {
     assert.ok(two > PUTS * VALUE.length, `${two} bytes`);
     for (const client of readers) client.close();
     await replicas.stop();
-    replicas = await startFollower(source, { members: 7, kind: "quorate", flags: QUICK });
+    replicas = await startStandby(source, { members: 7, kind: "quorate", flags: QUICK });
     readers = replicas.members.map(({ clientUrl }) => new Client({ endpoints: [clientUrl] }));
     const seven = await cost();
     assert.ok(seven < 1.1 * two, `${seven} bytes instead of ${two}`);

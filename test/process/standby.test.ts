@@ -13,7 +13,7 @@ import {
   clientOf,
   followFlag,
   followStatus,
-  startFollower,
+  startStandby,
   switchTo,
 } from "../support/following.ts";
 import { until } from "../support/tools.ts";
@@ -36,7 +36,7 @@ async function withBoth(body) {
     for (const member of first.members) first.restart(member);
     await first.awaitHealthy();
     await clients[0].kv.put("before", "the standby");
-    await startFollower(first, { kind: "quorate", cluster: second });
+    await startStandby(first, { kind: "quorate", cluster: second });
     await awaitFollowing(clients[1]);
     await body(clients, first);
     keep = false;

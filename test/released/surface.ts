@@ -85,7 +85,7 @@ const ROUTES = [
   "POST /v3beta/kv/range",
 ];
 
-/** Strings in the code that consist of capitalised words without blanks, and annotations. */
+/** Strings in the code that consist of capitalized words without blanks, and annotations. */
 const WORD = /"([A-Z][a-z]+(?:[A-Z][a-zA-Z]*)*|quorate\.io\/[a-z-]+)"/g;
 
 export async function surface(): Promise<Surface> {

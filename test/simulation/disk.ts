@@ -153,7 +153,7 @@ export interface SnapshotSource {
   snapshot(): SnapshotMark | null;
 }
 
-/** Random behaviour of one disk. */
+/** Random behavior of one disk. */
 export interface DiskBehavior {
   /** Duration of the next write in milliseconds. */
   writeDelay(): number;

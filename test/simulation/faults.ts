@@ -136,7 +136,7 @@ export class Faults {
         sever(ids.slice(1, 1 + half), ids.slice(1 + half));
         return;
       case "ring":
-        // Each member reaches only its two neighbours.
+        // Each member reaches only its two neighbors.
         for (let at = 0; at < ids.length; at++) {
           const far = ids.filter((_, other) => {
             const distance = Math.abs(at - other);

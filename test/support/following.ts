@@ -8,7 +8,7 @@ import { command } from "../unit/node/cli/command-io.ts";
 import { Cluster } from "./cluster.ts";
 import { until } from "./tools.ts";
 
-export interface FollowerOptions {
+export interface StandbyOptions {
   readonly members?: number;
   /** What the source is taken for: a Quorate can be followed as an etcd, too. Null for a cluster that does not follow it. */
   readonly kind?: "etcd" | "quorate" | null;
@@ -20,17 +20,17 @@ export interface FollowerOptions {
 }
 
 /** Starts a cluster from a snapshot of `source`, which it follows. */
-export async function startFollower(
+export async function startStandby(
   source: Cluster,
-  { members = 1, kind = "etcd", flags = [], cluster, meanwhile }: FollowerOptions = {},
+  { members = 1, kind = "etcd", flags = [], cluster, meanwhile }: StandbyOptions = {},
 ): Promise<Cluster> {
   const options = { members, flags: [followFlag(source), ...flags] };
-  const follower = cluster ?? (await Cluster.prepare({ product: "quorate", ...options }));
+  const standby = cluster ?? (await Cluster.prepare({ product: "quorate", ...options }));
   try {
-    const file = join(follower.folder, "snapshot.db");
+    const file = join(standby.folder, "snapshot.db");
     await succeeds("snapshot", "save", file, `--endpoints=${source.member(0).endpoint}`);
     await meanwhile?.();
-    for (const member of follower.members) {
+    for (const member of standby.members) {
       await succeeds(
         "snapshot",
         "restore",
@@ -38,15 +38,15 @@ export async function startFollower(
         ...(kind === null ? [] : [`--follow=${kind}`]),
         `--data-dir=${member.dataDir}`,
         `--name=${member.name}`,
-        `--initial-cluster=${follower.initialCluster}`,
+        `--initial-cluster=${standby.initialCluster}`,
         `--initial-advertise-peer-urls=${member.peerUrl}`,
       );
     }
-    for (const member of follower.members) follower.restart(member);
-    await follower.awaitHealthy();
-    return follower;
+    for (const member of standby.members) standby.restart(member);
+    await standby.awaitHealthy();
+    return standby;
   } catch (thrown) {
-    await follower.stop({ keep: true });
+    await standby.stop({ keep: true });
     throw thrown;
   }
 }
@@ -92,25 +92,25 @@ export async function switchTo(
 }
 
 /**
- * Waits until the follower has the newest revision of the source, where nothing may be written meanwhile. Compares their data.
+ * Waits until the standby has the newest revision of the source, where nothing may be written meanwhile. Compares their data.
  */
 export async function awaitEqual(
   source: Client,
-  follower: Client,
+  standby: Client,
   withinMs = 60_000,
 ): Promise<void> {
   const { revision } = await source.kv.range("x");
   let seen = 0;
-  await until(`the follower has revision ${revision}`, withinMs, async () => {
-    seen = (await follower.kv.range("x")).revision;
+  await until(`the standby has revision ${revision}`, withinMs, async () => {
+    seen = (await standby.kv.range("x")).revision;
     return seen >= revision;
   });
   assert.equal(seen, revision);
   const [there, here] = await Promise.all(
-    [source, follower].map((client) => client.maintenance.hashKv({ revision })),
+    [source, standby].map((client) => client.maintenance.hashKv({ revision })),
   );
   if (there?.compactRevision === here?.compactRevision) assert.equal(here?.hash, there?.hash);
-  assert.deepEqual(await rowsOf(follower), await rowsOf(source));
+  assert.deepEqual(await rowsOf(standby), await rowsOf(source));
 }
 
 /** All rows with everything that a client can see of them. */

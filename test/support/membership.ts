@@ -1,4 +1,4 @@
-/** Membership changes of the modelled state machines. The product has its own in `src/state-machine/members.ts`. */
+/** Membership changes of the modeled state machines. The product has its own in `src/state-machine/members.ts`. */
 import type { MemberId, Membership, MembershipChange } from "../../src/raft/types.ts";
 
 /** The membership after a change; the same object if the change is rejected. Every member must decide alike. */

@@ -8,7 +8,7 @@ export function sizeText(bytes: number): string {
   return `${value < 10 ? value.toFixed(1) : halfEven(value)} ${UNITS[power] ?? ""}`;
 }
 
-/** Go's `%.0f`: halves are rounded to the even neighbour. */
+/** Go's `%.0f`: halves are rounded to the even neighbor. */
 function halfEven(value: number): number {
   const rounded = Math.round(value);
   return value % 1 === 0.5 && rounded % 2 === 1 ? rounded - 1 : rounded;

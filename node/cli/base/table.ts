@@ -27,12 +27,12 @@ function draw({ head, body }: Table): string {
       .join("");
   const rows = lines(body, (cell, width) => cell.padStart(width));
   const content = body.length === 0 ? "" : rule(["├", "┼", "┤"]) + rows;
-  return `${rule(["┌", "┬", "┐"])}${lines(head, centre)}${content}${rule(["└", "┴", "┘"])}`;
+  return `${rule(["┌", "┬", "┐"])}${lines(head, center)}${content}${rule(["└", "┴", "┘"])}`;
 }
 
 type Ends = readonly [left: string, between: string, right: string];
 
-function centre(text: string, width: number): string {
+function center(text: string, width: number): string {
   const left = Math.floor((width - text.length) / 2);
   return text.padStart(text.length + left).padEnd(width);
 }

@@ -41,8 +41,8 @@ const KNOWN: ReadonlySet<string> = new Set(
 /** The message for the user: etcd's errors as they are, other errors of a server with their gRPC status. */
 export function messageOf(thrown: unknown): string {
   if (!(thrown instanceof Error)) return String(thrown);
-  const isCancelled = thrown instanceof ClientError && thrown.code === "cancelled";
-  if (isCancelled && thrown.cause instanceof Error) {
+  const isCanceled = thrown instanceof ClientError && thrown.code === "cancelled";
+  if (isCanceled && thrown.cause instanceof Error) {
     const isTimeout = thrown.cause.name === "TimeoutError";
     return isTimeout ? "context deadline exceeded" : "context canceled";
   }

@@ -1,5 +1,5 @@
 /** The text of all generated files, by path from the repository's root. */
-import { RESOURCE_SCHEMAS } from "../schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../schema/catalog.ts";
 import { emitCrd } from "./emit-crd.ts";
 import { emitTypes } from "./emit-types.ts";
 

@@ -36,7 +36,7 @@ export function metadataOf(
   };
 }
 
-/** An object of this cluster, with the digest by which `differs` recognises a change. */
+/** An object of this cluster, with the digest by which `differs` recognizes a change. */
 export function owned(
   cluster: QuorateCluster,
   resource: Resource,

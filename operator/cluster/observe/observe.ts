@@ -91,7 +91,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const { name, namespace = "" } = cluster.metadata;
   const names = clusterNames(name);
   const at = (object: string): { namespace: string; name: string } => ({ namespace, name: object });
-  const labelled = { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` };
+  const labeled = { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` };
   // Boot files are read before the journal, so that they are never newer than it: a write from this journal cannot restore a
   // revoked ticket.
   const bootMap = await kube.get<ConfigMap>(CONFIG_MAP, at(names.boot));
@@ -99,7 +99,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const stored = readJournal(journalMap, cluster);
   const { journal } = stored;
   const statefulSet = await kube.get<StatefulSet>(STATEFUL_SET, at(names.statefulSet));
-  const pods = await kube.list<Pod>(POD, labelled);
+  const pods = await kube.list<Pod>(POD, labeled);
   const claims = await kube.list<Claim>(PERSISTENT_VOLUME_CLAIM, { namespace });
   const spec = journal?.document.adopted.spec ?? specOf(cluster);
   const secrets = await readAll<Secret>(kube, SECRET, namespace, secretNames(name, spec));
@@ -120,7 +120,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const served = await servedKinds(kube, optional);
   const [members, owned, nodes, backups, tasks] = await Promise.all([
     askMembers(admin, access.members),
-    readOwned(kube, labelled, served, statefulSet),
+    readOwned(kube, labeled, served, statefulSet),
     readNodes(kube, [...ownPods.values()]),
     readBackups(kube, namespace, name),
     readTasks(kube, namespace, name),
@@ -231,7 +231,7 @@ async function servedKinds(
 
 async function readOwned(
   kube: KubeApi,
-  labelled: { readonly namespace: string; readonly labelSelector: string },
+  labeled: { readonly namespace: string; readonly labelSelector: string },
   served: ReadonlySet<string>,
   statefulSet: StatefulSet | null,
 ): Promise<ReadonlyMap<string, KubeObject>> {
@@ -239,7 +239,7 @@ async function readOwned(
   const lists = await Promise.all(
     kinds.map(async (resource) => ({
       resource,
-      items: await kube.list(resource, labelled).then(
+      items: await kube.list(resource, labeled).then(
         ({ items }) => items,
         (thrown: unknown) => {
           // The webhook of another project may be down. If such an object is needed, the attempt to apply it reports that.

@@ -161,7 +161,7 @@ function planSnapshotCheck(view: ClusterView, operation: RestoreOperation): Acti
     return check.kind === "absent"
       ? applyResult(view, operation, operation.verdict)
       : { kind: "deleteCheckJob" };
-  if (isCancelled(view, operation))
+  if (isCanceled(view, operation))
     return recordResult(view, operation, "its QuorateTask was deleted");
   const isLate = now - Date.parse(operation.startedAt) > SOURCE_MS;
   switch (check.kind) {
@@ -214,7 +214,7 @@ function withOrigin(
 }
 
 /** Whether the task was deleted, which cancels the restore before any member stops. */
-function isCancelled({ observed }: ClusterView, { task }: RestoreOperation): boolean {
+function isCanceled({ observed }: ClusterView, { task }: RestoreOperation): boolean {
   return task !== null && !observed.tasks.some(({ metadata }) => metadata.uid === task);
 }
 

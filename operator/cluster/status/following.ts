@@ -55,14 +55,14 @@ export function followingEvents(
   );
 }
 
-type Judgement = readonly [
+type Judgment = readonly [
   phase: FollowStatus["phase"],
   holds: boolean,
   reason: string,
   message: string,
 ];
 
-function judge({ phase, problem, lagMs, needsSeed }: FollowReport): Judgement {
+function judge({ phase, problem, lagMs, needsSeed }: FollowReport): Judgment {
   if (phase === "Off") {
     const remark = problem === "" ? "" : `, but ${problem}`;
     return ["Done", false, "Done", `this cluster takes writes${remark}`];

@@ -22,7 +22,7 @@ import {
   QUORATE_USER,
   apiVersion,
 } from "../../../operator/kube/resources.ts";
-import { RESOURCE_SCHEMAS } from "../../../operator/api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../../../operator/api/schema/catalog.ts";
 import { fillIn } from "../../../operator/api/schema/fill-in.ts";
 import type { JsonObject } from "../../../operator/api/schema/node.ts";
 import { kstatusOf } from "../../support/kstatus.ts";

@@ -29,7 +29,7 @@ import { OperatorProcess } from "./process.ts";
 const ROOT = join(import.meta.dirname, "../../..");
 const ACCOUNT = "system:serviceaccount:quorate-system:quorate-operator";
 const NAMESPACE = "default";
-const LABELLED = { namespace: NAMESPACE, labelSelector: "quorate.io/cluster=kv" };
+const LABELED = { namespace: NAMESPACE, labelSelector: "quorate.io/cluster=kv" };
 /** Kinds that the operator must create. A disruption budget comes only with the first voter, which needs a node. */
 const MADE: readonly Resource[] = [
   STATEFUL_SET,
@@ -137,7 +137,7 @@ describe("the operator under the rights of its manifest", () => {
       await until(
         `there is a ${resource.kind}`,
         60_000,
-        async () => (await client.list(resource, LABELLED)).items.length > 0,
+        async () => (await client.list(resource, LABELED)).items.length > 0,
         250,
       );
     }
@@ -182,17 +182,17 @@ describe("the operator under the rights of its manifest", () => {
     await until(
       "no pod is left",
       90_000,
-      async () => (await client.list(POD, LABELLED)).items.length === 0,
+      async () => (await client.list(POD, LABELED)).items.length === 0,
       250,
     );
     assert.ok(await client.get(SECRET, { namespace: NAMESPACE, name: "kv-ca" }));
-    for (const { metadata } of (await client.list(PERSISTENT_VOLUME_CLAIM, LABELLED)).items)
+    for (const { metadata } of (await client.list(PERSISTENT_VOLUME_CLAIM, LABELED)).items)
       await client.delete(PERSISTENT_VOLUME_CLAIM, { namespace: NAMESPACE, name: metadata.name });
     for (const resource of MADE) {
       await until(
         `no ${resource.kind} is left`,
         90_000,
-        async () => (await client.list(resource, LABELLED)).items.length === 0,
+        async () => (await client.list(resource, LABELED)).items.length === 0,
         250,
       );
     }

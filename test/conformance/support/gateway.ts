@@ -1,6 +1,6 @@
 /** Sends requests to the JSON gateway of a cluster, and records a transcript to compare with another cluster's. */
 import type { Cluster } from "../../support/cluster.ts";
-import { Normaliser } from "./normalise.ts";
+import { Normalizer } from "./normalize.ts";
 
 /** A path and its request body. `$name` is replaced by a value that an earlier request saved. */
 export interface GatewayStep {
@@ -16,7 +16,7 @@ export interface GatewayStep {
   readonly save?: Readonly<Record<string, RegExp>>;
 }
 
-/** Values to replace as `Normaliser` does, but in JSON. */
+/** Values to replace as `Normalizer` does, but in JSON. */
 const VARIABLE = /("(?:raft\w*|dbSize|dbSizeInUse|hash|TTL)":"?)[1-9]\d*/gi;
 const HEADERS = [
   "content-type",
@@ -28,14 +28,14 @@ const HEADERS = [
 
 export class GatewaySession {
   readonly #base: string;
-  readonly #normaliser: Normaliser;
+  readonly #normalizer: Normalizer;
   readonly #saved = new Map<string, string>();
   readonly #blocks: string[] = [];
 
   constructor(cluster: Cluster) {
     const member = cluster.member(0);
     this.#base = member.clientUrl;
-    this.#normaliser = new Normaliser([
+    this.#normalizer = new Normalizer([
       [member.endpoint, "<client>"],
       [member.peerUrl.replace("http://", ""), "<peer>"],
     ]);
@@ -68,7 +68,7 @@ export class GatewaySession {
         `${method} ${step.path} ${step.body ?? ""}`.slice(0, 300),
         `${response.status}`,
         ...headers,
-        this.#normaliser.text(plain(text)).replaceAll(VARIABLE, "$1<number>"),
+        this.#normalizer.text(plain(text)).replaceAll(VARIABLE, "$1<number>"),
       ].join("\n"),
     );
   }

@@ -1,7 +1,7 @@
 /** Runs scripts of etcdctl commands, and records a transcript to compare with another cluster's. */
 import { withoutScheme } from "../../../src/base/urls.ts";
 import { type Cluster, refusingEndpoint } from "../../support/cluster.ts";
-import { Normaliser } from "./normalise.ts";
+import { Normalizer } from "./normalize.ts";
 import { type Finished, Running, run, tool, until } from "../../support/tools.ts";
 import { asPrintedBy37, minorServedBy } from "./versions.ts";
 
@@ -65,7 +65,7 @@ export async function transcript(
 class Session {
   readonly #cluster: Cluster;
   readonly #ctl: CtlTool;
-  readonly #normaliser: Normaliser;
+  readonly #normalizer: Normalizer;
   readonly #saved = new Map<string, string>();
   readonly #blocks: string[] = [];
 
@@ -88,7 +88,7 @@ class Session {
     this.#saved.set("oldest", `3.${minor - 2}`);
     const pki = cluster.tls?.folder;
     if (pki !== undefined) fixed.push([pki, "<pki>"]);
-    this.#normaliser = new Normaliser([...fixed, [cluster.folder, "<folder>"]]);
+    this.#normalizer = new Normalizer([...fixed, [cluster.folder, "<folder>"]]);
     this.#saved.set("pki", pki ?? "");
     this.#saved.set("endpoints", cluster.endpoints);
     this.#saved.set("folder", cluster.folder);
@@ -167,7 +167,7 @@ class Session {
   #tell(command: string, stdin: string | undefined, output: string, code: number | null): void {
     const lines = [`$ etcdctl ${command}`];
     if (stdin !== undefined) lines.push(stdin.slice(0, 500).replace(/^/gm, "< "));
-    lines.push(this.#normaliser.text(plain(output)).trimEnd());
+    lines.push(this.#normalizer.text(plain(output)).trimEnd());
     if (code !== null && code !== 0) lines.push(`exit code ${code}`);
     this.#blocks.push(lines.join("\n"));
   }

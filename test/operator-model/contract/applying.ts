@@ -29,22 +29,22 @@ export const APPLYING: Claims = {
     namespace,
   }) => {
     const ref = { namespace, name: "a" };
-    const labelled = (labels: Record<string, string>, data: Record<string, string>): Thing => {
+    const labeled = (labels: Record<string, string>, data: Record<string, string>): Thing => {
       const object = configMap(namespace, "a", data);
       return { ...object, metadata: { ...object.metadata, labels } };
     };
-    await api.apply(CONFIG_MAP, labelled({ one: "1", two: "2" }, { x: "1", y: "1" }));
+    await api.apply(CONFIG_MAP, labeled({ one: "1", two: "2" }, { x: "1", y: "1" }));
     await other.mergePatch(CONFIG_MAP, ref, {
       data: { z: "theirs", x: "theirs" },
       metadata: { labels: { three: "3" } },
     });
-    const merged = await api.apply<Thing>(CONFIG_MAP, labelled({ one: "1" }, { y: "2" }));
+    const merged = await api.apply<Thing>(CONFIG_MAP, labeled({ one: "1" }, { y: "2" }));
     assert.deepEqual(merged.metadata.labels, { one: "1", three: "3" });
     // Fields that another manager has written since are kept.
     assert.deepEqual(merged.data, { x: "theirs", y: "2", z: "theirs" });
-    const forced = await api.apply<Thing>(CONFIG_MAP, labelled({ one: "1" }, { x: "ours" }));
+    const forced = await api.apply<Thing>(CONFIG_MAP, labeled({ one: "1" }, { x: "ours" }));
     assert.deepEqual(forced.data, { x: "ours", z: "theirs" });
-    const dropped = await api.apply<Thing>(CONFIG_MAP, labelled({}, {}));
+    const dropped = await api.apply<Thing>(CONFIG_MAP, labeled({}, {}));
     assert.deepEqual(dropped.data, { z: "theirs" });
     assert.deepEqual(dropped.metadata.labels, { three: "3" });
   },

@@ -60,14 +60,14 @@ export const READING: Claims = {
     api,
     namespace,
   }) => {
-    const labelled = (name: string, labels: Record<string, string>): Promise<unknown> =>
+    const labeled = (name: string, labels: Record<string, string>): Promise<unknown> =>
       api.create(CONFIG_MAP, {
         ...configMap(namespace, name),
         metadata: { name, namespace, labels },
       });
-    await labelled("a", { tier: "one", zone: "x" });
-    await labelled("b", { tier: "two" });
-    await labelled("c", {});
+    await labeled("a", { tier: "one", zone: "x" });
+    await labeled("b", { tier: "two" });
+    await labeled("c", {});
     const names = async (labelSelector: string): Promise<string[]> => {
       const { items } = await api.list(CONFIG_MAP, { namespace, labelSelector });
       for (const item of items) assert.deepEqual([item.apiVersion, item.kind], ["v1", "ConfigMap"]);

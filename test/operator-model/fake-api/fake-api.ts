@@ -254,7 +254,7 @@ export class FakeClient implements KubeApi, KubeExtras {
     yield Buffer.from(text);
   }
 
-  /** The modelled pods have no network. A test may connect one to a server of its own. */
+  /** The modeled pods have no network. A test may connect one to a server of its own. */
   portForward({ name }: ObjectRef, port: number): Promise<Duplex> {
     const server = this.#fake.servers.get(`${name}:${port}`);
     if (server !== undefined) return Promise.resolve(server());

@@ -43,16 +43,16 @@ async function stateOf(fixture) {
   };
 }
 
-/** A follower that may crash. What it had applied after the last stored batch is sent again, as the log would. */
-class Follower {
+/** A standby that may crash. What it had applied after the last stored batch is sent again, as the log would. */
+class Standby {
   #fixture;
   #log = [];
 
   static async open(source) {
-    const follower = new Follower();
-    follower.#fixture = await MachineFixture.open();
-    follower.apply(begin(source));
-    return follower;
+    const standby = new Standby();
+    standby.#fixture = await MachineFixture.open();
+    standby.apply(begin(source));
+    return standby;
   }
 
   get fixture() {
@@ -77,27 +77,27 @@ describe("a cluster that follows a Quorate", () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
         const source = await MachineFixture.open({ waits: () => false });
-        const follower = await Follower.open(FollowSource.quorate);
+        const standby = await Standby.open(FollowSource.quorate);
         for (const { command, repeats, crashes, lost } of steps) {
           const data = entryData(source.nextIndex, command);
           const index = source.applyData(data);
           const entry = followedEntry({ index, term: 1, data });
           for (let sent = 0; sent <= repeats; sent++)
-            assert.equal(follower.apply({ kind: "followedEntry", value: entry }).kind, "done");
-          if (crashes) await follower.crash(lost);
+            assert.equal(standby.apply({ kind: "followedEntry", value: entry }).kind, "done");
+          if (crashes) await standby.crash(lost);
         }
-        assert.deepEqual(await stateOf(follower.fixture), await stateOf(source));
-        assert.equal(follower.fixture.machine.following.record.index, steps.length);
+        assert.deepEqual(await stateOf(standby.fixture), await stateOf(source));
+        assert.equal(standby.fixture.machine.following.record.index, steps.length);
       }),
       { numRuns: runs(60) },
     );
   });
 
   it("applies no entry out of order", async () => {
-    const follower = await Follower.open(FollowSource.quorate);
-    const reply = follower.apply({ kind: "followedEntry", value: followedEntry({ index: 2 }) });
+    const standby = await Standby.open(FollowSource.quorate);
+    const reply = standby.apply({ kind: "followedEntry", value: followedEntry({ index: 2 }) });
     assert.equal(reply.error, FOLLOW_ERRORS.gap);
-    assert.equal(follower.fixture.machine.following.record.index, 0);
+    assert.equal(standby.fixture.machine.following.record.index, 0);
   });
 
   it("ignores entries that came too late for the switch by which its source took over", async () => {
@@ -106,12 +106,12 @@ describe("a cluster that follows a Quorate", () => {
     const source = await MachineFixture.open();
     const data = entryData(1, late);
     source.applyData(data);
-    const follower = await Follower.open(FollowSource.quorate);
+    const standby = await Standby.open(FollowSource.quorate);
     const value = followedEntry({ index: 1, term: 1, data });
-    assert.equal(follower.apply({ kind: "followedEntry", value }).kind, "done");
-    const { record } = follower.fixture.machine.following;
+    assert.equal(standby.apply({ kind: "followedEntry", value }).kind, "done");
+    const { record } = standby.fixture.machine.following;
     assert.deepEqual([record.state, record.index], [FollowState.following, 1]);
-    assert.deepEqual(await stateOf(follower.fixture), await stateOf(source));
+    assert.deepEqual(await stateOf(standby.fixture), await stateOf(source));
   });
 });
 
@@ -120,18 +120,18 @@ describe("a cluster that follows an etcd", () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
         const source = await MachineFixture.open({ waits: () => false });
-        const follower = await Follower.open(FollowSource.etcd);
+        const standby = await Standby.open(FollowSource.etcd);
         for (const { command, repeats, crashes, lost } of steps) {
           if (command.kind === "compaction") continue; // an etcd does not report it
           const before = source.machine.store.revision;
           source.applyData(entryData(source.nextIndex, command));
           const { revision } = source.machine.store;
-          const value = revisionOf(source, revision > before ? revision : 0, follower);
+          const value = revisionOf(source, revision > before ? revision : 0, standby);
           for (let sent = 0; sent <= repeats; sent++)
-            assert.equal(follower.apply({ kind: "followedRevision", value }).kind, "done");
-          if (crashes) await follower.crash(lost);
+            assert.equal(standby.apply({ kind: "followedRevision", value }).kind, "done");
+          if (crashes) await standby.crash(lost);
         }
-        const [there, here] = [await stateOf(source), await stateOf(follower.fixture)];
+        const [there, here] = [await stateOf(source), await stateOf(standby.fixture)];
         assert.deepEqual([here.revision, here.hash], [there.revision, there.hash]);
         assert.deepEqual(here.leases, there.leases);
       }),
@@ -143,25 +143,25 @@ describe("a cluster that follows an etcd", () => {
     const source = await MachineFixture.open();
     source.put("a", "1");
     source.put("a", "2");
-    const follower = await Follower.open(FollowSource.etcd);
+    const standby = await Standby.open(FollowSource.etcd);
     const first = revisionOf(source, 2);
-    follower.apply({ kind: "followedRevision", value: first });
+    standby.apply({ kind: "followedRevision", value: first });
     const second = revisionOf(source, 3);
     second.events[0].kv.version = 3;
-    const reply = follower.apply({ kind: "followedRevision", value: second });
+    const reply = standby.apply({ kind: "followedRevision", value: second });
     assert.equal(reply.error, FOLLOW_ERRORS.diverged);
-    const { machine } = follower.fixture;
+    const { machine } = standby.fixture;
     assert.equal(machine.store.revision, 2);
     assert.equal(machine.following.record.state, FollowState.diverged);
     assert.match(machine.following.record.reason, /version 2 since revision 2, and has 3 since 2/);
-    assert.equal(follower.fixture.put("b").error, FOLLOW_ERRORS.following);
+    assert.equal(standby.fixture.put("b").error, FOLLOW_ERRORS.following);
   });
 });
 
 /** The revision as a watch of the source reports it, with the leases that it needs. */
-function revisionOf(source, revision, follower = null) {
+function revisionOf(source, revision, standby = null) {
   const { lessor } = source.machine;
-  const known = follower?.fixture.machine.lessor.list() ?? [];
+  const known = standby?.fixture.machine.lessor.list() ?? [];
   const revokedLeases = known.filter((id) => !lessor.has(id));
   const changes = source.changes.get(revision) ?? [];
   const events = changes.map(({ record, tombstone }) =>

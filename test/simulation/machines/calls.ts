@@ -127,7 +127,7 @@ export function openCall(
   const finish = (code: string, text: string): void => {
     if (isOver) return;
     isOver = true;
-    if (late !== null) late.isCancelled = true;
+    if (late !== null) late.isCanceled = true;
     listener.onEnd(code, text);
   };
   const refuse = (): void => finish("refused", "no connection");
@@ -135,7 +135,7 @@ export function openCall(
     onReceive: (payload) => {
       const { message, end: last } = payload as Download;
       if (isOver) return;
-      if (late !== null) late.isCancelled = true;
+      if (late !== null) late.isCanceled = true;
       if (message !== null) listener.onMessage(message);
       if (last !== null) finish(last.code, last.text);
     },
@@ -155,7 +155,7 @@ export function openCall(
     halfClose: () => end.send(null),
     cancel: () => {
       isOver = true;
-      if (late !== null) late.isCancelled = true;
+      if (late !== null) late.isCanceled = true;
       end.close();
     },
   };

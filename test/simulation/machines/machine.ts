@@ -12,9 +12,9 @@ import type { World } from "./world.ts";
 /** The wall clock at the start of a run: 1 January 2026. */
 export const EPOCH_MS = 1_767_225_600_000;
 
-/** A planned event that can be cancelled. */
+/** A planned event that can be canceled. */
 export interface Planned {
-  isCancelled: boolean;
+  isCanceled: boolean;
 }
 
 const NOBODY: ProcessOwner = { args: [], onLog: () => {}, onExit: () => {}, onRestart: () => {} };
@@ -117,15 +117,15 @@ export class Machine implements Host {
 
   /** Runs `act` after `ms` by the clock of this machine, unless the process has ended by then. */
   after(ms: number, act: () => void): Planned {
-    const planned: Planned = { isCancelled: false };
+    const planned: Planned = { isCanceled: false };
     const life = this.#life;
     this.world.schedule.after(Math.max(0, ms) / this.#rate, () => {
-      if (planned.isCancelled) {
+      if (planned.isCanceled) {
         this.world.hasSkipped = true;
         return;
       }
       this.#deliver(life, () => {
-        if (!planned.isCancelled) act();
+        if (!planned.isCanceled) act();
       });
     });
     return planned;

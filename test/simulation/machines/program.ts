@@ -61,7 +61,7 @@ export interface SourceChange {
 export interface ProgramOptions {
   readonly changes?: readonly SourceChange[];
   /**
-   * Gives each process a copy of its own, which is slow, because each is optimised again. Processes may share one, as long as its
+   * Gives each process a copy of its own, which is slow, because each is optimized again. Processes may share one, as long as its
    * modules keep only constants and scratch memory: then a run has the same trace in both ways.
    */
   readonly isSeparate?: boolean;

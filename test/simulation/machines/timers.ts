@@ -27,7 +27,7 @@ class Timer {
   }
 
   clear(): void {
-    this.#planned.isCancelled = true;
+    this.#planned.isCanceled = true;
   }
   refresh(): this {
     this.clear();

@@ -77,7 +77,7 @@ export class SimulatedClient implements Client {
     const call = openCall(this.#machine, to, opening, {
       onMessage: (reply) => (response = method.decodeResponse(reply)),
       onEnd: (code, text) => {
-        late.isCancelled = true;
+        late.isCanceled = true;
         if (code === "ok" && response !== null) resolve({ kind: "ok", response });
         else resolve({ kind: "error", code, text });
       },
@@ -100,13 +100,13 @@ export class SimulatedClient implements Client {
     // A stream may end without a reason that its client can read, so each begins with a new token.
     const { token } = user;
     let call: { cancel(): void } | null = null;
-    let isCancelled = false;
+    let isCanceled = false;
     void user.renew(to, token).then(() => {
-      if (!isCancelled) call = this.#open(to, method, first, events, user.token);
+      if (!isCanceled) call = this.#open(to, method, first, events, user.token);
     });
     return {
       cancel: () => {
-        isCancelled = true;
+        isCanceled = true;
         call?.cancel();
       },
     };

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import type { QuorateCluster, QuorateClusterStatus } from "../../../../operator/api/gen/types.ts";
 import { CLUSTER_CONDITIONS, setConditions } from "../../../../operator/api/conditions.ts";
 import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
-import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
 import type { ApiServer } from "./server.ts";
 
 export function kubectlClaims(server: () => ApiServer): void {

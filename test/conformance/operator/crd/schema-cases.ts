@@ -1,5 +1,5 @@
 /** Cases generated from the schemas: each value of an enum, both ends of a range, and values outside. */
-import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
 import type { IntegerNode, Node, ObjectNode } from "../../../../operator/api/schema/node.ts";
 import { Table } from "./bases.ts";
 import type { Case, Edits } from "./case.ts";

@@ -40,10 +40,10 @@ class LeaseLeader {
     this.cluster = cluster;
     this.member = member;
     this.manager = new LeaseManager(this.#context(), ELECTION_MS);
-    this.manager.onLeading();
+    this.manager.onLeadershipGained();
     member.onRole = (leads): void => {
-      if (!leads) this.manager.onFollowing();
-      else if (!member.machine.lessor.isPrimary) this.manager.onLeading();
+      if (!leads) this.manager.onLeadershipLost();
+      else if (!member.machine.lessor.isPrimary) this.manager.onLeadershipGained();
     };
   }
 
@@ -149,7 +149,7 @@ describe("the lease manager", () => {
 
   it("does not renew leases on a follower", async () => {
     const leader = await LeaseLeader.of(1);
-    leader.manager.onFollowing();
+    leader.manager.onLeadershipLost();
     assert.deepEqual(leader.manager.renew(7n), { kind: "notLeader" });
     leader.cluster.nowMs += 60_000;
     leader.manager.tick();
@@ -160,8 +160,8 @@ describe("the lease manager", () => {
   it("gives every lease its full time when it becomes the leader", async () => {
     const leader = await LeaseLeader.of(1);
     await leader.tick(95);
-    leader.manager.onFollowing();
-    leader.manager.onLeading();
+    leader.manager.onLeadershipLost();
+    leader.manager.onLeadershipGained();
     await leader.tick(100);
     assert.equal(leader.hasLease, true, "its full time, and an election timeout");
     await leader.tick(20);

@@ -56,7 +56,7 @@ describe("a large range", () => {
   it("releases its memory if the client cancels in the middle", async () => {
     const { responses } = member.running.member;
     // grpc-js ends the call when the message is larger than this.
-    const cancelling = new Client(member.endpoint, credentials.createInsecure(), {
+    const canceling = new Client(member.endpoint, credentials.createInsecure(), {
       "grpc.max_receive_message_length": 1_000_000,
       "grpc.use_local_subchannel_pool": 1,
     });
@@ -64,12 +64,12 @@ describe("a large range", () => {
     const same = (bytes: Buffer): Buffer => bytes;
     for (let round = 0; round < 3; round++) {
       const error = await new Promise((resolve) => {
-        cancelling.makeUnaryRequest(KV.range.path, same, same, request, resolve);
+        canceling.makeUnaryRequest(KV.range.path, same, same, request, resolve);
       });
       assert.match(String(error), /RESOURCE_EXHAUSTED/);
       await until("its memory is free", 10_000, () => responses.bytes === 0);
     }
-    cancelling.close();
+    canceling.close();
   });
 });
 

@@ -134,10 +134,10 @@ describe("@grpc/grpc-js as the client", () => {
     for (const word of ["a", "b", "c"]) chat.write(Buffer.from(word));
     chat.end();
     assert.deepEqual(await echoes, ["a", "b", "c"]);
-    const cancelled = client.makeBidiStreamRequest("/t.T/Chat", same, same);
-    const failure = new Promise<ServiceError>((resolve) => cancelled.once("error", resolve));
-    cancelled.write(Buffer.from("x"));
-    cancelled.once("data", () => cancelled.cancel());
+    const canceled = client.makeBidiStreamRequest("/t.T/Chat", same, same);
+    const failure = new Promise<ServiceError>((resolve) => canceled.once("error", resolve));
+    canceled.write(Buffer.from("x"));
+    canceled.once("data", () => canceled.cancel());
     assert.equal((await failure).code, 1);
     const deadline = Date.now() + 2_000;
     while (echo.events.filter((event) => event === "close").length < 3 && Date.now() < deadline)

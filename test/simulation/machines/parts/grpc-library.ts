@@ -116,7 +116,7 @@ export class Client {
     const finish: Done<Reply> = (error, value) => {
       if (isOver) return;
       isOver = true;
-      late.isCancelled = true;
+      late.isCanceled = true;
       done(error, value);
     };
     const headers = metadata?.values ?? {};

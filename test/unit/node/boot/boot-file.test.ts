@@ -36,7 +36,7 @@ describe("a boot file", () => {
       ticket: { ...TICKET, clusterId: null },
       fence: { incarnation: 1, clusterId: null, memberId: null },
     });
-    const later = { ticket: { ...TICKET, colour: "red" }, fence: null, more: 1 };
+    const later = { ticket: { ...TICKET, color: "red" }, fence: null, more: 1 };
     assert.deepEqual(parse(later), { ticket: TICKET, fence: null });
     const force = { ...TICKET, mode: "forceNew", initialCluster: "" };
     assert.deepEqual(parse({ ticket: force }), { ticket: force, fence: null });

@@ -204,7 +204,7 @@ export class Member {
         cluster.nowMs += cluster.applyMs;
       },
       onAuth: () => {},
-      onFollowing: () => {},
+      onFollowState: () => {},
     });
   }
 

@@ -8,7 +8,7 @@ import {
   expose,
   exposeHistogram,
   exposeHistograms,
-  exposeLabelled,
+  exposeLabeled,
   MetricsRegistry,
 } from "../../../../node/metrics/text-format.ts";
 import { exponentialBounds, Histogram } from "../../../../node/metrics/histogram.ts";
@@ -44,7 +44,7 @@ describe("the metrics registry", () => {
     for (const value of OBSERVED) histogram.observe(value);
     expose(ours, "gauge", "a_gauge", "A gauge.", () => -7.5);
     expose(ours, "gauge", "an_end", "No end.", () => Number.POSITIVE_INFINITY);
-    exposeLabelled(ours, "counter", "b_total", HELP, ["To"], () => [
+    exposeLabeled(ours, "counter", "b_total", HELP, ["To"], () => [
       [{ To: "x" }, 1],
       [{ To: ODD }, 2e21],
     ]);
@@ -58,7 +58,7 @@ describe("the metrics registry", () => {
     counter.inc({ To: "x" }, 1);
     counter.inc({ To: ODD }, 2e21);
     const options = { buckets: [0.1, 1, 10], registers };
-    const labelled = new ClientHistogram({
+    const labeled = new ClientHistogram({
       name: "c_seconds",
       help: "C.",
       labelNames: ["type"],
@@ -66,7 +66,7 @@ describe("the metrics registry", () => {
     });
     const bare = new ClientHistogram({ name: "d_seconds", help: "D.", ...options });
     for (const value of OBSERVED) {
-      labelled.observe({ type: "t" }, value);
+      labeled.observe({ type: "t" }, value);
       bare.observe(value);
     }
     assert.deepEqual(lines(await ours.metrics()), lines((await registers[0]?.metrics()) ?? ""));

@@ -1,7 +1,7 @@
 /** The operator reads every field of a spec. Otherwise an edit would be silently ignored. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
 import type { Node } from "../../../../operator/api/schema/node.ts";
 import { readTree } from "../../../conventions/scan.ts";
 

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { UNUSED_FLAGS } from "../../../../node/config/etcd-flags.ts";
 import { FLAGS } from "../../../../node/config/flags.ts";
 import { OWNED_FLAGS } from "../../../../operator/api/owned-flags.ts";
-import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalogue.ts";
+import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
 import type { Node, Rule } from "../../../../operator/api/schema/node.ts";
 
 /** Flags that a cluster may set through `server.extraArgs`. */

@@ -73,7 +73,7 @@ describe("a controller", () => {
     await on.controller.stop();
   });
 
-  it("reconciles the object that a label names when the labelled object changes", async () => {
+  it("reconciles the object that a label names when the labeled object changes", async () => {
     const on = stage({
       sources: [
         { resource: CONFIG_MAP, keysOf: ownKey },
@@ -92,7 +92,7 @@ describe("a controller", () => {
       await on.time.run(1000);
       return [...new Set(on.reconciles)];
     };
-    assert.deepEqual(await touching({ labels: { for: "labelled" } }), ["default/labelled"]);
+    assert.deepEqual(await touching({ labels: { for: "labeled" } }), ["default/labeled"]);
     assert.deepEqual(await touching({}, "other"), []);
     await on.controller.stop();
   });

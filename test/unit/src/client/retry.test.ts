@@ -33,7 +33,7 @@ const OPEN: ReadonlySet<ApiErrorName> = new Set([
   "timeoutWaitApplied",
   "timeoutLeaderTransfer",
   "canceled",
-  "requestCancelled",
+  "requestCanceled",
   "contextCanceled",
   "deadlineExceeded",
 ] as const);

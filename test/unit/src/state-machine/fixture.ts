@@ -110,7 +110,7 @@ export class MachineFixture implements StateMachineEvents {
     this.authChanged++;
   }
 
-  onFollowing(): void {
+  onFollowState(): void {
     this.followingChanged++;
   }
 

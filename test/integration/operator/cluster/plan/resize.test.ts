@@ -72,7 +72,7 @@ describe("a change of CPU and memory", () => {
         await resized(sandbox, "1500m", "6Gi");
         assert.deepEqual(restarted(sandbox, before), []);
       },
-      // The modelled time begins outside of it.
+      // The modeled time begins outside of it.
       { ...START, update: { windows: ["Sun 03:00-03:30"] } },
     );
   });

@@ -1,4 +1,4 @@
-/** A modelled cluster moves to TLS and back: the steps, the messages, and that members always reach each other. */
+/** A modeled cluster moves to TLS and back: the steps, the messages, and that members always reach each other. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertDefined } from "../../../../../src/base/assert.ts";

@@ -169,7 +169,7 @@ describe("a restore in place, before the members stop,", () => {
     });
   }
 
-  it("is cancelled when its task is deleted", () => {
+  it("is canceled when its task is deleted", () => {
     const operation = operationOf({ task: "t-1" });
     const metadata = { name: "t", namespace: "data", uid: "t-1" };
     const message = "Restore is in progress: the snapshot is being verified while the members run";

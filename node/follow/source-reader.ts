@@ -32,7 +32,7 @@ const CATCH_UP_MS_MAX = 4_000;
 /** A status waits at most this long for the newest data. */
 const STATUS_MS_MAX = 500;
 
-export class Follower implements FollowControl {
+export class SourceReader implements FollowControl {
   readonly #context: MemberContext;
   /** Ends the work; null while there is none for this member. */
   #ending: AbortController | null = null;
@@ -157,9 +157,7 @@ export class Follower implements FollowControl {
 
   /** What is known without a connection. A source begins to follow only the cluster that has taken over from it. */
   #isSourceReplaced(): boolean {
-    return (
-      this.#rivalFreeze !== null || this.#failure?.message === FOLLOW_ERRORS.logOfFollower.text
-    );
+    return this.#rivalFreeze !== null || this.#failure?.message === FOLLOW_ERRORS.logOfStandby.text;
   }
 
   get #rivalFreeze(): bigint | null {

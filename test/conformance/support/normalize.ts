@@ -4,7 +4,7 @@
  */
 
 /** Applies fixed replacements first (addresses and directories), then the general patterns. */
-export class Normaliser {
+export class Normalizer {
   readonly #fixed: readonly (readonly [string, string])[];
   readonly #ids = new Map<bigint, string>();
 
