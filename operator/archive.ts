@@ -2,7 +2,7 @@
 import { Counter, Gauge, Registry, collectDefaultMetrics } from "prom-client";
 import { columnsOf, fitText } from "../src/base/terminal-text.ts";
 import { systemTime } from "./base/time.ts";
-import { openLog } from "./base/logger.ts";
+import { openLog } from "../src/process/logger.ts";
 import { archiveHelp, isOneTime, openAgent, runArchive } from "./backup/archive/commands.ts";
 import type { ArchiveState } from "./backup/archive/state.ts";
 import { TransferOptions } from "./backup/transfer/options.ts";

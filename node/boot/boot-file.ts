@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import type { BootFence, BootFile, BootMode, BootTicket } from "../../src/api/boot.ts";
-import { QuorateError } from "../../src/base/errors.ts";
+import { QuorateError, codeOf } from "../../src/base/errors.ts";
 import { decodeText } from "../../src/base/text.ts";
-import { codeOf, rereadUserBytes } from "../../src/base/user-file.ts";
+import { rereadUserBytes } from "../../src/base/user-file.ts";
 import { parseInitialCluster } from "../config/initial-cluster.ts";
 
 /** Does not allow a member on an empty disk, and stops none on a disk with data. */

@@ -4,7 +4,7 @@ import { copyFile, link, mkdir, open, readdir, rename, rm, stat, statfs } from "
 import { basename, dirname, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { DataDir } from "../storage/data-dir.ts";
-import { syncDirectory } from "../storage/sync-directory.ts";
+import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 /** LevelDB writes these files once and later only deletes them, so a hard link is as good as a copy. */
 const WRITTEN_ONCE = /\.(?:ldb|sst)$/;

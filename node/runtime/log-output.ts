@@ -4,7 +4,7 @@
  * can block for ever in its last flush.)
  */
 import { openSync, write, writeSync } from "node:fs";
-import { QuorateError } from "../../src/base/errors.ts";
+import { QuorateError, codeOf } from "../../src/base/errors.ts";
 
 const BATCH_BYTES = 4096;
 const BUFFER_BYTES_MAX = 8 * 1024 * 1024;
@@ -89,5 +89,5 @@ export class LogOutput {
 }
 
 function isBusy(error: unknown): boolean {
-  return error instanceof Error && "code" in error && error.code === "EAGAIN";
+  return codeOf(error) === "EAGAIN";
 }

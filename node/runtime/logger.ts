@@ -1,7 +1,7 @@
 /** The member's logger. It writes one event per line, and never blocks. */
 import { isatty } from "node:tty";
-import { type DestinationStream, type Logger as Pino, pino } from "pino";
 import type { Logger } from "../../src/base/ports.ts";
+import { openLog } from "../../src/process/logger.ts";
 import { toConsoleLine } from "./console-log-format.ts";
 import { LogOutput } from "./log-output.ts";
 
@@ -28,41 +28,19 @@ export function openLogger(
   const opened = outputs.map(
     (name) => new LogOutput(name === "stdout" ? 1 : /^(stderr|default)$/.test(name) ? 2 : name),
   );
-  const targets = opened.map((output): DestinationStream => {
+  const targets = opened.map((output): Pick<LogOutput, "write"> => {
     const isConsole = format === null ? isatty(output.descriptor) : format === "console";
     return isConsole ? { write: (line) => output.write(toConsoleLine(line)) } : output;
   });
-  const log = pino(
-    {
-      level: LEVELS[level] ?? level,
-      base: null,
-      timestamp: () => `,"ts":"${new Date().toISOString()}"`,
-      messageKey: "msg",
-      formatters: { level: (label) => ({ level: label }) },
-    },
-    {
-      write: (line) => {
-        for (const target of targets) target.write(line);
-      },
-    },
-  );
-  return adapt(
-    log,
-    () => opened.forEach((output) => output.flush()),
-    () => opened.reduce((sum, { dropped }) => sum + dropped, 0),
-  );
-}
-
-function adapt(log: Pino, flush: () => void, dropped: () => number): MemberLogger {
+  const write = (line: string): void => {
+    for (const target of targets) target.write(line);
+  };
   return {
+    ...openLog(LEVELS[level] ?? level, { write }, plain),
     get dropped() {
-      return dropped();
+      return opened.reduce((sum, { dropped }) => sum + dropped, 0);
     },
-    debug: (fields, message) => log.debug(plain(fields), message),
-    info: (fields, message) => log.info(plain(fields), message),
-    warn: (fields, message) => log.warn(plain(fields), message),
-    error: (fields, message) => log.error(plain(fields), message),
-    flush,
+    flush: () => opened.forEach((output) => output.flush()),
   };
 }
 

@@ -43,7 +43,11 @@ import type { Logger } from "../../src/base/ports.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { explainDisk } from "./disk-error.ts";
 import { DiskSpace } from "./disk-space.ts";
-import { makeDirectoryNow, syncDirectoryNow, syncPathNow } from "./sync-directory.ts";
+import {
+  makeDirectoryNow,
+  syncDirectoryNow,
+  syncPathNow,
+} from "../../src/process/sync-directory.ts";
 
 /** The formats that this release writes. It reads all lower ones, too. */
 export const FORMATS = { log: 1, store: 1, snapshot: 1 } as const;

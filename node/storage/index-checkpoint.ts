@@ -11,7 +11,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { CheckpointHeader } from "../../src/mvcc/checkpoint.ts";
 import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";
-import { syncDirectory } from "./sync-directory.ts";
+import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 const READ_BYTES = 1024 * 1024;
 /** With fewer new records, a start is fast without a checkpoint. */

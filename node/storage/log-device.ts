@@ -13,7 +13,11 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { LogDevice } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
 import { writeDurably } from "./log-writer-thread.ts";
-import { makeDirectoryNow, syncDirectory, syncDirectoryNow } from "./sync-directory.ts";
+import {
+  makeDirectoryNow,
+  syncDirectory,
+  syncDirectoryNow,
+} from "../../src/process/sync-directory.ts";
 import { WriteThreadChoice } from "./write-thread-choice.ts";
 
 export interface LogDeviceOptions {

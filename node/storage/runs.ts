@@ -10,7 +10,7 @@ import { crc32 } from "node:zlib";
 import type { Sighting } from "../../src/api/gen/peer.ts";
 import type { DataDir, Identity } from "./data-dir.ts";
 import { isDiskFull } from "./disk-error.ts";
-import { syncDirectory } from "./sync-directory.ts";
+import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 /** A peer that has missed more runs than this can only compare their numbers. */
 const IDS_MAX = 64;

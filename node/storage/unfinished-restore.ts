@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { basename, join, resolve } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { DataDir } from "./data-dir.ts";
-import { syncDirectoryNow } from "./sync-directory.ts";
+import { syncDirectoryNow } from "../../src/process/sync-directory.ts";
 
 function markOf({ member }: DataDir): string {
   return join(member, "RESTORING");

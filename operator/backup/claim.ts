@@ -6,6 +6,7 @@ import { randomBytes } from "node:crypto";
 import { type Dirent, createReadStream } from "node:fs";
 import { mkdir, open, opendir, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { codeOf } from "../../src/base/errors.ts";
 import {
   type ObjectInfo,
   type ObjectStore,
@@ -16,7 +17,7 @@ import {
   nullIfNotFound,
 } from "./store.ts";
 import { chunksOf } from "./chunks.ts";
-import { syncDirectory } from "./sync-directory.ts";
+import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 const READ_BYTES = 1024 * 1024;
 const PART = ".part";
@@ -197,10 +198,6 @@ async function wrap<T>(path: string, work: () => Promise<T>): Promise<T> {
   } catch (thrown) {
     if (thrown instanceof StoreError) throw thrown;
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new StoreError(KINDS[codeOf(thrown)] ?? "failed", `${path}: ${reason}`, thrown);
+    throw new StoreError(KINDS[codeOf(thrown) ?? ""] ?? "failed", `${path}: ${reason}`, thrown);
   }
-}
-
-function codeOf(thrown: unknown): string {
-  return thrown instanceof Error && "code" in thrown ? String(thrown.code) : "";
 }

@@ -51,3 +51,8 @@ export class QuorateError extends Error {
     );
   }
 }
+
+/** The code of an error of the system or of a library, such as ENOENT. Null if it has none. */
+export function codeOf(error: unknown): string | null {
+  return error instanceof Error && "code" in error ? String(error.code) : null;
+}

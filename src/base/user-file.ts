@@ -4,7 +4,7 @@
  */
 import { closeSync, createReadStream, fstatSync, openSync, readSync, statSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
-import { QuorateError } from "./errors.ts";
+import { QuorateError, codeOf } from "./errors.ts";
 import { decodePemFile, decodeText } from "./text.ts";
 
 /** The largest files are revocation lists of large CAs. A device such as /dev/urandom has no end. */
@@ -114,10 +114,6 @@ function unreadable(where: string, error: unknown): unknown {
   const code = codeOf(error);
   if (error instanceof QuorateError || code === null) return error;
   return new QuorateError("configuration", `${where} cannot be read (${code})`, error);
-}
-
-export function codeOf(error: unknown): string | null {
-  return error instanceof Error && "code" in error ? String(error.code) : null;
 }
 
 function readPath(path: string, where: string): Buffer {

@@ -1,4 +1,5 @@
 import { gunzipSync } from "node:zlib";
+import { codeOf } from "../base/errors.ts";
 
 /** A decompressed message, or why there is none. */
 export type Inflated =
@@ -22,8 +23,4 @@ export function inflateGzip(compressed: Uint8Array, bytesMax: number): Inflated 
   } catch (error) {
     return codeOf(error) === "ERR_BUFFER_TOO_LARGE" ? TOO_LARGE : CORRUPT;
   }
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && "code" in error ? error.code : undefined;
 }

@@ -19,6 +19,7 @@ const WATCH = "src/mvcc/watch/";
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],
+  "src/process/": ["src/base/", "node:*", "pino"],
   "src/raft/": ["src/base/"],
   "src/wal/": ["src/base/", "src/raft/types.ts", "node:zlib"],
   "src/backend/": ["src/base/", "node:zlib"],
@@ -120,7 +121,6 @@ const MEMBER: Program = {
     "@grpc/grpc-js": ["peer/", "integrity/", "cli/"],
     bcryptjs: ["auth/"],
     esbuild: [],
-    pino: ["runtime/"],
     "prom-client": ["collectors/", "metrics/"],
     ws: ["http/gateway/"],
     yaml: ["config/"],
@@ -146,7 +146,7 @@ const OPERATOR: Program = {
     "plugin/",
     "deploy/",
   ],
-  common: ["src/base/", "src/api/", "node:*"],
+  common: ["src/base/", "src/process/", "src/api/", "node:*"],
   only: {
     "src/client/": ["members/", "backup/", "plugin/"],
     "src/x509/": ["cluster/", "users/"],
@@ -158,7 +158,6 @@ const OPERATOR: Program = {
     "@kubernetes/client-node": ["kube/"],
     undici: ["kube/"],
     croner: ["backup/cron.ts"],
-    pino: ["base/"],
     "prom-client": [],
     yaml: ["api/", "plugin/", "deploy/"],
   },

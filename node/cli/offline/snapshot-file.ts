@@ -1,8 +1,8 @@
 /** A snapshot file: an etcd database, followed by its SHA-256 checksum. */
 import { createHash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
-import { QuorateError } from "../../../src/base/errors.ts";
-import { codeOf, isPipe } from "../../../src/base/user-file.ts";
+import { QuorateError, codeOf } from "../../../src/base/errors.ts";
+import { isPipe } from "../../../src/base/user-file.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { readAt, sourceOf } from "../../etcd-database/file-bytes.ts";
 import { EtcdFile } from "../../etcd-database/import.ts";

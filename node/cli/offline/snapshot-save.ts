@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { explainDisk } from "../../storage/disk-error.ts";
-import { syncDirectory } from "../../storage/sync-directory.ts";
+import { syncDirectory } from "../../../src/process/sync-directory.ts";
 import { readArguments, type Usage } from "./arguments.ts";
 import { sizeText } from "../base/size-text.ts";
 import { FORMAT_OPTIONS, formatOf, printResult, Progress } from "./output.ts";

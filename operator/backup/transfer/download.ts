@@ -2,6 +2,7 @@
 import { createWriteStream } from "node:fs";
 import { Readable } from "node:stream";
 import { finished, pipeline } from "node:stream/promises";
+import { codeOf } from "../../../src/base/errors.ts";
 import type { ObjectStore } from "../store.ts";
 import { TransferError } from "./result.ts";
 import { type ExpectedHashes, readSnapshot } from "./verify.ts";
@@ -35,7 +36,7 @@ export async function explainFull<T>(path: string, write: () => Promise<T>): Pro
   try {
     return await write();
   } catch (thrown) {
-    const code = thrown instanceof Error && "code" in thrown ? thrown.code : "";
+    const code = codeOf(thrown);
     if (code !== "ENOSPC" && code !== "EDQUOT") throw thrown;
     throw new TransferError("VolumeFull", `${path}: no space is left on the volume`, thrown);
   }

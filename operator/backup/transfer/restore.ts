@@ -14,8 +14,9 @@
  */
 import { mkdir, open, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { codeOf } from "../../../src/base/errors.ts";
 import type { ObjectStore } from "../store.ts";
-import { syncDirectory } from "../sync-directory.ts";
+import { syncDirectory } from "../../../src/process/sync-directory.ts";
 import { type RestoredMember, restoreMember } from "./quorate.ts";
 import { type RestoreResult, TransferError } from "./result.ts";
 import { downloadSnapshot } from "./download.ts";
@@ -230,7 +231,7 @@ async function readMarker(dataDir: string): Promise<Marker | null> {
   try {
     return JSON.parse(await readFile(markerPath(dataDir), "utf8")) as Marker;
   } catch (thrown) {
-    const code = thrown instanceof Error && "code" in thrown ? thrown.code : "";
+    const code = codeOf(thrown);
     if (code === "ENOENT") return null;
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
     throw new TransferError("VolumeInUse", `${markerPath(dataDir)} cannot be read: ${reason}`);
@@ -254,7 +255,7 @@ async function exists(path: string): Promise<boolean> {
   return await stat(path).then(
     () => true,
     (thrown: unknown) => {
-      if (thrown instanceof Error && "code" in thrown && thrown.code === "ENOENT") return false;
+      if (codeOf(thrown) === "ENOENT") return false;
       throw thrown;
     },
   );
@@ -264,7 +265,7 @@ async function entriesOf(path: string): Promise<string[]> {
   try {
     return await readdir(path);
   } catch (thrown) {
-    if (thrown instanceof Error && "code" in thrown && thrown.code === "ENOENT") return [];
+    if (codeOf(thrown) === "ENOENT") return [];
     throw thrown;
   }
 }

@@ -29,7 +29,7 @@ const REPLACED: Readonly<Record<string, string>> = {
   "node/runtime/logger.ts": "logger.ts",
   "node/serve.ts": "serve.ts",
   "operator/backup/s3.ts": "s3.ts",
-  "operator/base/logger.ts": "logger.ts",
+  "src/process/logger.ts": "logger.ts",
 };
 
 /** The global names that the program gets from its machine. */

@@ -1,4 +1,4 @@
-/** Takes the place of `node/runtime/logger.ts` and `operator/base/logger.ts`: log lines belong to the trace of the run. */
+/** Takes the place of `node/runtime/logger.ts` and `src/process/logger.ts`: log lines belong to the trace of the run. */
 import { machine } from "simulated:machine";
 import type { MemberLogger } from "../../../../node/runtime/logger.ts";
 

@@ -5,6 +5,7 @@
 import { closeSync, fsyncSync, mkdirSync, openSync, realpathSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { codeOf } from "../base/errors.ts";
 
 export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, "r");
@@ -63,8 +64,4 @@ function syncParentNow(path: string): void {
     // Some parents allow access to their directories without being readable themselves.
     if (codeOf(error) !== "EACCES") throw error;
   }
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && "code" in error ? error.code : null;
 }
