@@ -7,8 +7,9 @@ import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, changeMembers, statusFields, withClient, withMembers } from "./support.ts";
 
-/** As in `QUICK`. */
-const ELECTION_MS = 500;
+/** Long, so that a pause for an election differs from one of a busy machine. */
+const ELECTION_MS = 2_000;
+const SLOW_ELECTIONS = [`--election-timeout=${ELECTION_MS}`];
 const REJECTED = /re-configuration failed due to not enough started members/;
 const ENDED = /"reason":"the member has been removed from the cluster"/;
 
@@ -61,7 +62,7 @@ function others(cluster: Cluster, ...gone: readonly Member[]): [Member, Member] 
 
 describe("a member that is removed", () => {
   it("ends even if it led, and the others serve on, until the last one, which cannot be removed", async () => {
-    await withMembers(3, [], async (cluster) => {
+    await withMembers(3, SLOW_ELECTIONS, async (cluster) => {
       const leader = await awaitLeader(cluster);
       const stay = others(cluster, leader);
       const leaderId = await idOf(leader);
@@ -87,7 +88,7 @@ describe("a member that is removed", () => {
   });
 
   it("as a follower ends without a pause for the others, with two members left and then with one", async () => {
-    await withMembers(3, [], async (cluster) => {
+    await withMembers(3, SLOW_ELECTIONS, async (cluster) => {
       const leader = await awaitLeader(cluster);
       const [follower, other] = others(cluster, leader);
       const followerId = await idOf(follower);
