@@ -4,10 +4,10 @@
  */
 const [command, ...rest] = process.argv.slice(2);
 if (command === "transfer") {
-  const { main } = await import("./transfer.ts");
+  const { main } = await import("../src/backup/transfer/main.ts");
   await main(rest);
 } else if (command === "archive") {
-  const { main } = await import("./archive.ts");
+  const { main } = await import("../src/backup/archive/main.ts");
   await main(rest);
 } else {
   const { main } = await import("./process.ts");

@@ -11,8 +11,8 @@ import { Controller } from "./kube/controller.ts";
 import { Elector } from "./kube/election.ts";
 import { Events } from "./kube/events.ts";
 import type { Metrics } from "./metrics.ts";
-import { type Probes, serveProbes } from "./probes.ts";
-import type { Time } from "./base/time.ts";
+import { type Probes, serveProbes } from "../src/process/probes.ts";
+import type { Time } from "../src/process/time.ts";
 
 export interface OperatorOptions {
   readonly config: OperatorConfig;

@@ -18,7 +18,7 @@ import { openLog } from "../src/process/logger.ts";
 import { Metrics } from "./metrics.ts";
 import { namespaceController } from "./namespace-end.ts";
 import { Operator } from "./operator.ts";
-import { systemTime } from "./base/time.ts";
+import { systemTime } from "../src/process/time.ts";
 
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;

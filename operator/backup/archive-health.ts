@@ -1,11 +1,11 @@
 /** The condition ArchiveReady, and the archive in the status of its cluster. Pure. */
+import { timeText } from "../../src/base/time-text.ts";
 import { durationMs } from "../api/duration.ts";
 import type { ArchiveStatus, DefaultedArchiveSpec } from "../api/gen/types.ts";
 import type { ArchiveState } from "../cluster/model/backup-port.ts";
 import type { Read } from "../cluster/model/observed-state.ts";
 import type { ArchiveReport } from "./archive-report.ts";
 import { isStill } from "../cluster/status/still.ts";
-import { timeText } from "../base/time.ts";
 
 export interface ArchiveFacts {
   /** Milliseconds since 1970. */

@@ -1,4 +1,5 @@
 /** Decides the next action for a QuorateBackup. Pure. */
+import { timeText } from "../../src/base/time-text.ts";
 import { withBackupDefaults, withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedBackupSpec, QuorateCluster } from "../api/gen/types.ts";
 import { serverNamesOf } from "../cluster/model/certificates.ts";
@@ -22,8 +23,7 @@ import { CLAIM_ROOT } from "./jobs/storage.ts";
 import { FILE_FINALIZER } from "./names.ts";
 import { type JobOutcome, isFinished, jobOutcome } from "./outcome.ts";
 import { planRemoval } from "./removal-plan.ts";
-import type { BackupResult } from "./transfer/result.ts";
-import { timeText } from "../base/time.ts";
+import type { BackupResult } from "../../src/backup/transfer/result.ts";
 
 /** Operations during which no member serves, or the data may be replaced. */
 const EXCLUSIVE: ReadonlySet<string> = new Set([

@@ -17,7 +17,7 @@ import type { BackupStorage, FoundSnapshot } from "../cluster/model/backup-port.
 import type { Claim } from "../cluster/model/kube-types.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { pathOf } from "./jobs/job.ts";
-import { folderOf, snapshotKey } from "./layout.ts";
+import { folderOf, snapshotKey } from "../../src/backup/layout.ts";
 import { bucketOf, storageOn } from "./observed-backup.ts";
 import { phaseOfData, storedUid } from "./record.ts";
 import { type VolumeSnapshot, NOT_SERVED, errorText, restoreBytes } from "./volume-snapshot.ts";

@@ -1,4 +1,5 @@
 /** What a reconcile of a QuorateBackup observes and decides, and the status that follows. Pure. */
+import { timeText } from "../../src/base/time-text.ts";
 import { withStoreDefaults } from "../api/apply-defaults.ts";
 import { type Observation, RECONCILE_FAILED, setConditions } from "../api/conditions.ts";
 import type {
@@ -14,7 +15,6 @@ import type { Scheme } from "../cluster/model/transport.ts";
 import type { HeldPod } from "./outcome.ts";
 import type { BackupIdentity, TransferImage } from "./jobs/job.ts";
 import type { Job, JobPod } from "./objects.ts";
-import { timeText } from "../base/time.ts";
 
 export interface ObservedBackup {
   /** Milliseconds since 1970. */

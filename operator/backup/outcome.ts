@@ -3,7 +3,11 @@ import { type Condition, isOverdue, hasStopped } from "../cluster/model/kube-typ
 import { REMEDIES } from "../cluster/model/remedies.ts";
 import { NODE_LOST, TRANSFER_CONTAINER, isHeld } from "../cluster/model/transfer-pod.ts";
 import type { Job, JobPod } from "./objects.ts";
-import { EXIT_PERMANENT, type TransferResult, decodeResult } from "./transfer/result.ts";
+import {
+  EXIT_PERMANENT,
+  type TransferResult,
+  decodeResult,
+} from "../../src/backup/transfer/result.ts";
 
 export type JobOutcome =
   /** `note`: what the Job waits for or how its last attempt failed; may be empty. */

@@ -10,12 +10,12 @@ import type {
 import type { Bucket } from "../cluster/model/backup-port.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 import type { KubeApi } from "../kube/api.ts";
-import { type AzureSettings, openAzure } from "./azure.ts";
-import type { StoreLimits } from "./bucket-store.ts";
-import { type GcsSettings, openGcs } from "./gcs.ts";
+import { type AzureSettings, openAzure } from "../../src/backup/azure.ts";
+import type { StoreLimits } from "../../src/backup/bucket-store.ts";
+import { type GcsSettings, openGcs } from "../../src/backup/gcs.ts";
 import { AZURE_KEY, GCS_KEY } from "./jobs/storage.ts";
-import { type S3Credentials, type S3Settings, openS3 } from "./s3.ts";
-import { type ObjectStore, StoreError } from "./store.ts";
+import { type S3Credentials, type S3Settings, openS3 } from "../../src/backup/s3.ts";
+import { type ObjectStore, StoreError } from "../../src/backup/store.ts";
 
 export type ProbeTarget =
   | { readonly kind: "s3"; readonly settings: S3Settings }

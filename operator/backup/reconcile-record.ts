@@ -1,4 +1,5 @@
 /** Writes the record of a QuorateBackup, and ends one that was created again without a snapshot. */
+import { timeText } from "../../src/base/time-text.ts";
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
 import { canonicalJson } from "../base/json.ts";
 import type { ConfigMap } from "../cluster/model/kube-types.ts";
@@ -17,7 +18,6 @@ import {
   recordName,
   recordOn,
 } from "./record.ts";
-import { timeText } from "../base/time.ts";
 
 /** ConfigMaps with records in a namespace. Nothing else deletes them, and most names are never used again. */
 const RECORD_MAPS_MAX = 100;

@@ -1,4 +1,5 @@
 /** Reconciles one QuorateBackupSchedule: creates the backup that is due, or deletes an expired one. */
+import { timeText } from "../../src/base/time-text.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
 import { type Observation, setConditions } from "../api/conditions.ts";
 import {
@@ -23,7 +24,6 @@ import { SCHEDULED_AT, SCHEDULE_LABEL } from "./names.ts";
 import { type EndedBackup, planRetention } from "./retention.ts";
 import { type ScheduleDecision, backupNameOf, planSchedule } from "./schedule-plan.ts";
 import { type VolumeSnapshot, isOf } from "./volume-snapshot.ts";
-import { timeText } from "../base/time.ts";
 
 /** Longest delay between reconciles, in case the wall clock changes. */
 const LOOK_MS_MAX = 600_000;

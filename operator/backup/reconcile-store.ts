@@ -1,4 +1,5 @@
 /** Reconciles one QuorateBackupStore: checks whether the store can be reached with its credentials. */
+import { timeText } from "../../src/base/time-text.ts";
 import {
   type ConditionStatus,
   type Observation,
@@ -26,8 +27,7 @@ import { type BackupContext, NOTHING_MORE, writeStatus } from "./controller.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { bucketOf } from "./observed-backup.ts";
 import { MissingSecret, type Probe, targetOf } from "./probe.ts";
-import { StoreError, type StoreErrorKind } from "./store.ts";
-import { timeText } from "../base/time.ts";
+import { StoreError, type StoreErrorKind } from "../../src/backup/store.ts";
 
 const PROBE_MS = 10_000;
 const FOLDERS_MAX = 5;

@@ -8,7 +8,11 @@ import { PERSISTENT_VOLUME_CLAIM, QUORATE_CLUSTER, VOLUME_SNAPSHOT } from "../ku
 import type { ReconcileResult } from "../kube/queue.ts";
 import type { Admin } from "../members/port.ts";
 import { type MemberBackupContext, NOTHING_MORE, refOf, reportStatus } from "./controller.ts";
-import { type Candidate, type SourcePolicy, chooseMember } from "./transfer/source.ts";
+import {
+  type Candidate,
+  type SourcePolicy,
+  chooseMember,
+} from "../../src/backup/transfer/source.ts";
 import {
   type ObservedVolumeBackup,
   type VolumeAction,

@@ -1,4 +1,5 @@
 /** Decides the next action for a QuorateBackup that is a VolumeSnapshot. Pure. */
+import { timeText } from "../../src/base/time-text.ts";
 import { withBackupDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateBackupStatus, QuorateCluster } from "../api/gen/types.ts";
 import type { Claim } from "../cluster/model/kube-types.ts";
@@ -12,7 +13,6 @@ import {
   isOf,
   restoreBytes,
 } from "./volume-snapshot.ts";
-import { timeText } from "../base/time.ts";
 
 /** The member whose volume is copied. It had every write acknowledged before it was read. */
 export interface VolumeSource {

@@ -4,7 +4,7 @@ import type { ConditionStatus } from "../api/conditions.ts";
 import type { OperatorConfig } from "./config.ts";
 import type { KubeApi, ObjectRef, Recorder } from "../kube/api.ts";
 import type { Reconcile, Source } from "../kube/controller.ts";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 
 export interface ClusterBackups {
   /** Seconds since 1970; null: no backup has succeeded yet. */

@@ -1,11 +1,11 @@
 /** A reconcile that keeps failing writes no status of its own. This puts its error there, since the last one would mislead. */
+import { timeText } from "../../src/base/time-text.ts";
 import { RECONCILE_FAILED, setConditions } from "../api/conditions.ts";
 import type { Condition } from "../api/gen/types.ts";
 import { type KubeObject, type ObjectRef, type Resource, isRefusal } from "../kube/api.ts";
 import type { Reconcile } from "../kube/controller.ts";
 import { apiVersion } from "../kube/resources.ts";
 import type { FailureConditions, OperatorContext } from "./context.ts";
-import { timeText } from "../base/time.ts";
 
 export const OBJECT_FAILS: FailureConditions = {
   Ready: "Unknown",

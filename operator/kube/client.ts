@@ -1,7 +1,7 @@
 /** Implements `KubeApi` over HTTPS. */
 import type { Duplex } from "node:stream";
 import { FIELD_MANAGER, POD, apiVersion } from "./resources.ts";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 import {
   type CreateOptions,
   type DeleteOptions,

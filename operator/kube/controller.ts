@@ -1,6 +1,6 @@
 /** A controller: watches report changed objects, their keys wait in a queue, and workers reconcile one key at a time. */
 import type { Logger, Random } from "../../src/base/ports.ts";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 import type { KubeApi, KubeObject, ObjectRef, Resource } from "./api.ts";
 import { keyOf, refOfKey } from "./key.ts";
 import { type ReconcileResult, type QueueObserver, WorkQueue } from "./queue.ts";

@@ -13,7 +13,7 @@ import { Agent, type Dispatcher, ProxyAgent, type buildConnector } from "undici"
 import { QuorateError } from "../../src/base/errors.ts";
 import { decodeLoosely } from "../../src/base/text.ts";
 import { readUserBytes } from "../../src/base/user-file.ts";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 
 /** Files are read again at this interval, so that a new token or CA is used before the old one is rejected. */
 const REREAD_MS = 10_000;

@@ -5,7 +5,7 @@
  */
 import type { Logger, Random } from "../../src/base/ports.ts";
 import { LEASE, apiVersion } from "./resources.ts";
-import { type Time, sleep } from "../base/time.ts";
+import { type Time, sleep } from "../../src/process/time.ts";
 import type { KubeApi, KubeObject } from "./api.ts";
 
 /** `leaseMs` > `renewDeadlineMs` > `retryMs`. */

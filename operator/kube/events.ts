@@ -4,7 +4,7 @@
  */
 import type { Logger } from "../../src/base/ports.ts";
 import { EVENT, apiVersion } from "./resources.ts";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 import type { KubeApi, KubeObject, Recorder } from "./api.ts";
 import { microTime } from "./election.ts";
 

@@ -4,9 +4,9 @@
  * reconciled again and again gets pauses.
  */
 import type { Random } from "../../src/base/ports.ts";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 import { KubeError } from "./api.ts";
-import { type Backoff, backoffMs } from "./backoff.ts";
+import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 
 /** When to reconcile a key again: after `afterMs` milliseconds; null: only after the next `add`. */
 export interface ReconcileResult {

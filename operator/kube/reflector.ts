@@ -1,8 +1,8 @@
 /** Keeps a local copy of all objects of one kind through list and watch, and reports each change. */
 import type { Logger, Random } from "../../src/base/ports.ts";
-import { type Time, sleep } from "../base/time.ts";
+import { type Time, sleep } from "../../src/process/time.ts";
 import { type KubeApi, KubeError, type KubeObject, type Resource, type WatchEvent } from "./api.ts";
-import { type Backoff, backoffMs } from "./backoff.ts";
+import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import { keyOf } from "./key.ts";
 
 export interface ReflectorOptions {

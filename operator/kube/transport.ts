@@ -1,7 +1,7 @@
 /** Sends requests to the API server: deadline, one retry with new credentials, errors as `KubeError`. */
 import type { Duplex, Readable } from "node:stream";
 import { type Dispatcher, errors, request } from "undici";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 import { KubeError } from "./api.ts";
 import type { Access, Credentials } from "./credentials.ts";
 import { type Query, queryText } from "./paths.ts";

@@ -1,9 +1,9 @@
 /** Talks to members: through the client library, and over plain HTTP for `/boot`. */
+import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { AlarmType, Client, ClientError } from "../../src/client/client.ts";
-import { firstAccepted } from "../../src/client/passwords.ts";
 import type {
   Admin,
   AdminAccess,
@@ -286,17 +286,6 @@ export class MemberAdmin implements Admin {
       attemptTimeoutMs: ATTEMPT_MS,
     });
   }
-}
-
-/**
- * Opens a client with the first of these passwords that the members accept for root, or without a password if there are none.
- * The last password is used without a check, so a single one costs no extra call.
- */
-export async function openAsRoot(
-  passwords: readonly string[],
-  build: (password: string | null) => Client,
-): Promise<Client> {
-  return (await firstAccepted(passwords.slice(0, -1), build)) ?? build(passwords.at(-1) ?? null);
 }
 
 async function enableAuth(auth: Client["auth"], password: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** The API server that the flags and the kubeconfig name. */
 import { QUORATE_VERSION } from "../../src/base/version.ts";
-import { systemTime } from "../base/time.ts";
+import { systemTime } from "../../src/process/time.ts";
 import { KubeClient } from "../kube/client.ts";
 import { Credentials } from "../kube/credentials.ts";
 import type { Arguments } from "./arguments.ts";

@@ -2,7 +2,7 @@
 import { QuorateError } from "../../src/base/errors.ts";
 import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
-import { sleep } from "../base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { Arguments } from "./arguments.ts";
 import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";

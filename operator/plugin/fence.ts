@@ -1,7 +1,7 @@
 /** `fence` and `unfence`: change the annotation on the cluster, and wait until the member has followed. */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
-import { sleep } from "../base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { FENCE_ANNOTATION, cannotFence, fencedMembers } from "../cluster/plan/fencing.ts";
 import { KubeError } from "../kube/api.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";

@@ -1,7 +1,7 @@
 /** Waits until the operator has finished a task or backup, and prints its progress. */
 import { QuorateError } from "../../src/base/errors.ts";
 import { KubeError, type KubeObject, type Resource } from "../kube/api.ts";
-import { sleep } from "../base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { type Session, refOf } from "./session.ts";
 
 interface Phased extends KubeObject {

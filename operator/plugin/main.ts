@@ -4,7 +4,7 @@ import { constants } from "node:os";
 import { QuorateError } from "../../src/base/errors.ts";
 import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
-import { systemTime } from "../base/time.ts";
+import { systemTime } from "../../src/process/time.ts";
 import { helpText, readArguments } from "./arguments.ts";
 import { type ApiConnection, connectApi } from "./connect.ts";
 import { run } from "./run.ts";

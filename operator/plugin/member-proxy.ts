@@ -6,7 +6,7 @@ import { randomBytes, timingSafeEqual } from "node:crypto";
 import { type IncomingMessage, type Server, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type Duplex, pipeline } from "node:stream";
-import { sleep } from "../base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { CLIENT_PORT, clusterNames, ordinalOf, selectorOf } from "../cluster/model/names.ts";
 import { type Pod, isReady } from "../cluster/model/kube-types.ts";
 import { KubeError } from "../kube/api.ts";

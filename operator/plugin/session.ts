@@ -3,7 +3,7 @@ import type { QuorateCluster } from "../api/gen/types.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { KubeApi, KubeExtras, ObjectRef } from "../kube/api.ts";
-import type { Time } from "../base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 
 export interface Session {
   readonly api: KubeApi & KubeExtras;

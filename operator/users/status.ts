@@ -1,4 +1,5 @@
 /** The status of a QuorateUser, and the events about it. */
+import { timeText } from "../../src/base/time-text.ts";
 import { QUORATE_USER } from "../kube/resources.ts";
 import {
   type ConditionStatus,
@@ -9,7 +10,6 @@ import {
 import type { QuorateUser, QuorateUserStatus } from "../api/gen/types.ts";
 import { writeStatus } from "../backup/controller.ts";
 import type { KubeApi, Recorder } from "../kube/api.ts";
-import { timeText } from "../base/time.ts";
 
 /** What a reconcile reached. */
 export interface Outcome {

@@ -24,3 +24,13 @@ export function isFreezeId(memberId: bigint): boolean {
 export function describeRivalFreeze(id: bigint): string {
   return `the followed cluster was frozen by another switch, with the alarm CORRUPT of member ${id}`;
 }
+
+/** An alarm as members list it among their errors. The id is decimal. */
+const CORRUPT = /memberID:(\d+) alarm:CORRUPT/g;
+
+/** Whether the errors in the status of a member name a freeze. */
+export function reportsFreeze(errors: readonly string[]): boolean {
+  return errors.some((text) =>
+    [...text.matchAll(CORRUPT)].some(([, id = "0"]) => isFreezeId(BigInt(id))),
+  );
+}

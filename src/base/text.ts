@@ -173,3 +173,9 @@ function encodingOf([first, second]: Uint8Array): Encoding {
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return "utf-16be";
   return "utf-8";
 }
+
+/** Reads a list of passwords. Throws a SyntaxError if the text is not JSON. */
+export function parsePasswords(text: string): readonly string[] {
+  const parsed: unknown = JSON.parse(text);
+  return Array.isArray(parsed) ? parsed.filter((each) => typeof each === "string") : [];
+}

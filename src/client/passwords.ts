@@ -41,3 +41,14 @@ export async function openWithPasswordFile(
   if (password === "") throw new ClientError("configuration", `${where} has no password in it`);
   return build(password);
 }
+
+/**
+ * Opens a client with the first of these passwords that the members accept for root, or without a password if there are none.
+ * The last password is used without a check, so a single one costs no extra call.
+ */
+export async function openAsRoot(
+  passwords: readonly string[],
+  build: (password: string | null) => Client,
+): Promise<Client> {
+  return (await firstAccepted(passwords.slice(0, -1), build)) ?? build(passwords.at(-1) ?? null);
+}

@@ -13,9 +13,9 @@ import {
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { ClaimStore } from "../../operator/backup/claim.ts";
-import { runRestore } from "../../operator/backup/transfer/restore.ts";
-import type { BackupResult, RestoreResult } from "../../operator/backup/transfer/result.ts";
+import { ClaimStore } from "../../src/backup/claim.ts";
+import { runRestore } from "../../src/backup/transfer/restore.ts";
+import type { BackupResult, RestoreResult } from "../../src/backup/transfer/result.ts";
 import { BackupWorld, UID, VALUES, failure, succeeded } from "./support/backup-world.ts";
 import { commandOf, refusingEndpoint } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";

@@ -11,8 +11,8 @@ import {
   ListMultipartUploadsCommand,
   ListObjectVersionsCommand,
 } from "@aws-sdk/client-s3";
-import { type S3Settings, openS3 } from "../../operator/backup/s3.ts";
-import { type ObjectStore, StoreError, type StoreErrorKind } from "../../operator/backup/store.ts";
+import { type S3Settings, openS3 } from "../../src/backup/s3.ts";
+import { type ObjectStore, StoreError, type StoreErrorKind } from "../../src/backup/store.ts";
 import { refusingEndpoint } from "../support/cluster.ts";
 import { S3Server } from "./support/s3.ts";
 

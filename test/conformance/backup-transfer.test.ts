@@ -13,7 +13,7 @@ import {
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
-import type { Manifest } from "../../operator/backup/layout.ts";
+import type { Manifest } from "../../src/backup/layout.ts";
 import { Client } from "../../src/client/client.ts";
 import { BackupWorld, UID, failure } from "./support/backup-world.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";

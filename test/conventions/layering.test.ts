@@ -15,11 +15,21 @@ const BACKEND_INTERFACE = [
 /** Watchers read the store. Nothing in the store imports them. */
 const WATCH = "src/mvcc/watch/";
 
+/** Stores, transfers and the archiver are clients of a cluster. They know neither a member's code nor Kubernetes. */
+const BACKUP_LIBRARIES = [
+  "src/base/",
+  "src/process/",
+  "src/api/",
+  "src/archive/",
+  "src/client/",
+  "node:*",
+];
+
 /** What a folder or file may import besides itself. Folders end with `/`; everything else is an exact name. */
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],
-  "src/process/": ["src/base/", "node:*", "pino"],
+  "src/process/": ["src/base/", "node:*", "pino", "prom-client"],
   "src/raft/": ["src/base/"],
   "src/wal/": ["src/base/", "src/raft/types.ts", "node:zlib"],
   "src/backend/": ["src/base/", "node:zlib"],
@@ -66,6 +76,12 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/x509/": ["src/base/", "node:crypto", "node:net", "node:tls"],
   "src/archive/": ["src/base/", "src/api/", "node:crypto", "node:zlib"],
+  "src/backup/": BACKUP_LIBRARIES,
+  "src/backup/transfer/options.ts": [...BACKUP_LIBRARIES, "operator/api/duration.ts"],
+  "src/backup/s3.ts": [...BACKUP_LIBRARIES, "@aws-sdk/client-s3"],
+  "src/backup/azure.ts": [...BACKUP_LIBRARIES, "@azure/msal-node", "@azure/storage-blob"],
+  "src/backup/gcs.ts": [...BACKUP_LIBRARIES, "@google-cloud/storage"],
+  "src/backup/archive/main.ts": [...BACKUP_LIBRARIES, "prom-client"],
   "src/client/examples/": ["quorate-client", "node:timers/promises"],
   "src/client/": [
     "src/base/",
@@ -118,6 +134,7 @@ const MEMBER: Program = {
   ],
   common: ["src/", "node:*"],
   only: {
+    "src/backup/": ["cli/"],
     "@grpc/grpc-js": ["peer/", "integrity/", "cli/"],
     bcryptjs: ["auth/"],
     esbuild: [],
@@ -151,10 +168,7 @@ const OPERATOR: Program = {
     "src/client/": ["members/", "backup/", "plugin/"],
     "src/x509/": ["cluster/", "users/"],
     "src/archive/": ["backup/"],
-    "@aws-sdk/client-s3": ["backup/s3.ts"],
-    "@azure/msal-node": ["backup/azure.ts"],
-    "@azure/storage-blob": ["backup/azure.ts"],
-    "@google-cloud/storage": ["backup/gcs.ts"],
+    "src/backup/": ["backup/", "plugin/"],
     "@kubernetes/client-node": ["kube/"],
     undici: ["kube/"],
     croner: ["backup/cron.ts"],

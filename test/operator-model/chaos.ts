@@ -5,7 +5,7 @@
 import type { Prng } from "../../src/base/prng.ts";
 import type { Action } from "../../operator/cluster/model/action.ts";
 import { PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
-import { sleep } from "../../operator/base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { emptyDisk } from "./consensus.ts";
 import { VERSION } from "./pod-status.ts";
 import type { Sandbox } from "./sandbox.ts";

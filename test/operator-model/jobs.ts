@@ -1,10 +1,6 @@
 /** Ends Jobs as Kubernetes does: with one pod that reports the result, and the Job's conditions. */
 import { JOB, POD } from "../../operator/kube/resources.ts";
-import {
-  type TransferResult,
-  encodeResult,
-  exitCodeOf,
-} from "../../operator/backup/transfer/result.ts";
+import { type TransferResult, encodeResult, exitCodeOf } from "../../src/backup/transfer/result.ts";
 import type { Job, JobPod } from "../../operator/backup/objects.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
 import type { FakeApi } from "./fake-api/fake-api.ts";

@@ -2,7 +2,7 @@
  * People and their tools: they delete, prune, strip, recreate and refuse objects at random. They stop short of what no operator
  * could survive, such as stopping the pods whose claims they have deleted.
  */
-import { sleep } from "../../operator/base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { isTerminating } from "../../operator/cluster/model/kube-types.ts";
 import {
   KubeError,

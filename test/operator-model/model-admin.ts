@@ -13,7 +13,7 @@ import type {
   RaisedAlarm,
   StoreUser,
 } from "../../operator/members/port.ts";
-import { sleep } from "../../operator/base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { ConsensusError, type Lineage, type Running, idOf } from "./consensus.ts";
 import { VERSION } from "./pod-status.ts";
 import { isMuted } from "./soundness.ts";

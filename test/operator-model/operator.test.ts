@@ -6,7 +6,7 @@ import { CONFIG_MAP, EVENT, LEASE } from "../../operator/kube/resources.ts";
 import { ownKey } from "../../operator/kube/controller.ts";
 import { Metrics } from "../../operator/metrics.ts";
 import { Operator } from "../../operator/operator.ts";
-import { sleep } from "../../operator/base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { silentLogger } from "../../src/base/ports.ts";
 import { configMap } from "./contract/subject.ts";

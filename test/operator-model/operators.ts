@@ -21,7 +21,7 @@ import {
 } from "../../operator/kube/api.ts";
 import { parseJournal } from "../../operator/cluster/model/journal.ts";
 import { JOURNAL_KEY } from "../../operator/cluster/observe/observe.ts";
-import { sleep } from "../../operator/base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import type { Judges } from "./judges.ts";
 import { ModelAdmins } from "./model-admin.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";

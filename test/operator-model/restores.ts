@@ -1,6 +1,6 @@
 /** Runs the Jobs that verify and restore snapshots. A restore writes a cluster of one member to the disk of the first pod. */
 import { JOB, PERSISTENT_VOLUME_CLAIM } from "../../operator/kube/resources.ts";
-import type { TransferResult } from "../../operator/backup/transfer/result.ts";
+import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import type { Job } from "../../operator/backup/objects.ts";
 import type { ObjectRef } from "../../operator/kube/api.ts";
 import type { MemberId } from "../../src/raft/types.ts";

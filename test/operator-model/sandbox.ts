@@ -22,7 +22,7 @@ import { CONFIG_MAP } from "../../operator/kube/resources.ts";
 import type { ConfigMap } from "../../operator/cluster/model/kube-types.ts";
 import { CLUSTER_RULES, NAMESPACED_RULES } from "../../operator/deploy/rbac.ts";
 import { BackupMetrics } from "../../operator/backup-metrics.ts";
-import { sleep } from "../../operator/base/time.ts";
+import { sleep } from "../../src/process/time.ts";
 import { FakeApi } from "./fake-api/fake-api.ts";
 import { customKind } from "./fake-api/kinds.ts";
 import { VirtualTime } from "./virtual-time.ts";

@@ -4,7 +4,7 @@
  */
 import { QUORATE_BACKUP } from "../../operator/kube/resources.ts";
 import type { QuorateBackup } from "../../operator/api/gen/types.ts";
-import type { TransferResult } from "../../operator/backup/transfer/result.ts";
+import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import type { Job } from "../../operator/backup/objects.ts";
 import type { Lineage } from "./consensus.ts";
 import { dueJobs, endJob, flagOf } from "./jobs.ts";

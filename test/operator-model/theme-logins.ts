@@ -1,7 +1,7 @@
 /** Changes of root's password, also while the previous one is being set, and restored snapshots with an older one. */
+import { parsePasswords } from "../../src/base/text.ts";
 import type { QuorateTask } from "../../operator/api/gen/types.ts";
 import { QUORATE_TASK, SECRET } from "../../operator/kube/resources.ts";
-import { parsePasswords } from "../../operator/cluster/plan/root-password.ts";
 import { textOf } from "./company.ts";
 import type { Scene, Theme } from "./themes.ts";
 import { restore } from "./themes-of-loss.ts";

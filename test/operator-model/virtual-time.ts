@@ -1,6 +1,6 @@
 /** A clock that only advances when a test says so. */
 import assert from "node:assert/strict";
-import type { Time } from "../../operator/base/time.ts";
+import type { Time } from "../../src/process/time.ts";
 import { Schedule } from "../simulation/clock.ts";
 
 /** A Monday, so that schedules are easy to read. */

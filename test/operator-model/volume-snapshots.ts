@@ -4,7 +4,7 @@
  */
 import { PERSISTENT_VOLUME_CLAIM, VOLUME_SNAPSHOT } from "../../operator/kube/resources.ts";
 import type { VolumeSnapshot } from "../../operator/backup/volume-snapshot.ts";
-import type { TransferResult } from "../../operator/backup/transfer/result.ts";
+import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import type { Claim } from "../../operator/cluster/model/kube-types.ts";
 import type { Job } from "../../operator/backup/objects.ts";
 import { type Disk, writesOf } from "./consensus.ts";

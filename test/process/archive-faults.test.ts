@@ -4,10 +4,10 @@ import { readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:f
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { QUIET_MS } from "../../operator/backup/archive/place.ts";
-import type { ArchiveStatus } from "../../operator/backup/archive/state.ts";
-import { openSource } from "../../operator/backup/transfer/source.ts";
-import { type Time, systemTime } from "../../operator/base/time.ts";
+import { QUIET_MS } from "../../src/backup/archive/place.ts";
+import type { ArchiveStatus } from "../../src/backup/archive/state.ts";
+import { openSource } from "../../src/backup/transfer/source.ts";
+import { type Time, systemTime } from "../../src/process/time.ts";
 import { freezeId } from "../../src/api/freeze-alarm.ts";
 import { AlarmAction, type AlarmRequest, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../src/api/gen/methods.ts";

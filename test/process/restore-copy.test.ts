@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { type RestoreOptions, runRestore } from "../../operator/backup/transfer/restore.ts";
-import { TransferError } from "../../operator/backup/transfer/result.ts";
+import { type RestoreOptions, runRestore } from "../../src/backup/transfer/restore.ts";
+import { TransferError } from "../../src/backup/transfer/result.ts";
 import { commandOf } from "../support/cluster.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describe, it } from "node:test";
-import { runTransfer } from "../../operator/backup/transfer/transfer.ts";
-import type { TransferResult } from "../../operator/backup/transfer/result.ts";
+import { runTransfer } from "../../src/backup/transfer/transfer.ts";
+import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { MemberAdminPool } from "../../operator/members/client.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";

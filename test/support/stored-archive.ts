@@ -3,13 +3,8 @@ import { createHash } from "node:crypto";
 import { mkdirSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
-import {
-  baseFolder,
-  originKey,
-  segmentKey,
-  tailKey,
-} from "../../operator/backup/archive/layout.ts";
-import { encodeManifest, manifestKey, snapshotKey } from "../../operator/backup/layout.ts";
+import { baseFolder, originKey, segmentKey, tailKey } from "../../src/backup/archive/layout.ts";
+import { encodeManifest, manifestKey, snapshotKey } from "../../src/backup/layout.ts";
 import {
   encodeSegment,
   type LogPosition,

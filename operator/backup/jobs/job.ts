@@ -10,7 +10,7 @@ import type { Scheme } from "../../cluster/model/transport.ts";
 import type { OwnerReference } from "../../kube/api.ts";
 import { BACKUP_LABEL, CLAIM_LABEL, jobNameOf } from "../names.ts";
 import type { Job, PodSpec } from "../objects.ts";
-import { EXIT_PERMANENT } from "../transfer/result.ts";
+import { EXIT_PERMANENT } from "../../../src/backup/transfer/result.ts";
 import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 import { attachStorage } from "./storage.ts";
 

@@ -12,7 +12,7 @@ import { attachStorage } from "./storage.ts";
 import type { Job } from "../objects.ts";
 import { type JobOutcome, jobOutcome } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
-import type { FailureReason, RestoreResult } from "../transfer/result.ts";
+import type { FailureReason, RestoreResult } from "../../../src/backup/transfer/result.ts";
 
 /** After that, a failed copy of a running cluster is tried again. */
 const SEED_KEPT_SECONDS = 300;

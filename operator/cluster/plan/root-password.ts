@@ -3,6 +3,7 @@
  * needs the old password to set the new one. So a Secret of its own holds every password that root may have now: a new one is
  * saved there before it is set, and the old ones are removed afterwards.
  */
+import { parsePasswords } from "../../../src/base/text.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import type { Action } from "../model/action.ts";
 import { textOf } from "../model/certificates.ts";
@@ -101,12 +102,6 @@ export function savedPasswords(
   } catch {
     return [];
   }
-}
-
-/** Throws a SyntaxError if the text is not JSON. */
-export function parsePasswords(text: string): readonly string[] {
-  const parsed: unknown = JSON.parse(text);
-  return Array.isArray(parsed) ? parsed.filter((each) => typeof each === "string") : [];
 }
 
 /** Why authentication cannot be turned on; null if it can, or is not asked for. */

@@ -1,4 +1,5 @@
 /** The conditions of a cluster. Each message says what to do, if something is to be done. */
+import { timeText } from "../../../src/base/time-text.ts";
 import {
   type ClusterConditionType,
   OPTIONAL_CONDITIONS,
@@ -29,7 +30,6 @@ import {
   updateRevision,
 } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { timeText } from "../../base/time.ts";
 
 type ClusterCondition = Observation<ClusterConditionType>;
 

@@ -7,7 +7,7 @@ import type { KubeObject } from "../../../operator/kube/api.ts";
 import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";
 import type { CallReport } from "../../../operator/kube/transport.ts";
-import { systemTime } from "../../../operator/base/time.ts";
+import { systemTime } from "../../../src/process/time.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";

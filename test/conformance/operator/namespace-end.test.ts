@@ -13,7 +13,7 @@ import {
   QUORATE_CLUSTER,
   apiVersion,
 } from "../../../operator/kube/resources.ts";
-import { systemTime } from "../../../operator/base/time.ts";
+import { systemTime } from "../../../src/process/time.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { run, tool, until } from "../../support/tools.ts";

@@ -8,7 +8,7 @@ import type { KubeObject } from "../../../operator/kube/api.ts";
 import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";
 import { Events } from "../../../operator/kube/events.ts";
-import { systemTime } from "../../../operator/base/time.ts";
+import { systemTime } from "../../../src/process/time.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";

@@ -8,7 +8,7 @@ import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";
 import { Reflector } from "../../../operator/kube/reflector.ts";
 import { keyOf } from "../../../operator/kube/key.ts";
-import { systemTime } from "../../../operator/base/time.ts";
+import { systemTime } from "../../../src/process/time.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Cluster } from "../../support/cluster.ts";

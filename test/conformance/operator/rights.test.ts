@@ -20,7 +20,7 @@ import {
 import type { KubeObject, Resource } from "../../../operator/kube/api.ts";
 import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";
-import { systemTime } from "../../../operator/base/time.ts";
+import { systemTime } from "../../../src/process/time.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { BackupResult } from "../../../operator/backup/transfer/result.ts";
+import type { BackupResult } from "../../../src/backup/transfer/result.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Client } from "../../../src/client/client.ts";
 import { Cluster, type Member } from "../../support/cluster.ts";

@@ -1,9 +1,9 @@
 /** The three real servers of buckets, each with as much of its protocol as a test needs to make it misbehave. */
-import { openAzure } from "../../../operator/backup/azure.ts";
-import type { StoreLimits } from "../../../operator/backup/bucket-store.ts";
-import { openGcs } from "../../../operator/backup/gcs.ts";
-import { openS3 } from "../../../operator/backup/s3.ts";
-import type { ObjectStore } from "../../../operator/backup/store.ts";
+import { openAzure } from "../../../src/backup/azure.ts";
+import type { StoreLimits } from "../../../src/backup/bucket-store.ts";
+import { openGcs } from "../../../src/backup/gcs.ts";
+import { openS3 } from "../../../src/backup/s3.ts";
+import type { ObjectStore } from "../../../src/backup/store.ts";
 import { startAzure, startGcs } from "./clouds.ts";
 import { type Forward, type Reply, type Request, replyOf } from "./faulty-proxy.ts";
 import { S3Server } from "./s3.ts";

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { S3Client } from "@aws-sdk/client-s3";
-import type { S3Settings } from "../../../operator/backup/s3.ts";
+import type { S3Settings } from "../../../src/backup/s3.ts";
 import { freePorts } from "../../support/cluster.ts";
 import { Pki } from "../../support/tls.ts";
 import { tool, until } from "../../support/tools.ts";
@@ -84,7 +84,7 @@ export class S3Server {
 
   async #answers(): Promise<boolean> {
     if (this.#child.exitCode !== null) throw new Error("the server of S3 ended early");
-    const { openS3 } = await import("../../../operator/backup/s3.ts");
+    const { openS3 } = await import("../../../src/backup/s3.ts");
     const limits = { connectMs: 500, idleMs: 2_000, attempts: 1, pauseMs: 0 };
     const store = await openS3(this.settings, limits);
     try {

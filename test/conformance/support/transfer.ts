@@ -4,8 +4,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type TransferResult, decodeResult } from "../../../operator/backup/transfer/result.ts";
-import type { S3Settings } from "../../../operator/backup/s3.ts";
+import { type TransferResult, decodeResult } from "../../../src/backup/transfer/result.ts";
+import type { S3Settings } from "../../../src/backup/s3.ts";
 import { commandOf } from "../../support/cluster.ts";
 import { type Pki, issue } from "../../support/tls.ts";
 

@@ -6,7 +6,7 @@ import { KubeError } from "../../../operator/kube/api.ts";
 import { KubeClient } from "../../../operator/kube/client.ts";
 import { Credentials } from "../../../operator/kube/credentials.ts";
 import { Transport } from "../../../operator/kube/transport.ts";
-import { systemTime } from "../../../operator/base/time.ts";
+import { systemTime } from "../../../src/process/time.ts";
 import { until } from "../../support/tools.ts";
 
 const credentials = new Credentials({}, systemTime);

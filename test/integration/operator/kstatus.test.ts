@@ -9,7 +9,7 @@ import {
 } from "../../../operator/kube/resources.ts";
 import type { KubeObject, ObjectRef } from "../../../operator/kube/api.ts";
 import { reconcileStore } from "../../../operator/backup/reconcile-store.ts";
-import { StoreError, type StoreErrorKind } from "../../../operator/backup/store.ts";
+import { StoreError, type StoreErrorKind } from "../../../src/backup/store.ts";
 import type { Sandbox } from "../../operator-model/sandbox.ts";
 import { MINUTE, settled } from "../../operator-model/settled.ts";
 import { NAMESPACE } from "../../operator-model/world.ts";

@@ -1,7 +1,7 @@
 /** Built-in controllers: garbage collection, protection of claims in use, deletion of namespaces. */
 import { NAMESPACE, PERSISTENT_VOLUME_CLAIM } from "../../../operator/kube/resources.ts";
 import type { ObjectRef, Resource } from "../../../operator/kube/api.ts";
-import type { Time } from "../../../operator/base/time.ts";
+import type { Time } from "../../../src/process/time.ts";
 import { type Stored, refOf } from "./objects.ts";
 import { CLAIM_FINALIZER, type Store } from "./store.ts";
 

@@ -24,7 +24,7 @@ import {
 } from "../../../operator/kube/api.ts";
 import { objectPath } from "../../../operator/kube/paths.ts";
 import type { PolicyRule } from "../../../operator/deploy/rbac.ts";
-import type { Time } from "../../../operator/base/time.ts";
+import type { Time } from "../../../src/process/time.ts";
 import { Collector } from "./collector.ts";
 import { type Call, Faults } from "./faults.ts";
 import { BUILT_IN, type Kind } from "./kinds.ts";

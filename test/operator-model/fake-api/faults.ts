@@ -1,6 +1,6 @@
 /** Failures and delays of calls to the API server. */
 import { KubeError } from "../../../operator/kube/api.ts";
-import { type Time, sleep } from "../../../operator/base/time.ts";
+import { type Time, sleep } from "../../../src/process/time.ts";
 
 export interface Call {
   readonly verb:

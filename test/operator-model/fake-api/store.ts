@@ -15,7 +15,7 @@ import {
   type Preconditions,
   type Resource,
 } from "../../../operator/kube/api.ts";
-import type { Time } from "../../../operator/base/time.ts";
+import type { Time } from "../../../src/process/time.ts";
 import { copyOf, frozen } from "./copy.ts";
 import { type Managers, type Tree, applyFields, ownChanges } from "./fields.ts";
 import { type Kind } from "./kinds.ts";

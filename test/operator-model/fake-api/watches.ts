@@ -5,7 +5,7 @@ import {
   type WatchEvent,
   type WatchRequest,
 } from "../../../operator/kube/api.ts";
-import type { Time } from "../../../operator/base/time.ts";
+import type { Time } from "../../../src/process/time.ts";
 import { matcherOf } from "./selectors.ts";
 
 export interface Change {

@@ -28,7 +28,7 @@ const REPLACED: Readonly<Record<string, string>> = {
   "node/peer/grpc-js.ts": "grpc-js.ts",
   "node/runtime/logger.ts": "logger.ts",
   "node/serve.ts": "serve.ts",
-  "operator/backup/s3.ts": "s3.ts",
+  "src/backup/s3.ts": "s3.ts",
   "src/process/logger.ts": "logger.ts",
 };
 

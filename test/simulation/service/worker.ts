@@ -41,19 +41,19 @@ const SMALL_LOG_FILES = {
 };
 /** An archiver notes that nothing was written so often that it happens in a short run. */
 const FREQUENT_TAILS = {
-  file: "operator/backup/archive/upkeep.ts",
+  file: "src/backup/archive/upkeep.ts",
   find: "const TAIL_MS = 20_000;",
   replace: "const TAIL_MS = 2_000;",
 };
 /** It waits for as many of these notes as before to find out whether another cluster uses its folder. */
 const SHORT_QUIET = {
-  file: "operator/backup/archive/place.ts",
+  file: "src/backup/archive/place.ts",
   find: "const QUIET_MS = 45_000;",
   replace: "const QUIET_MS = 5_000;",
 };
 /** An upload allocates a whole part, and small snapshots have several this way. */
 const SMALL_PARTS = {
-  file: "operator/backup/parts.ts",
+  file: "src/backup/parts.ts",
   find: "export const PART_BYTES: number = ",
   replace: "export const PART_BYTES: number = 4_096; export const SHIPPED_BYTES = ",
 };

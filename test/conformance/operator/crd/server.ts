@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Resource } from "../../../../operator/kube/api.ts";
 import { KubeClient } from "../../../../operator/kube/client.ts";
 import { Credentials } from "../../../../operator/kube/credentials.ts";
-import { systemTime } from "../../../../operator/base/time.ts";
+import { systemTime } from "../../../../src/process/time.ts";
 import { apiVersion } from "../../../../operator/kube/resources.ts";
 import type { Json, JsonObject } from "../../../../operator/api/schema/node.ts";
 import { Cluster } from "../../../support/cluster.ts";

@@ -15,7 +15,7 @@ import { isTrue } from "../../../support/conditions.ts";
 import type { Job } from "../../../../operator/backup/objects.ts";
 import { KubeError } from "../../../../operator/kube/api.ts";
 import { ABANDON_FILE, FILE_FINALIZER } from "../../../../operator/backup/names.ts";
-import { encodeResult } from "../../../../operator/backup/transfer/result.ts";
+import { encodeResult } from "../../../../src/backup/transfer/result.ts";
 import { reconcileBackup } from "../../../../operator/backup/reconcile-backup.ts";
 import { strandPod } from "../../../operator-model/jobs.ts";
 import {

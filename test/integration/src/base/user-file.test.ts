@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { openTokens } from "../../../../node/config/auth-token.ts";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { areEqual, readFiles } from "../../../../node/tls/material.ts";
-import { TransferOptions, openStore } from "../../../../operator/backup/transfer/options.ts";
+import { TransferOptions, openStore } from "../../../../src/backup/transfer/options.ts";
 import { Credentials } from "../../../../operator/kube/credentials.ts";
 import { readUserBytes, readUserText } from "../../../../src/base/user-file.ts";
 import { readCredentials } from "../../../../src/client/tls.ts";

@@ -15,7 +15,7 @@ import { promisify } from "node:util";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { peerConnector, peerDialer } from "../../../../node/peer/dialer.ts";
 import { Credentials } from "../../../../node/tls/credentials.ts";
-import { openClient } from "../../../../operator/backup/transfer/source.ts";
+import { openClient } from "../../../../src/backup/transfer/source.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { Client, type ClientOptions } from "../../../../src/client/client.ts";
 import { commandOf, freePorts } from "../../../support/cluster.ts";

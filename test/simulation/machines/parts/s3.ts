@@ -1,8 +1,8 @@
-/** Takes the place of `operator/backup/s3.ts`: the shipped store for buckets sends its requests to one of the simulation. */
+/** Takes the place of `src/backup/s3.ts`: the shipped store for buckets sends its requests to one of the simulation. */
 import { Readable } from "node:stream";
 import { machine } from "simulated:machine";
-import { BucketStore } from "../../../../operator/backup/bucket-store.ts";
-import type { S3Settings } from "../../../../operator/backup/s3.ts";
+import { BucketStore } from "../../../../src/backup/bucket-store.ts";
+import type { S3Settings } from "../../../../src/backup/s3.ts";
 import type {
   Download,
   Marks,
@@ -12,8 +12,8 @@ import type {
   StoreDriver,
   StoredObject,
   Upload,
-} from "../../../../operator/backup/store-driver.ts";
-import { type ObjectStore, StoreError } from "../../../../operator/backup/store.ts";
+} from "../../../../src/backup/store-driver.ts";
+import { type ObjectStore, StoreError } from "../../../../src/backup/store.ts";
 import type { Bucket, BucketObject } from "../bucket.ts";
 
 /** Small, so that objects are written and deleted between the pages of a listing. */

@@ -15,7 +15,7 @@ import { BackupService } from "../../../../operator/backup/backup-service.ts";
 import type { ArchiveReport } from "../../../../operator/backup/archive-report.ts";
 import type { Job, PodSpec } from "../../../../operator/backup/objects.ts";
 import { attachMoment } from "../../../../operator/backup/jobs/archive.ts";
-import { TransferOptions, restoreTargetOf } from "../../../../operator/backup/transfer/options.ts";
+import { TransferOptions, restoreTargetOf } from "../../../../src/backup/transfer/options.ts";
 import { observeArchive } from "../../../../operator/backup/observe-archive.ts";
 import { reconcileArchive } from "../../../../operator/backup/reconcile-archive.ts";
 import type { KubeObject } from "../../../../operator/kube/api.ts";

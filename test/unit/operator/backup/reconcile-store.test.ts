@@ -6,7 +6,7 @@ import type { QuorateBackupStore, S3StoreSpec } from "../../../../operator/api/g
 import { findCondition } from "../../../../operator/api/conditions.ts";
 import type { Probe, ProbeTarget } from "../../../../operator/backup/probe.ts";
 import { reconcileStore } from "../../../../operator/backup/reconcile-store.ts";
-import { StoreError, type StoreErrorKind } from "../../../../operator/backup/store.ts";
+import { StoreError, type StoreErrorKind } from "../../../../src/backup/store.ts";
 import { BackupSandbox, at } from "./sandbox.ts";
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");

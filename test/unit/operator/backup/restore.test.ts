@@ -15,7 +15,7 @@ import {
 } from "../../../../operator/backup/jobs/restore.ts";
 import { findSnapshot } from "../../../../operator/backup/find-snapshot.ts";
 import type { SnapshotLocation } from "../../../../operator/cluster/model/backup-port.ts";
-import { TransferOptions } from "../../../../operator/backup/transfer/options.ts";
+import { TransferOptions } from "../../../../src/backup/transfer/options.ts";
 import { BackupSandbox, IMAGE, NAMESPACE, RESULT, at } from "./sandbox.ts";
 
 describe("findSnapshot", () => {

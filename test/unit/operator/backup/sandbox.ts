@@ -25,7 +25,7 @@ import {
   type BackupResult,
   type TransferResult,
   encodeResult,
-} from "../../../../operator/backup/transfer/result.ts";
+} from "../../../../src/backup/transfer/result.ts";
 import type { KubeObject, ObjectRef, Resource } from "../../../../operator/kube/api.ts";
 import { BackupMetrics } from "../../../../operator/backup-metrics.ts";
 import { FakeApi, type FakeClient } from "../../../operator-model/fake-api/fake-api.ts";

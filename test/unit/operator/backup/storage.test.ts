@@ -4,14 +4,14 @@ import { generateKeyPairSync } from "node:crypto";
 import { describe, it } from "node:test";
 import type { QuorateBackupStoreSpec, S3StoreSpec } from "../../../../operator/api/gen/types.ts";
 import type { Attached } from "../../../../operator/backup/jobs/attached.ts";
-import { openGcs } from "../../../../operator/backup/gcs.ts";
+import { openGcs } from "../../../../src/backup/gcs.ts";
 import { attachStorage } from "../../../../operator/backup/jobs/storage.ts";
 import { bucketOf } from "../../../../operator/backup/observed-backup.ts";
 import {
   TransferOptions,
   gcsCredentials,
   s3Settings,
-} from "../../../../operator/backup/transfer/options.ts";
+} from "../../../../src/backup/transfer/options.ts";
 
 function attach(spec: QuorateBackupStoreSpec, readOnly = false): Attached {
   return attachStorage(bucketOf({ spec }), readOnly);

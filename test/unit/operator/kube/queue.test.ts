@@ -6,7 +6,7 @@ import {
   type QueueOptions,
   WorkQueue,
 } from "../../../../operator/kube/queue.ts";
-import { sleep } from "../../../../operator/base/time.ts";
+import { sleep } from "../../../../src/process/time.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { VirtualTime } from "../../../operator-model/virtual-time.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { KubeClient } from "../../../../operator/kube/client.ts";
 import { Credentials } from "../../../../operator/kube/credentials.ts";
 import type { CallReport } from "../../../../operator/kube/transport.ts";
-import { systemTime } from "../../../../operator/base/time.ts";
+import { systemTime } from "../../../../src/process/time.ts";
 import { Pki } from "../../../support/tls.ts";
 import { VirtualTime } from "../../../operator-model/virtual-time.ts";
 

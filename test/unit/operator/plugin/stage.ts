@@ -10,7 +10,7 @@ import {
 import type { KubeObject, ObjectRef, Resource } from "../../../../operator/kube/api.ts";
 import { readArguments } from "../../../../operator/plugin/arguments.ts";
 import { run } from "../../../../operator/plugin/run.ts";
-import { type Time, systemTime } from "../../../../operator/base/time.ts";
+import { type Time, systemTime } from "../../../../src/process/time.ts";
 import { FakeApi, type FakeClient } from "../../../operator-model/fake-api/fake-api.ts";
 import { customKind } from "../../../operator-model/fake-api/kinds.ts";
 

@@ -6,7 +6,7 @@ import { findFollowed } from "../../../../../operator/cluster/observe/followed.t
 import { followArguments, followVolumes } from "../../../../../operator/cluster/objects/follow.ts";
 import type { KubeObject } from "../../../../../operator/kube/api.ts";
 import { QUORATE_CLUSTER, SECRET } from "../../../../../operator/kube/resources.ts";
-import { systemTime } from "../../../../../operator/base/time.ts";
+import { systemTime } from "../../../../../src/process/time.ts";
 import { FakeApi } from "../../../../operator-model/fake-api/fake-api.ts";
 import { customKind } from "../../../../operator-model/fake-api/kinds.ts";
 

@@ -1,0 +1,408 @@
+/**
+ * Archives the log of a cluster continuously. It reads the log from a member, a follower if there is one, and stores what has
+ * come in each interval as one object. The cluster keeps the log until it is stored. So the archiver may be killed at any moment,
+ * and another one goes on where it was. Two at the same time do no harm: they store the same log, cut in different ways.
+ */
+import { UNKNOWN_HASH } from "../../archive/segment.ts";
+import type { BuiltSegment } from "../../archive/segment-builder.ts";
+import type { Logger } from "../../base/ports.ts";
+import { type Client, ClientError, LogGoneError, type LogReader } from "../../client/client.ts";
+import { type Time, sleep } from "../../process/time.ts";
+import { StoreError } from "../store.ts";
+import {
+  type SourceOptions,
+  chooseSource,
+  openClient,
+  toTransferError,
+} from "../transfer/source.ts";
+import type { ArchiveStore } from "./archive-store.ts";
+import { Clocks } from "./clocks.ts";
+import { runsOf } from "./inventory.ts";
+import { originKey } from "./layout.ts";
+import { LogWriter } from "./log-writer.ts";
+import { MemberWatch } from "./member-watch.ts";
+import { retryMs } from "./retry.ts";
+import { type Resume, assertFolderIsFree, findPlace, findResume, folderAfter } from "./place.ts";
+import { type ArchiveState, PROBLEMS, type Work } from "./state.ts";
+import type { Upkeep } from "./upkeep.ts";
+
+export interface AgentOptions {
+  readonly archive: ArchiveStore;
+  /** Name of the cluster. */
+  readonly cluster: string;
+  readonly source: Omit<SourceOptions, "signal">;
+  readonly intervalMs: number;
+  readonly upkeep: Upkeep;
+  readonly state: ArchiveState;
+  readonly time: Time;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** Under this name the cluster keeps the log for the archiver and its successors. */
+const READER = "archive";
+/** By these words a member says that its log does not continue what the reader has. */
+const OTHER_HISTORY = "another history";
+/** A connection that has lasted this long was no failed attempt. */
+const SESSION_MS = 60_000;
+const OPEN_MS_MAX = 60_000;
+/** A member that does not answer a ping for so long is cut off from the others, or hangs. */
+const PING_MS_MAX = 15_000;
+const TICK_MS = 1_000;
+/** A member that takes longer for a ping notes its times too late. */
+const PING_MS_SLOW = 1_500;
+/** A member whose times are of no use is left for another one at most this often: the others may be no better. */
+const LEAVE_MS = 30_000;
+/** After so long without times, a restore needs a new snapshot to find them again. */
+const UNTIMED_MS_MAX = 20_000;
+/** Entries are stored every few seconds, so they need not arrive at once. */
+const DELAY_MS_MAX = 250;
+
+/** The cluster whose log is archived, and the folder of its history. */
+interface Archived {
+  readonly clusterId: bigint;
+  readonly folder: string;
+}
+
+export class ArchiveAgent {
+  readonly #options: AgentOptions;
+  /** Null before the first contact. */
+  #archived: Archived | null = null;
+  /** Null until it is known with which entry the archive begins, or goes on after a gap. */
+  #writer: LogWriter | null = null;
+  #reader: LogReader | null = null;
+  /** Whether this process has read any log, and so writes the history that it has entered. */
+  #hasRead = false;
+  readonly #clocks: Clocks;
+  #leftAtMs = Number.NEGATIVE_INFINITY;
+  /** Since when the member's times are not believed; null if they are. */
+  #untimedAtMs: number | null = null;
+
+  constructor(options: AgentOptions) {
+    this.#options = options;
+    this.#clocks = new Clocks(options.time);
+  }
+
+  /** Runs until the signal is aborted. Failures are reported, and tried again. */
+  async run(): Promise<void> {
+    const { signal, time, upkeep, state } = this.#options;
+    for (let failures = 0; !signal.aborted; failures++) {
+      const began = time.now();
+      state.progress.onTurn();
+      try {
+        // Without a pause, so that little is written before another member tells its times.
+        for (let left = await this.#session(null); left !== null;) left = await this.#session(left);
+      } catch (thrown) {
+        this.#onFailure("log", thrown);
+        // The cluster may be lost, and what has come from it is then the only copy.
+        this.#writer?.begin();
+      }
+      if (time.now() - began > SESSION_MS) failures = 0;
+      await sleep(time, retryMs(failures), signal);
+    }
+    await upkeep.settle();
+    await this.#writer?.settle().catch(() => {});
+  }
+
+  /** Reads from one member, other than `avoided`, until the stream ends. Returns the member if it was left for its times. */
+  async #session(avoided: string | null): Promise<string | null> {
+    const { signal, logger } = this.#options;
+    const source = { ...this.#options.source, signal };
+    const client = await openClient(source);
+    try {
+      const endpoints = source.endpoints.filter((each) => each !== avoided);
+      const { endpoint, name, clusterId } = await chooseSource(client, { ...source, endpoints });
+      const archived =
+        this.#archived?.clusterId === clusterId ? this.#archived : await this.#enter(clusterId);
+      const reader = await this.#open(client, archived, endpoint);
+      this.#reader = reader;
+      const writer = this.#writer ?? (await this.#begin(archived, reader));
+      logger.info({ member: name, index: writer.nextIndex }, "archiving the log");
+      return (await this.#read(client, reader, writer)) === "left" ? endpoint : null;
+    } catch (thrown) {
+      // If it is gone while it is read, another member may have it: the next session finds out.
+      const isGone = thrown instanceof LogGoneError && this.#reader === null;
+      if (isGone) await this.#onGone(thrown.firstIndex);
+      else if (isOtherHistory(thrown)) await this.#onOtherHistory(thrown);
+      else throw thrown instanceof StoreError ? thrown : toTransferError(thrown);
+      return null;
+    } finally {
+      this.#reader?.close();
+      this.#reader = null;
+      client.close();
+    }
+  }
+
+  /** Gives up on a member that accepts the stream and never begins it. */
+  async #open(client: Client, archived: Archived, endpoint: string): Promise<LogReader> {
+    const { time, signal } = this.#options;
+    const silent = new AbortController();
+    const cancel = time.after(OPEN_MS_MAX, () => silent.abort(noContact(endpoint)));
+    try {
+      return await this.#openAt(
+        client,
+        archived,
+        endpoint,
+        AbortSignal.any([signal, silent.signal]),
+      );
+    } finally {
+      cancel();
+    }
+  }
+
+  async #openAt(
+    client: Client,
+    { clusterId }: Archived,
+    endpoint: string,
+    signal: AbortSignal,
+  ): Promise<LogReader> {
+    const common = { reader: READER, clusterId, endpoint, maxDelayMs: DELAY_MS_MAX, signal };
+    const writer = this.#writer;
+    if (writer === null) return await client.log.read(common);
+    const next = { ...common, fromIndex: writer.nextIndex, previousTerm: writer.lastTerm };
+    const reader = await client.log.read(next).catch((thrown: unknown) => {
+      if (!(thrown instanceof LogGoneError)) throw thrown;
+      // This member may have a shorter log than the others.
+      return client.log.read({ ...next, endpoint: undefined });
+    });
+    // The last entry is read again to compare it, and those before it whose times have not come.
+    const fromIndex = Math.min(writer.unmarkedIndex, writer.nextIndex - 1);
+    const again = { ...common, endpoint: reader.endpoint, fromIndex };
+    try {
+      const earlier = await client.log.read(again);
+      reader.close();
+      return earlier;
+    } catch (thrown) {
+      if (!(thrown instanceof LogGoneError)) throw thrown;
+      if (writer.unmarkedIndex < writer.nextIndex) writer.onTimesGone();
+      return reader;
+    }
+  }
+
+  async #read(client: Client, reader: LogReader, writer: LogWriter): Promise<"ended" | "left"> {
+    const { time, state, upkeep, intervalMs, signal } = this.#options;
+    const watch = new MemberWatch({ client, reader, clocks: this.#clocks, time, signal });
+    const batches = reader[Symbol.asyncIterator]();
+    const tick = (): Promise<null> => sleep(time, TICK_MS, signal).then(() => null);
+    // No time of this member is taken before its clock was compared.
+    let coming = watch.answered.then(() => batches.next());
+    let [ticked, storeAtMs] = [tick(), time.now() + intervalMs];
+    this.#onTick(watch, writer);
+    for (;;) {
+      const next = await Promise.race([coming, ticked]);
+      signal.throwIfAborted();
+      state.progress.onTurn();
+      if (next === null) {
+        if (watch.silentMs > PING_MS_MAX) throw noContact(reader.endpoint);
+        if ((watch.silentMs > PING_MS_SLOW || watch.hasWrongClock) && this.#mayLeave())
+          return "left";
+        this.#onTick(watch, writer);
+        // Further files would keep the successor's archiver out of the folder. The entries wait, since the freeze may end.
+        const hasEnded = watch.endsAt(writer.markedIndex);
+        if (!hasEnded && time.now() + TICK_MS / 2 >= storeAtMs) {
+          storeAtMs = time.now() + intervalMs;
+          writer.begin();
+        }
+        upkeep.onTick(writer, watch.isFrozen);
+        ticked = tick();
+        continue;
+      }
+      if (next.done === true) return "ended";
+      if (writer.contradicts(next.value))
+        throw new ClientError(
+          "failedPrecondition",
+          `the log has ${OTHER_HISTORY}: its entry ${writer.nextIndex - 1} is not the archived one`,
+        );
+      this.#hasRead = true;
+      const { mark } = next.value;
+      const isNew = mark !== null && mark.index >= writer.unmarkedIndex;
+      const isConfirmed = mark === null || watch.confirms(mark);
+      // The first mark of a log is late at every member.
+      const isOfNoUse = isNew && (!isConfirmed || (mark.isLate && writer.markedIndex > 0));
+      if (isOfNoUse && !watch.isFrozen && this.#mayLeave()) return "left";
+      writer.add(next.value, isConfirmed);
+      if (writer.isFull) {
+        // No further session begins while the cluster is frozen.
+        if (watch.endsAt(writer.markedIndex)) throw toTransferError(watch.obstacle);
+        await writer.settle();
+        writer.begin();
+      }
+      coming = batches.next();
+      coming.catch(() => {}); // thrown when it is awaited
+    }
+  }
+
+  #mayLeave(): boolean {
+    const { time, source } = this.#options;
+    if (source.endpoints.length < 2 || time.now() - this.#leftAtMs < LEAVE_MS) return false;
+    this.#leftAtMs = time.now();
+    return true;
+  }
+
+  #onTick(watch: MemberWatch, writer: LogWriter): void {
+    const { time, state, upkeep } = this.#options;
+    this.#acknowledge();
+    watch.maybePing((seen) => {
+      state.onSeen(seen);
+      state.onSuccess("log");
+      if (seen.unixMs !== null) writer.onIdle(seen.index, seen.unixMs);
+    });
+    if (!watch.hasAnswered) return;
+    const { obstacle } = watch;
+    if (obstacle !== null) {
+      if (this.#untimedAtMs === null) this.#onFailure("time", obstacle);
+      this.#untimedAtMs ??= time.now();
+      return;
+    }
+    state.onSuccess("time");
+    if (time.now() - (this.#untimedAtMs ?? time.now()) > UNTIMED_MS_MAX)
+      upkeep.onBreak("the times of the log are known again");
+    this.#untimedAtMs = null;
+  }
+
+  /** Goes to the archive of this cluster, and finds out where it ends. */
+  async #enter(clusterId: bigint): Promise<Archived> {
+    const { archive, time, signal, upkeep, state } = this.#options;
+    await this.#writer?.flush();
+    await this.#writer?.storeTail();
+    const { folder, history } = await findPlace(archive, clusterId, signal);
+    if (history === null)
+      await assertFolderIsFree(archive, this.#archived?.folder ?? null, time, signal);
+    const archived = { clusterId, folder };
+    const resume = history === null ? null : await findResume(archive, history, signal);
+    state.enter(resume?.position.index ?? 0);
+    if (resume !== null) state.onStored(resume.position.index, resume.mark);
+    const run = history === null ? undefined : runsOf(history).at(-1);
+    // A snapshot from before a damaged part does not lead to what follows.
+    if (run !== undefined)
+      await upkeep.enter(history, resume?.isDamaged === true ? run.last + 1 : run.first);
+    this.#writer = resume === null ? null : this.#writerAfter(archived, resume);
+    this.#archived = archived;
+    return archived;
+  }
+
+  /** Begins a history, or goes on with it after a gap. */
+  async #begin(archived: Archived, reader: LogReader): Promise<LogWriter> {
+    const { archive, cluster, time, signal, upkeep, logger } = this.#options;
+    const { firstIndex, version } = reader;
+    const { clusterId, folder } = archived;
+    await archive.createJson(
+      originKey(folder),
+      {
+        formatVersion: 1,
+        cluster,
+        clusterId: clusterId.toString(16),
+        version,
+        firstIndex,
+        created: new Date(time.wall()).toISOString(),
+      },
+      signal,
+      this.#clocks,
+    );
+    await upkeep.enter(null, firstIndex);
+    logger.info({ folder: archive.objects.uri(folder), firstIndex }, "the archive begins");
+    const position = { index: firstIndex - 1, term: 0, hash: UNKNOWN_HASH };
+    this.#writer = this.#writerAfter(archived, { position, mark: null, tailMarks: [] });
+    return this.#writer;
+  }
+
+  #writerAfter({ clusterId, folder }: Archived, resume: Resume): LogWriter {
+    const { archive, time, upkeep, signal } = this.#options;
+    return new LogWriter({
+      clocks: this.#clocks,
+      time,
+      onBreak: (reason) => upkeep.onBreak(reason),
+      archive,
+      folder,
+      clusterId,
+      ...resume,
+      retry: (store) => this.#retry(store),
+      onStored: (segment) => this.#onStored(segment),
+      signal,
+    });
+  }
+
+  #onStored({ bytes, last, mark }: BuiltSegment): void {
+    const { state } = this.#options;
+    state.uploadedBytes += bytes.length;
+    state.onStored(last.index, mark);
+  }
+
+  /**
+   * Also without progress: the cluster forgets a silent reader. A successor goes on after the last entry whose time is stored.
+   */
+  #acknowledge(): void {
+    const index = this.#writer?.markedIndex ?? 0;
+    if (index > 0) this.#reader?.ack(index);
+  }
+
+  async #retry(store: () => Promise<void>): Promise<void> {
+    const { signal, time, state } = this.#options;
+    for (let failures = 0; ; failures++) {
+      try {
+        await store();
+        state.onSuccess("store");
+        return;
+      } catch (thrown) {
+        signal.throwIfAborted();
+        this.#onFailure("store", thrown);
+        this.#acknowledge();
+        state.progress.onTurn();
+      }
+      await sleep(time, retryMs(failures), signal);
+    }
+  }
+
+  /** The cluster no longer has the next entry, because the archiver or the store was away for too long. */
+  async #onGone(firstIndex: number): Promise<void> {
+    const { archive, signal, state, logger } = this.#options;
+    const archived = this.#archived;
+    if (archived === null) return;
+    await this.#writer?.flush();
+    // Another archiver may have stored what is gone.
+    const { history } = await findPlace(archive, archived.clusterId, signal);
+    const resume = history === null ? null : await findResume(archive, history, signal);
+    const index = resume?.position.index ?? 0;
+    if (resume !== null && index + 1 >= firstIndex) {
+      this.#writer = this.#writerAfter(archived, resume);
+      return;
+    }
+    this.#writer = null;
+    state.enter(index);
+    state.gaps++;
+    const missing = { from: index + 1, to: firstIndex - 1 };
+    logger.warn(missing, "entries are missing in the archive: the cluster no longer has them");
+  }
+
+  /** The disks of the cluster were replaced by older ones, and its log goes on in another way. */
+  async #onOtherHistory(thrown: unknown): Promise<void> {
+    const archived = this.#archived;
+    if (archived === null) return;
+    const { archive, time, signal, state, logger } = this.#options;
+    await this.#writer?.flush();
+    // Clusters that were started with the same flags have the same id.
+    await assertFolderIsFree(archive, this.#hasRead ? archived.folder : null, time, signal);
+    this.#writer = null;
+    const folder = folderAfter(archived.folder);
+    this.#archived = { ...archived, folder };
+    state.enter(0);
+    logger.warn({ reason: String(thrown), folder }, "the archive begins anew");
+  }
+
+  #onFailure(work: Work, thrown: unknown): void {
+    const { signal, state, logger } = this.#options;
+    if (!signal.aborted) logger.warn(state.onFailure(work, thrown), PROBLEMS[work]);
+  }
+}
+
+function noContact(endpoint: string): ClientError {
+  return new ClientError("unavailable", `${endpoint} has no contact to its cluster`);
+}
+
+function isOtherHistory(thrown: unknown): boolean {
+  return (
+    thrown instanceof ClientError &&
+    thrown.code === "failedPrecondition" &&
+    thrown.message.includes(OTHER_HISTORY)
+  );
+}

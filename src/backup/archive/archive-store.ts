@@ -1,0 +1,191 @@
+/** Reads and writes the objects of an archive. */
+import { basename, dirname } from "node:path/posix";
+import { decodeSegment, type Segment } from "../../archive/segment.ts";
+import type { BuiltSegment } from "../../archive/segment-builder.ts";
+import type { IndexRange } from "../../archive/segment-names.ts";
+import { QuorateError } from "../../base/errors.ts";
+import {
+  type ObjectInfo,
+  type ObjectStore,
+  StoreError,
+  getSmall,
+  nullIfNotFound,
+} from "../store.ts";
+import { TransferError } from "../transfer/result.ts";
+import type { Clocks } from "./clocks.ts";
+import { type History, readInventory } from "./inventory.ts";
+import { proofPrefix, segmentKey } from "./layout.ts";
+
+/** A segment has some megabytes, or one larger entry. */
+const SEGMENT_BYTES_MAX = 1024 * 1024 * 1024;
+const JSON_BYTES_MAX = 64 * 1024;
+
+export interface SegmentFile {
+  readonly bytes: Buffer;
+  readonly segment: Segment;
+}
+
+export class ArchiveStore {
+  readonly objects: ObjectStore;
+  /** See `archiveFolder`. */
+  readonly folder: string;
+
+  constructor(objects: ObjectStore, folder: string) {
+    this.objects = objects;
+    this.folder = folder;
+  }
+
+  /** All histories, or those of one cluster id. */
+  async inventory(signal: AbortSignal, clusterId = ""): Promise<readonly History[]> {
+    const prefix = `${this.folder}/${clusterId}`;
+    return await readInventory(this.objects, this.folder, prefix, signal);
+  }
+
+  /** Stores an object unless it exists, as after a lost reply, or if another archiver of the same cluster was first. */
+  async create(
+    key: string,
+    bytes: Uint8Array,
+    signal: AbortSignal,
+    clocks?: Clocks,
+  ): Promise<void> {
+    const head = (): Promise<ObjectInfo | null> => this.objects.head(key, signal);
+    if ((await head()) !== null) return;
+    const put = (): Promise<void> => this.#put(key, bytes, signal);
+    await (clocks?.during(put, async () => (await head())?.modifiedMs ?? null) ?? put());
+  }
+
+  /** Stores a part and reads it back. Returns false if the store has a damaged one under this key, and refuses to replace it. */
+  async createSegment(
+    key: string,
+    segment: BuiltSegment,
+    signal: AbortSignal,
+    clocks: Clocks,
+  ): Promise<boolean> {
+    const holds = (): Promise<boolean | null> =>
+      this.holds(key, segment, signal).catch(nullIfDamaged);
+    await this.create(key, segment.bytes, signal, clocks);
+    let isHeld = await holds();
+    if (isHeld === null) {
+      try {
+        await this.#put(key, segment.bytes, signal);
+      } catch (thrown) {
+        if (isRetained(thrown)) return false;
+        throw thrown;
+      }
+      isHeld = await holds();
+    }
+    if (isHeld === true) return true;
+    const uri = this.objects.uri(key);
+    throw isHeld === null
+      ? new TransferError("StoreFailed", `${uri} was read back with other content than was stored`)
+      : new TransferError(
+          "StoreConflict",
+          `${uri} has the log of another cluster with the same id: give each cluster a folder of its own (--path)`,
+        );
+  }
+
+  async #put(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
+    // Stores keep objects of different owners apart. Those of an archive belong to their folder.
+    const owner = basename(dirname(key));
+    await this.objects.put(key, once(bytes), { owner, signal });
+  }
+
+  /** Rejects with "SnapshotDamaged". */
+  async segment(history: string, range: IndexRange, signal: AbortSignal): Promise<Segment> {
+    return (await this.segmentFile(segmentKey(history, range), signal)).segment;
+  }
+
+  /** The tail that tells most about the time after this entry. Returns null if there is none that can be read. */
+  async tail({ tails }: History, index: number, signal: AbortSignal): Promise<SegmentFile | null> {
+    const lastMs = (file: SegmentFile | null): number => file?.segment.head.lastMs ?? -1;
+    let best: SegmentFile | null = null;
+    // The tail of an earlier release does not name its entry.
+    for (const named of [index, 0]) {
+      const key = tails.findLast((tail) => tail.index === named)?.key;
+      if (key === undefined) continue;
+      const file = await this.segmentFile(key, signal).catch(nullIfDamaged).catch(nullIfNotFound);
+      if (file?.segment.head.last.index === index && lastMs(file) > lastMs(best)) best = file;
+    }
+    return best;
+  }
+
+  /** The result of the last proof of a history; null if there is none that can be read. */
+  async lastProof(
+    history: string,
+    signal: AbortSignal,
+  ): Promise<Readonly<Record<string, unknown>> | null> {
+    const [found] = await readInventory(this.objects, this.folder, proofPrefix(history), signal);
+    const key = found?.proofs.at(-1)?.key;
+    return key === undefined ? null : await this.json(key, signal).catch(nullIfDamaged);
+  }
+
+  async createJson(
+    key: string,
+    value: object,
+    signal: AbortSignal,
+    clocks?: Clocks,
+  ): Promise<void> {
+    await this.create(key, Buffer.from(`${JSON.stringify(value, null, 2)}\n`), signal, clocks);
+  }
+
+  /** Returns null if there is none. Rejects with "SnapshotDamaged" if it is not a JSON object. */
+  async json(key: string, signal: AbortSignal): Promise<Readonly<Record<string, unknown>> | null> {
+    const bytes = await getSmall(this.objects, key, JSON_BYTES_MAX, signal).catch(nullIfNotFound);
+    if (bytes === null) return null;
+    try {
+      const parsed: unknown = JSON.parse(bytes.toString());
+      if (typeof parsed === "object" && parsed !== null) return parsed as Record<string, unknown>;
+    } catch {
+      // See below.
+    }
+    throw new TransferError("SnapshotDamaged", `${this.objects.uri(key)} is not a JSON object`);
+  }
+
+  /** Rejects with "SnapshotDamaged". */
+  async segmentFile(key: string, signal: AbortSignal): Promise<SegmentFile> {
+    const bytes = await getSmall(this.objects, key, SEGMENT_BYTES_MAX, signal);
+    return { bytes, segment: this.#decode(key, bytes) };
+  }
+
+  /** Whether the object has the entries of this segment. Another archiver may have stored them with other times. */
+  async holds(key: string, { bytes, last }: BuiltSegment, signal: AbortSignal): Promise<boolean> {
+    if (await this.#equals(key, bytes, signal)) return true;
+    const { segment } = await this.segmentFile(key, signal);
+    return segment.head.last.hash.equals(last.hash);
+  }
+
+  /** Without a copy of the object in memory, since this happens for each part. */
+  async #equals(key: string, bytes: Buffer, signal: AbortSignal): Promise<boolean> {
+    let rest = bytes;
+    for await (const chunk of this.objects.get(key, signal)) {
+      if (!rest.subarray(0, chunk.length).equals(chunk)) return false;
+      rest = rest.subarray(chunk.length);
+    }
+    return rest.length === 0;
+  }
+
+  #decode(key: string, bytes: Buffer): Segment {
+    try {
+      return decodeSegment(bytes);
+    } catch (thrown) {
+      const { code, message } = QuorateError.from(thrown);
+      const reason = code === "configuration" ? "Misconfigured" : "SnapshotDamaged";
+      throw new TransferError(reason, `${this.objects.uri(key)}: ${message}`, thrown);
+    }
+  }
+}
+
+/** For a file whose damage costs only what it holds. Throws every other error again. */
+export function nullIfDamaged(thrown: unknown): null {
+  if (thrown instanceof TransferError && thrown.reason === "SnapshotDamaged") return null;
+  throw thrown;
+}
+
+/** Whether the store keeps an object as it is, because of a retention policy. */
+export function isRetained(thrown: unknown): boolean {
+  return thrown instanceof StoreError && thrown.kind === "immutable";
+}
+
+async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
+  yield bytes;
+}

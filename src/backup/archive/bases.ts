@@ -1,0 +1,173 @@
+/** Keeps snapshots in an archive, so that no restore has to read much of the log, and deletes what is older than the window. */
+import { randomBytes } from "node:crypto";
+import { encodeManifest, manifestKey } from "../layout.ts";
+import { readManifest, storeSnapshot, verifyUpload } from "../transfer/backup.ts";
+import { TransferError } from "../transfer/result.ts";
+import { type SourceOptions, openSource } from "../transfer/source.ts";
+import { hex16 } from "../../archive/segment-names.ts";
+import { verifySnapshot } from "../transfer/verify.ts";
+import { type ArchiveStore, isRetained, nullIfDamaged } from "./archive-store.ts";
+import { SKEW_MS_MAX } from "./clocks.ts";
+import type { History } from "./inventory.ts";
+import { baseFolder } from "./layout.ts";
+import { lineageOf } from "./lineage.ts";
+import { firstMark } from "./restorable.ts";
+import { type Anchor, type Batch, anchorsOf, planRemoval } from "./window.ts";
+
+/** The replay of so many entries takes some minutes. */
+const ENTRIES_MAX = 5_000_000;
+
+export interface BasesOptions {
+  readonly archive: ArchiveStore;
+  /** Name of the cluster. */
+  readonly cluster: string;
+  readonly source: Omit<SourceOptions, "signal">;
+  readonly everyMs: number;
+  readonly windowMs: number;
+  readonly signal: AbortSignal;
+  /** Milliseconds since 1970. */
+  readonly now: () => number;
+  readonly log: (line: string) => void;
+}
+
+interface Last {
+  readonly index: number;
+  readonly createdMs: number;
+  /** The same moment by the monotonic clock. */
+  readonly atMs: number;
+}
+
+export class Bases {
+  readonly #options: BasesOptions;
+  /** The last snapshot after which no log is missing; null if there is none. */
+  #last: Last | null = null;
+  /** Counts the reasons for a new snapshot. One that was begun before the last reason does not do. */
+  #breaks = 0;
+
+  constructor(options: BasesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Looks for the last snapshot of the history that contains the entry before `firstIndex` or a later one. `atMs`, here and
+   * below: the present by the monotonic clock.
+   */
+  async open(history: History | null, firstIndex: number, atMs: number): Promise<void> {
+    const { archive, signal, now } = this.#options;
+    this.replace();
+    const base = history?.bases.findLast((each) => each.isComplete && each.index >= firstIndex - 1);
+    if (base === undefined) return;
+    const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
+    const createdMs = Date.parse(manifest?.created ?? "");
+    const ageMs = now() - createdMs;
+    // A date in the future tells nothing about its age.
+    if (ageMs >= -SKEW_MS_MAX) this.#last = { index: base.index, createdMs, atMs: atMs - ageMs };
+  }
+
+  /** Whether a new snapshot is due, after the log was stored up to `index`. */
+  isDue(index: number, atMs: number): boolean {
+    if (this.#last === null) return true;
+    return (
+      index - this.#last.index >= ENTRIES_MAX || atMs - this.#last.atMs >= this.#options.everyMs
+    );
+  }
+
+  /** Makes a new snapshot due. */
+  replace(): void {
+    this.#last = null;
+    this.#breaks++;
+  }
+
+  /** Makes a new snapshot due if the last one is older. Returns whether it is. */
+  replaceOlder(unixMs: number): boolean {
+    if (this.#last === null || this.#last.createdMs > unixMs) return false;
+    this.replace();
+    return true;
+  }
+
+  /** Stores a snapshot of the cluster, and reads it back. Resolves with the last entry in it. */
+  async make(history: string, clusterId: bigint, atMs: number): Promise<number> {
+    const { archive, cluster, signal, now, log } = this.#options;
+    const store = archive.objects;
+    const [createdMs, breaks] = [now(), this.#breaks];
+    const source = await openSource({ ...this.#options.source, signal });
+    try {
+      if (source.clusterId !== clusterId.toString(16))
+        throw new TransferError("ClusterUnavailable", "the cluster was replaced by another one");
+      const { index } = await source.position();
+      if (index === 0)
+        throw new TransferError(
+          "Misconfigured",
+          `${source.member.name} does not say which log entries its snapshot has: upgrade it`,
+        );
+      const uid = randomBytes(4).toString("hex");
+      const folder = baseFolder(history, index, uid);
+      const manifest = await storeSnapshot(source, folder, {
+        store,
+        backup: { namespace: "", name: hex16(index), uid },
+        cluster,
+        serverVersion: null,
+        compression: "Gzip",
+        signal,
+        now,
+        log,
+      });
+      const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
+      await verifyUpload(store, `${folder}/${manifest.file}`, expected, signal, log);
+      await archive.create(manifestKey(folder), encodeManifest(manifest), signal);
+      if (breaks === this.#breaks) this.#last = { index, createdMs, atMs };
+      return index;
+    } finally {
+      source.close();
+    }
+  }
+
+  /** Deletes what no restore of this cluster to a time in the window needs. Returns the number of objects. */
+  async clean(clusterId: string): Promise<number> {
+    const { archive, windowMs, everyMs, signal, now } = this.#options;
+    const histories = await archive.inventory(signal);
+    const lineage = await lineageOf(archive, histories, clusterId, signal);
+    if (lineage.at(-1)?.history.clusterId !== clusterId) return 0;
+    for (const anchor of anchorsOf(lineage, { windowMs, everyMs, nowMs: now() })) {
+      const batches = planRemoval(histories, lineage, anchor);
+      if (batches.length === 0) break;
+      if (!(await this.#restoresWindow(anchor))) continue;
+      let deleted = 0;
+      for (const keys of batches) deleted += await this.#delete(keys);
+      return deleted;
+    }
+    return 0;
+  }
+
+  /** Reads the snapshot once more: it was last read a window ago, and those before it are the only replacement for it. */
+  async #restoresWindow({ span, base, sinceMs }: Anchor): Promise<boolean> {
+    const { archive, signal, log } = this.#options;
+    const mark = await firstMark(archive, span.history, span.run, base.index, signal);
+    if (mark === null || mark.unixMs > sinceMs) return false;
+    try {
+      const manifest = await readManifest(archive.objects, base.folder, signal);
+      if (manifest === null) return false;
+      const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
+      await verifySnapshot(archive.objects, `${base.folder}/${manifest.file}`, expected, signal);
+      return true;
+    } catch (thrown) {
+      nullIfDamaged(thrown);
+      log(`${archive.objects.uri(base.folder)} is damaged, so the snapshot before it stays`);
+      return false;
+    }
+  }
+
+  async #delete(keys: Batch): Promise<number> {
+    const { archive, signal, log } = this.#options;
+    for (const [deleted, key] of keys.entries()) {
+      try {
+        await archive.objects.delete(key, signal);
+      } catch (thrown) {
+        if (!isRetained(thrown)) throw thrown;
+        log(`the store retains ${archive.objects.uri(key)}: it is deleted after a later snapshot`);
+        return deleted;
+      }
+    }
+    return keys.length;
+  }
+}

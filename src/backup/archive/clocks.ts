@@ -1,0 +1,86 @@
+/**
+ * Decides whether a time that a member tells is believed. Any one clock may be wrong, so a second one has to agree: that of the
+ * archiver, or that of the store.
+ */
+import type { Time } from "../../process/time.ts";
+
+/** Clocks that differ by no more than this agree. */
+export const SKEW_MS_MAX = 10_000;
+/** A clock that was set is believed after this time. Until then it may be set back, and its times would spoil the later ones. */
+export const SETTLE_MS = 300_000;
+/** How often the clock of the store is read. */
+const STORE_MS = 60_000;
+/** A store notes some moment of an upload, so a long one tells little about its clock. */
+const UPLOAD_MS_MAX = 3_000;
+
+/** Follows a clock, but not its jumps. Times named `atMs` are monotonic. */
+class SteadyClock {
+  /** What the clock shows at the monotonic time 0; null before it was read. */
+  #offsetMs: number | null = null;
+  /** Since when it shows something else; null if it does not. */
+  #jumpedAtMs: number | null = null;
+
+  onRead(unixMs: number, atMs: number): void {
+    const offsetMs = unixMs - atMs;
+    const hasJumped = Math.abs(offsetMs - (this.#offsetMs ?? offsetMs)) > SKEW_MS_MAX / 2;
+    if (hasJumped && atMs - (this.#jumpedAtMs ??= atMs) < SETTLE_MS) return;
+    this.#offsetMs = offsetMs;
+    this.#jumpedAtMs = null;
+  }
+
+  /** Null if the clock was never read. */
+  at(atMs: number): number | null {
+    return this.#offsetMs === null ? null : Math.floor(this.#offsetMs + atMs);
+  }
+
+  agrees(unixMs: number, fromMs: number, toMs: number): boolean {
+    if (this.#offsetMs === null) return false;
+    const atMs = unixMs - this.#offsetMs;
+    return fromMs - SKEW_MS_MAX <= atMs && atMs <= toMs + SKEW_MS_MAX;
+  }
+}
+
+export class Clocks {
+  readonly #time: Pick<Time, "now" | "wall">;
+  readonly #own = new SteadyClock();
+  readonly #store = new SteadyClock();
+  #storeReadAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(time: Pick<Time, "now" | "wall">) {
+    this.#time = time;
+    this.#own.onRead(time.wall(), time.now());
+  }
+
+  /** False until an upload has told the time of the store. */
+  get knowsStore(): boolean {
+    return this.#store.at(0) !== null;
+  }
+
+  /** Whether a member's clock may have shown `unixMs` between the monotonic time `sinceMs` and now. */
+  confirms(unixMs: number, sinceMs: number): boolean {
+    const nowMs = this.#time.now();
+    this.#own.onRead(this.#time.wall(), nowMs);
+    return [this.#own, this.#store].some((clock) => clock.agrees(unixMs, sinceMs, nowMs));
+  }
+
+  /** The time at a monotonic one, without a member: null unless the clocks of archiver and store agree. */
+  agreedAt(atMs: number): number | null {
+    this.#own.onRead(this.#time.wall(), this.#time.now());
+    const unixMs = this.#own.at(atMs);
+    return unixMs !== null && this.#store.agrees(unixMs, atMs, atMs) ? unixMs : null;
+  }
+
+  /** Runs an upload. Now and then it reads the store's clock from the new object, by `modifiedMs`. */
+  async during(
+    upload: () => Promise<void>,
+    modifiedMs: () => Promise<number | null>,
+  ): Promise<void> {
+    const beganMs = this.#time.now();
+    await upload();
+    const endedMs = this.#time.now();
+    if (endedMs - beganMs > UPLOAD_MS_MAX || endedMs - this.#storeReadAtMs < STORE_MS) return;
+    this.#storeReadAtMs = endedMs;
+    const unixMs = await modifiedMs();
+    if (unixMs !== null) this.#store.onRead(unixMs, endedMs);
+  }
+}

@@ -1,0 +1,152 @@
+/** Finds what a restore needs in an archive, and copies it to a folder, from which `quorate snapshot restore` goes on. */
+import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { RestorePoint, untimedText } from "../../archive/restore-point.ts";
+import { type Continuation, SegmentChain } from "../../archive/chain.ts";
+import { pathFromSnapshot, segmentName, TAIL_NAME } from "../../archive/segment-names.ts";
+import { QuorateError } from "../../base/errors.ts";
+import { downloadSnapshot, explainFull } from "../transfer/download.ts";
+import { TransferError } from "../transfer/result.ts";
+import { type VerifiedSnapshot, retryIfDamaged, verifySnapshot } from "../transfer/verify.ts";
+import { type SegmentFile, nullIfDamaged } from "./archive-store.ts";
+import { type Found, type Wanted, findRestore, lacking } from "./find-restore.ts";
+import { segmentKey } from "./layout.ts";
+
+export interface Fetched {
+  /** The snapshot with which a restore begins. */
+  readonly base: string;
+  /** The folder with the log after it. */
+  readonly log: string;
+  /** Size of the snapshot and of the log, uncompressed and compressed. */
+  readonly bytes: number;
+}
+
+/** Requests at the same time: there are many small objects. */
+const PARALLEL = 16;
+
+export interface FetchOptions extends Wanted {
+  readonly log: (line: string) => void;
+  /** Called with the size of the snapshot before anything is written. */
+  readonly checkSpace?: (bytes: number) => Promise<void>;
+}
+
+/** Copies the snapshot and the log for `target` to a folder, which must be empty or missing. */
+export async function fetchArchive(options: FetchOptions, folder: string): Promise<Fetched> {
+  const { archive, signal, log, checkSpace } = options;
+  const found = await findRestore(options);
+  const { base, manifest } = found;
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const [present] = await readdir(folder);
+  if (present !== undefined)
+    throw new TransferError(
+      "Misconfigured",
+      `${folder} is not empty, it contains ${present}: choose another folder`,
+    );
+  try {
+    const file = join(folder, "base.db");
+    log(`fetching ${archive.objects.uri(base.folder)}`);
+    await checkSpace?.(manifest.sizeBytes);
+    const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
+    const key = `${base.folder}/${manifest.file}`;
+    let bytes = await retryIfDamaged(
+      () => downloadSnapshot(archive.objects, key, expected, file, signal),
+      log,
+    );
+    const logFolder = join(folder, "log");
+    await mkdir(logFolder, { mode: 0o700 });
+    for await (const part of logAfter(found, options)) {
+      const path = join(logFolder, part.name);
+      await explainFull(path, () => writeFile(path, part.bytes, { mode: 0o600 }));
+      bytes += part.bytes.length;
+    }
+    return { base: file, log: logFolder, bytes };
+  } catch (thrown) {
+    for (const name of await readdir(folder))
+      await rm(join(folder, name), { recursive: true, force: true });
+    throw thrown;
+  }
+}
+
+/** Reads everything that a restore needs, and keeps nothing. Rejects with "SnapshotDamaged" or "NotFound". */
+export async function checkRestore(
+  options: FetchOptions,
+): Promise<VerifiedSnapshot & { readonly uri: string }> {
+  const { archive, signal, log } = options;
+  const found = await findRestore(options);
+  const { base, manifest } = found;
+  const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
+  const key = `${base.folder}/${manifest.file}`;
+  const read = await retryIfDamaged(
+    () => verifySnapshot(archive.objects, key, expected, signal),
+    log,
+  );
+  for await (const _ of logAfter(found, options));
+  return { ...read, uri: archive.objects.uri(key) };
+}
+
+/** A part of the log. */
+interface Part {
+  readonly name: string;
+  readonly bytes: Buffer;
+}
+
+/** The log after the snapshot, in order, as far as the target needs it. Rejects with "NotFound" if it falls short. */
+async function* logAfter(
+  found: Found,
+  options: FetchOptions,
+): AsyncGenerator<Part, void, undefined> {
+  const { span, base, manifest } = found;
+  const { archive, target, signal, log } = options;
+  const path = pathFromSnapshot(span.run.segments, base.index);
+  const chain = new SegmentChain(base.index, manifest.term ?? 0);
+  const point = new RestorePoint(target, base.index, manifest.revision);
+  for (let at = 0; at < path.length && !point.isSettled; at += PARALLEL) {
+    const parts = path.slice(at, at + PARALLEL).map((range) => {
+      const key = segmentKey(span.history.folder, range);
+      const reading = retryIfDamaged(() => archive.segmentFile(key, signal), log);
+      reading.catch(() => {}); // thrown when it is awaited, if the part is needed
+      return { range, key, reading };
+    });
+    for (const { range, key, reading } of parts) {
+      if (point.isSettled) break;
+      // A part that ends with the snapshot, or follows the target, has no entry that the restore applies.
+      const isNeeded = range.last > base.index && !point.isPassed;
+      const file = await (isNeeded ? reading : reading.catch(nullIfDamaged));
+      if (file === null && point.isPassed) return checkReached(point, options);
+      if (file === null) continue;
+      point.add(continued(chain, file, archive.objects.uri(key)));
+      yield { name: segmentName(range), bytes: file.bytes };
+    }
+  }
+  const tail = point.isPassed ? null : await archive.tail(span.history, span.run.last, signal);
+  if (tail !== null) {
+    point.add(continued(chain, tail, archive.objects.uri(span.history.folder)));
+    yield { name: TAIL_NAME, bytes: tail.bytes };
+  }
+  checkReached(point, options);
+}
+
+function continued(chain: SegmentChain, { segment }: SegmentFile, uri: string): Continuation {
+  try {
+    return chain.add(segment);
+  } catch (thrown) {
+    throw new TransferError(
+      "SnapshotDamaged",
+      `${uri}: ${QuorateError.from(thrown).message}`,
+      thrown,
+    );
+  }
+}
+
+function checkReached(point: RestorePoint, wanted: Wanted): void {
+  const shortfall = point.shortfall(false);
+  if (shortfall === null) return;
+  throw lacking(
+    wanted,
+    shortfall.kind === "untimed"
+      ? untimedText(shortfall)
+      : shortfall.kind === "afterEnd"
+        ? "its log ends before that"
+        : "no snapshot before that can be read",
+  );
+}

@@ -1,0 +1,167 @@
+/** Finds the history and the snapshot from which a target is restored. */
+import type { RestoreTarget } from "../../archive/restore-point.ts";
+import { timeText } from "../../base/time-text.ts";
+import type { Manifest } from "../layout.ts";
+import { readManifest } from "../transfer/backup.ts";
+import type { TransferOptions } from "../transfer/options.ts";
+import { TransferError } from "../transfer/result.ts";
+import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
+import { SKEW_MS_MAX } from "./clocks.ts";
+import type { History, StoredBase } from "./inventory.ts";
+import { originKey } from "./layout.ts";
+import { lineageOf, rivalsOf } from "./lineage.ts";
+import { type Span, firstMark } from "./restorable.ts";
+
+export interface Wanted {
+  readonly archive: ArchiveStore;
+  readonly target: RestoreTarget;
+  /** Hexadecimal. Only this cluster and those that it has replaced are restored; absent or null: any in the folder. */
+  readonly clusterId?: string | null;
+  /** Leaves out the clusters that it has replaced, where the same revision means other data. */
+  readonly isOwnOnly?: boolean;
+  readonly signal: AbortSignal;
+}
+
+export interface Found {
+  readonly span: Span;
+  readonly base: StoredBase;
+  readonly manifest: Manifest;
+}
+
+const NAME_ONE = "name one with --cluster-id, or with clusterID in the source of the restore";
+
+export function clusterIdOf(options: TransferOptions): string | null {
+  const text = options.text("cluster-id");
+  if (text === null) return null;
+  if (/^[0-9a-f]{1,16}$/i.test(text)) return BigInt(`0x${text}`).toString(16);
+  throw new TransferError("Misconfigured", `--cluster-id=${text} must be a hexadecimal number`);
+}
+
+/** Like `lineageOf`, but rejects with "NotFound" if the cluster was never archived here: the others may be any clusters then. */
+export async function findSpans(
+  archive: ArchiveStore,
+  histories: readonly History[],
+  clusterId: string | null,
+  signal: AbortSignal,
+): Promise<readonly Span[]> {
+  const ids = [...new Set(histories.map((history) => history.clusterId))];
+  if (clusterId !== null && ids.length > 0 && !ids.includes(clusterId))
+    throw new TransferError(
+      "NotFound",
+      `${archive.objects.uri(archive.folder)} has no archive of the cluster ${clusterId}, only of ${ids.join(", ")}: if those are the data that you want, ${NAME_ONE}`,
+    );
+  return await lineageOf(archive, histories, clusterId, signal);
+}
+
+/** The snapshot from which the target is reached soonest. Rejects with "NotFound", and says what there is. */
+export async function findRestore(wanted: Wanted): Promise<Found> {
+  const { archive, target, clusterId = null, isOwnOnly = false, signal } = wanted;
+  const all = await archive.inventory(signal);
+  const histories = isOwnOnly ? all.filter((history) => history.clusterId === clusterId) : all;
+  const spans = await findSpans(archive, histories, clusterId, signal);
+  const holding = spans.filter((each) => contains(each, target));
+  const span = holding.at(-1);
+  if (span === undefined) throw whatThereIs(wanted, spans, histories);
+  const rivals = rivalsOf(span, holding);
+  if (rivals.length > 0)
+    throw lacking(
+      wanted,
+      `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${NAME_ONE}`,
+    );
+  if (target.kind === "end" && (await goesOn(wanted, span, histories)))
+    throw lacking(
+      wanted,
+      `its newest log has no snapshot yet. What comes before ends at ${timeText(span.toMs)} with revision ${span.revision}: name that revision to restore it`,
+    );
+  let found: Found | null = null;
+  for (const base of span.run.bases.toReversed()) {
+    const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
+    if (manifest === null) continue;
+    found = { span, base, manifest };
+    if (await isBefore(found, wanted)) break;
+  }
+  // Between the first snapshot and the first mark after it, only the restore itself can tell.
+  if (found === null) throw lacking(wanted, "its snapshots were deleted meanwhile");
+  return found;
+}
+
+/** The error for a target that cannot be restored. */
+export function lacking({ archive, target }: Wanted, reason: string): TransferError {
+  const what =
+    target.kind === "time"
+      ? `the time ${timeText(target.unixMs)}`
+      : target.kind === "revision"
+        ? `revision ${target.revision}`
+        : "the newest state";
+  const where = archive.objects.uri(archive.folder);
+  return new TransferError("NotFound", `${where} does not have ${what}: ${reason}`);
+}
+
+function contains(span: Span, target: RestoreTarget): boolean {
+  switch (target.kind) {
+    case "time":
+      return span.isTimed && span.fromMs <= target.unixMs && target.unixMs <= span.toMs;
+    case "revision":
+      return span.firstRevision <= target.revision && target.revision <= span.revision;
+    case "end":
+      return true;
+  }
+}
+
+/** Whether the archive has a later log than that of its last span: after a gap, or of a cluster that has replaced this one. */
+async function goesOn(
+  { archive, clusterId = null, signal }: Wanted,
+  span: Span,
+  histories: readonly History[],
+): Promise<boolean> {
+  const { history, run, toMs } = span;
+  if (history.segments.some(({ last }) => last > run.last)) return true;
+  if (clusterId !== null && clusterId !== history.clusterId) return true;
+  for (const other of histories) {
+    if (other.clusterId === history.clusterId) {
+      if (other.number > history.number) return true;
+    } else if (clusterId === null && !other.bases.some(({ isComplete }) => isComplete)) {
+      const origin = await archive.json(originKey(other.folder), signal).catch(nullIfDamaged);
+      if (Date.parse(String(origin?.["created"])) > toMs - SKEW_MS_MAX) return true;
+    }
+  }
+  return false;
+}
+
+async function isBefore(
+  { span: { history, run }, base, manifest }: Found,
+  { archive, target, signal }: Wanted,
+): Promise<boolean> {
+  if (target.kind === "end") return true;
+  if (target.kind === "revision" && manifest.revision > target.revision) return false;
+  const mark = await firstMark(archive, history, run, base.index, signal, target.kind);
+  if (mark === null) return false;
+  return target.kind === "time" ? mark.unixMs <= target.unixMs : mark.revision <= target.revision;
+}
+
+function whatThereIs(
+  wanted: Wanted,
+  spans: readonly Span[],
+  histories: readonly History[],
+): TransferError {
+  const { archive, target, clusterId = null } = wanted;
+  if (spans.length === 0)
+    return new TransferError(
+      "NotFound",
+      `${archive.objects.uri(archive.folder)} has nothing to restore yet: it needs a snapshot and the log after it`,
+    );
+  const ranges = spans.map((span) =>
+    target.kind === "time" && span.isTimed
+      ? `${timeText(span.fromMs + 999)} to ${timeText(span.toMs)}`
+      : `${target.kind === "time" ? "without times, the revisions " : ""}${span.firstRevision} to ${span.revision}`,
+  );
+  const known = new Set([clusterId, ...spans.map(({ history }) => history.clusterId)]);
+  const others = [...new Set(histories.map((each) => each.clusterId))].filter(
+    (id) => !known.has(id),
+  );
+  const more =
+    clusterId === null || others.length === 0
+      ? ""
+      : `. It also has clusters that do not lead to this one (${others.join(", ")}): to restore those, ${NAME_ONE}`;
+  return lacking(wanted, `it has ${ranges.join(", and ")}${more}`);
+}

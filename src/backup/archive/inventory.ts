@@ -1,0 +1,159 @@
+/** What an archive has, from a listing of its store. */
+import { type IndexRange, missingBetween } from "../../archive/segment-names.ts";
+import { manifestKey } from "../layout.ts";
+import type { ObjectInfo, ObjectStore } from "../store.ts";
+import { parseArchiveKey, parseHistoryName } from "./layout.ts";
+
+export type StoredFile = Pick<ObjectInfo, "key" | "modifiedMs">;
+
+export interface StoredTail extends StoredFile {
+  /** The entry after which nothing followed; 0 if the name does not tell it. */
+  readonly index: number;
+}
+
+export interface StoredSegment extends IndexRange {
+  readonly bytes: number;
+}
+
+export interface StoredBase {
+  /** The last entry in it. */
+  readonly index: number;
+  readonly folder: string;
+  /** Keys of its files. */
+  readonly keys: readonly string[];
+  /** Whether its manifest exists. */
+  readonly isComplete: boolean;
+  /** When its last file was written, by the clock of the store; null if that is unknown. */
+  readonly modifiedMs: number | null;
+}
+
+/** The log of one cluster. */
+export interface History {
+  /** Key of its folder. */
+  readonly folder: string;
+  /** Hexadecimal. */
+  readonly clusterId: string;
+  /** Counts the histories of that cluster, from 1. */
+  readonly number: number;
+  /** When it was last written, by the clock of the store; null if that is unknown. */
+  readonly modifiedMs: number | null;
+  /** By their first entry. */
+  readonly segments: readonly StoredSegment[];
+  /** The oldest first. */
+  readonly bases: readonly StoredBase[];
+  /** By their entry, and then by their time. */
+  readonly tails: readonly StoredTail[];
+  /** The oldest first. */
+  readonly proofs: readonly StoredFile[];
+  /** All objects, for a history that is deleted. */
+  readonly keys: readonly string[];
+}
+
+/** Parts of a history that have no entry missing between them. */
+export interface Run extends IndexRange {
+  readonly segments: readonly StoredSegment[];
+  /** Complete ones, from which the run can be restored. */
+  readonly bases: readonly StoredBase[];
+}
+
+/** Reads all histories whose folder begins with `prefix`, such as the folder of the archive and a slash. */
+export async function readInventory(
+  store: ObjectStore,
+  archive: string,
+  prefix: string,
+  signal: AbortSignal,
+): Promise<readonly History[]> {
+  const found = new Map<string, HistoryBuilder>();
+  for await (const object of store.list(prefix, signal)) {
+    const [name = "", ...rest] = object.key.slice(archive.length + 1).split("/");
+    const id = parseHistoryName(name);
+    if (id === null) continue;
+    const history = found.get(name) ?? new HistoryBuilder({ folder: `${archive}/${name}`, ...id });
+    found.set(name, history);
+    history.add(object, rest.join("/"));
+  }
+  return [...found.values()]
+    .map((history) => history.build())
+    .filter(({ keys }) => keys.length > 0);
+}
+
+type HistoryName = Pick<History, "folder" | "clusterId" | "number">;
+
+class HistoryBuilder {
+  readonly #name: HistoryName;
+  readonly #files: StoredFile[] = [];
+  readonly #segments: StoredSegment[] = [];
+  readonly #bases = new Map<string, { readonly index: number; readonly files: StoredFile[] }>();
+  readonly #tails: StoredTail[] = [];
+  readonly #proofs: StoredFile[] = [];
+
+  constructor(name: HistoryName) {
+    this.#name = name;
+  }
+
+  add({ key, bytes, modifiedMs }: ObjectInfo, rest: string): void {
+    const name = parseArchiveKey(this.#name.folder, rest);
+    // What no archiver has written is not deleted with the history either.
+    if (name.kind === "other") return;
+    const file = { key, modifiedMs };
+    this.#files.push(file);
+    if (name.kind === "segment") this.#segments.push({ first: name.first, last: name.last, bytes });
+    if (name.kind === "tail") this.#tails.push({ ...file, index: name.index });
+    if (name.kind === "proof") this.#proofs.push(file);
+    if (name.kind !== "base") return;
+    const base = this.#bases.get(name.folder) ?? { index: name.index, files: [] };
+    this.#bases.set(name.folder, base);
+    base.files.push(file);
+  }
+
+  build(): History {
+    const bases = Array.from(this.#bases, ([folder, { index, files }]) => {
+      const keys = files.map(({ key }) => key);
+      const isComplete = keys.includes(manifestKey(folder));
+      return { folder, index, keys, isComplete, modifiedMs: lastModified(files) };
+    });
+    return {
+      ...this.#name,
+      modifiedMs: lastModified(this.#files),
+      segments: this.#segments.toSorted((a, b) => a.first - b.first),
+      bases: bases.toSorted((a, b) => a.index - b.index || byAge(a, b)),
+      tails: this.#tails.toSorted((a, b) => a.index - b.index || (a.key < b.key ? -1 : 1)),
+      proofs: this.#proofs.toSorted((a, b) => byAge(a, b) || (a.key < b.key ? -1 : 1)),
+      keys: this.#files.map(({ key }) => key),
+    };
+  }
+}
+
+function byAge(a: Pick<StoredFile, "modifiedMs">, b: Pick<StoredFile, "modifiedMs">): number {
+  return (a.modifiedMs ?? 0) - (b.modifiedMs ?? 0);
+}
+
+function lastModified(files: readonly StoredFile[]): number | null {
+  let lastMs = 0;
+  for (const { modifiedMs } of files) {
+    if (modifiedMs === null) return null;
+    lastMs = Math.max(lastMs, modifiedMs);
+  }
+  return lastMs;
+}
+
+/** The history in parts that can each be restored without a gap. */
+export function runsOf({ segments, bases }: History): readonly Run[] {
+  const [first] = segments;
+  if (first === undefined) return [];
+  const missing = missingBetween(segments);
+  const last = segments.reduce((most, segment) => Math.max(most, segment.last), 0);
+  const starts = [first.first, ...missing.map((gap) => gap.last + 1)];
+  const ends = [...missing.map((gap) => gap.first - 1), last];
+  return starts.map((start, at) => {
+    const end = ends[at] ?? last;
+    return {
+      first: start,
+      last: end,
+      segments: segments.filter((segment) => segment.first >= start && segment.last <= end),
+      bases: bases.filter(
+        ({ index, isComplete }) => isComplete && index >= start - 1 && index <= end,
+      ),
+    };
+  });
+}

@@ -1,0 +1,101 @@
+/**
+ * The objects of an archive. A listing shows what there is:
+ *
+ * ```
+ * PATH/CLUSTER/HISTORY/origin.json                         the cluster that the log belongs to
+ * PATH/CLUSTER/HISTORY/base/INDEX-UID/snapshot.db.gz       a snapshot that contains the log up to this entry
+ * PATH/CLUSTER/HISTORY/base/INDEX-UID/manifest.json        written last: if it exists, the snapshot is complete
+ * PATH/CLUSTER/HISTORY/log/FIRST-LAST.qlog                 the log, in parts: see src/archive/segment.ts
+ * PATH/CLUSTER/HISTORY/tail/INDEX-TIME[-UID].qlog          until when nothing followed this entry
+ * PATH/CLUSTER/HISTORY/proof/TIME-UID.json                 the archive was restored and compared with the cluster
+ * ```
+ *
+ * No key is written twice, since a bucket with a retention policy refuses that. Earlier releases replaced HISTORY/tail.qlog and
+ * HISTORY/proved.json instead, which are still read. They ignore the folders `tail` and `proof`.
+ *
+ * A history is the log of one cluster: HISTORY is the id of the cluster. A cluster that was restored has another id. Should the
+ * log of a cluster go back, because the disks of its members did, it begins another history, ID-2.
+ */
+import {
+  hex16,
+  type IndexRange,
+  parseSegmentName,
+  segmentName,
+  TAIL_NAME,
+} from "../../archive/segment-names.ts";
+import { folderOf } from "../layout.ts";
+
+/** A complete snapshot in the archive. */
+export interface BaseName {
+  readonly kind: "base";
+  /** The last entry in it. */
+  readonly index: number;
+  readonly folder: string;
+  readonly file: string;
+}
+
+export type ArchiveName =
+  | BaseName
+  | ({ readonly kind: "segment" } & IndexRange)
+  /** `index` is 0 if only the content tells it. */
+  | { readonly kind: "tail"; readonly index: number }
+  | { readonly kind: "origin" | "proof" | "other" };
+
+const BASE = /^base\/([0-9a-f]{16})-[^/]+$/;
+const ORIGIN = "origin.json";
+const TAIL = /^tail\/([0-9a-f]{16})-[0-9a-f-]+\.qlog$/;
+const PROOF = /^(proved|proof\/[^/]+)\.json$/;
+const HISTORY = /^([0-9a-f]+)(?:-(\d+))?$/;
+
+/** The folder of a cluster's archive. */
+export function archiveFolder(path: string | null, cluster: string): string {
+  return [...(path ?? "").split("/").filter((part) => part !== ""), cluster].join("/");
+}
+
+export function originKey(history: string): string {
+  return `${history}/${ORIGIN}`;
+}
+
+/** Returns null for a folder that is no history, such as the archive of a cluster whose path lies in this one. */
+export function parseHistoryName(
+  name: string,
+): { readonly clusterId: string; readonly number: number } | null {
+  const [, clusterId, number = "1"] = HISTORY.exec(name) ?? [];
+  return clusterId === undefined ? null : { clusterId, number: Number(number) };
+}
+
+export function tailKey(history: string, index: number, unixMs: number, uid = ""): string {
+  return `${history}/tail/${hex16(index)}-${hex16(unixMs)}${uid === "" ? "" : `-${uid}`}.qlog`;
+}
+
+export function proofKey(history: string, unixMs: number, uid: string): string {
+  return `${history}/proof/${hex16(unixMs)}-${uid}.json`;
+}
+
+/** What the keys of all proofs begin with, and no other. */
+export function proofPrefix(history: string): string {
+  return `${history}/pro`;
+}
+
+export function segmentKey(history: string, range: IndexRange): string {
+  return `${history}/log/${segmentName(range)}`;
+}
+
+export function baseFolder(history: string, index: number, uid: string): string {
+  return folderOf(`${history}/base`, hex16(index), uid);
+}
+
+/** What a key means. `rest` is the key without the folder of the history. */
+export function parseArchiveKey(history: string, rest: string): ArchiveName {
+  if (rest === ORIGIN) return { kind: "origin" };
+  const tail = rest === TAIL_NAME ? "0" : TAIL.exec(rest)?.[1];
+  if (tail !== undefined) return { kind: "tail", index: Number(`0x${tail}`) };
+  if (PROOF.test(rest)) return { kind: "proof" };
+  const slash = rest.lastIndexOf("/");
+  const [folder, file] = [rest.slice(0, slash), rest.slice(slash + 1)];
+  const range = folder === "log" ? parseSegmentName(file) : null;
+  if (range !== null) return { kind: "segment", ...range };
+  const index = BASE.exec(folder)?.[1];
+  if (index === undefined) return { kind: "other" };
+  return { kind: "base", index: Number(`0x${index}`), folder: `${history}/${folder}`, file };
+}

@@ -1,0 +1,211 @@
+/** Stores the log of one cluster, part by part and in order. */
+import { randomBytes } from "node:crypto";
+import type { LogBatch } from "../../client/client.ts";
+import {
+  encodeSegment,
+  type LogPosition,
+  type Mark,
+  positionOf,
+  UNKNOWN_HASH,
+} from "../../archive/segment.ts";
+import { type BuiltSegment, SegmentBuilder } from "../../archive/segment-builder.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { ArchiveStore } from "./archive-store.ts";
+import type { Clocks } from "./clocks.ts";
+import { segmentKey, tailKey } from "./layout.ts";
+import type { Resume } from "./place.ts";
+import { Timeline } from "./timeline.ts";
+
+/** A part is closed at this size, so that archiver and restore need little memory. */
+const SEGMENT_BYTES = 8 * 1024 * 1024;
+
+export interface LogWriterOptions extends Resume {
+  readonly archive: ArchiveStore;
+  /** Of the history. */
+  readonly folder: string;
+  readonly clusterId: bigint;
+  readonly clocks: Clocks;
+  readonly time: Clock;
+  /** Calls `store` again until it succeeds. Rejects only when the archiver stops. */
+  readonly retry: (store: () => Promise<void>) => Promise<void>;
+  /** Called after a part was stored and read back. */
+  readonly onStored: (segment: BuiltSegment) => void;
+  /** Called when the earlier snapshots no longer lead to the times that follow. */
+  readonly onBreak: (reason: string) => void;
+  readonly signal: AbortSignal;
+}
+
+export class LogWriter {
+  readonly #options: LogWriterOptions;
+  #builder: SegmentBuilder;
+  #timeline: Timeline;
+  /** The last entry that is stored. */
+  #stored: LogPosition;
+  #markedIndex: number;
+  #storing: Promise<void> | null = null;
+
+  constructor(options: LogWriterOptions) {
+    const { clusterId, position, mark } = options;
+    this.#options = options;
+    this.#stored = position;
+    this.#markedIndex = mark?.index ?? 0;
+    this.#timeline = new Timeline(mark);
+    this.#builder = new SegmentBuilder(clusterId, position, 0);
+    this.#note(options.tailMarks);
+    if (mark === null) this.#timeline.onMissed(0);
+  }
+
+  get folder(): string {
+    return this.#options.folder;
+  }
+
+  get clusterId(): bigint {
+    return this.#options.clusterId;
+  }
+
+  /** The next entry to add. */
+  get nextIndex(): number {
+    return this.#builder.lastIndex + 1;
+  }
+
+  /** The first entry whose time has not come yet. A member sends it only with the entry. */
+  get unmarkedIndex(): number {
+    return (this.#timeline.last?.index ?? this.#builder.lastIndex) + 1;
+  }
+
+  get lastTerm(): number {
+    return this.#builder.last.term;
+  }
+
+  get storedIndex(): number {
+    return this.#stored.index;
+  }
+
+  /** The last stored entry whose time is stored too. */
+  get markedIndex(): number {
+    return this.#markedIndex;
+  }
+
+  get isFull(): boolean {
+    return this.#builder.bytes >= SEGMENT_BYTES;
+  }
+
+  /** Whether the batch repeats the last entry with other content. Two clusters may have the same id, indexes and terms. */
+  contradicts({ firstIndex, entries }: LogBatch): boolean {
+    const entry = entries[this.#builder.lastIndex - firstIndex];
+    if (entry === undefined) return false;
+    const { index, hash } = this.#builder.last;
+    return !hash.equals(UNKNOWN_HASH) && !hash.equals(positionOf(index, entry).hash);
+  }
+
+  /** The batch may repeat entries and marks. `isConfirmed`: the time of its mark is believed. */
+  add({ firstIndex, entries, mark }: LogBatch, isConfirmed: boolean): void {
+    const added = entries.slice(this.nextIndex - firstIndex);
+    if (added.length > 0) {
+      if (this.unmarkedIndex === this.nextIndex) {
+        this.#repeatLastMark();
+        this.#note(this.#timeline.endPause());
+      }
+      this.#builder.add(Math.max(firstIndex, this.nextIndex), added, null);
+    }
+    if (mark === null || mark.index <= (this.#timeline.last?.index ?? 0)) return;
+    if (mark.index >= this.#builder.lastIndex - this.#builder.entryCount)
+      this.#note(this.#timeline.accept(mark, isConfirmed, this.#options.time.now()));
+    else this.#timeline.onMissed(isConfirmed && !mark.isLate ? mark.unixMs : 0);
+  }
+
+  /** No member tells the times from `unmarkedIndex` up to `nextIndex` any more. */
+  onTimesGone(): void {
+    this.#timeline.onMissed(0);
+  }
+
+  /** At this time, which is confirmed, the cluster had nothing after the entry. */
+  onIdle(index: number, unixMs: number): void {
+    if (index === this.#builder.lastIndex)
+      this.#timeline.onIdle(index, unixMs, this.#options.time.now());
+  }
+
+  /** Begins to store what was added, unless a part is being stored already. */
+  begin(): void {
+    if (this.#storing !== null || this.#builder.entryCount === 0) return;
+    const { clusterId, time, onBreak } = this.#options;
+    const first = this.#builder.lastIndex - this.#builder.entryCount + 1;
+    const segment = this.#builder.build();
+    this.#storing = this.#store(first, segment).finally(() => {
+      this.#storing = null;
+    });
+    this.#storing.catch(() => {}); // thrown by `settle`
+    // Times may go back only between two parts.
+    if (!this.#timeline.isAhead(time.now())) return;
+    const { last } = this.#timeline;
+    this.#builder = new SegmentBuilder(clusterId, segment.last, 0);
+    this.#timeline = new Timeline(last === null ? null : { ...last, unixMs: 1, isUntimed: true });
+    onBreak("the archive has times that are in the future");
+  }
+
+  /** Waits for the part that is being stored. */
+  async settle(): Promise<void> {
+    await this.#storing;
+  }
+
+  /** Stores everything that was added. */
+  async flush(): Promise<void> {
+    await this.settle();
+    this.begin();
+    await this.settle();
+  }
+
+  /** Whether the last stored entry has a time that is not stored: nothing was written since it came. */
+  get hasLateMark(): boolean {
+    return this.#isIdle && this.#markedIndex < this.#stored.index;
+  }
+
+  /**
+   * Stores the time of the last stored entry, and until when nothing followed it. Returns the last mark of these, or null if
+   * nothing can be said, because something waits to be stored or the time has not come yet.
+   */
+  async storeTail(): Promise<Mark | null> {
+    const { archive, folder, clusterId, clocks, signal } = this.#options;
+    if (!this.#isIdle) return null;
+    this.#repeatLastMark();
+    const [last, idle] = [this.#stored, this.#timeline.idleMark];
+    const marks = [...this.#builder.marks, ...(idle === null ? [] : [idle])];
+    const mark = marks.at(-1) ?? null;
+    // Only a new object tells the clock of the store, without which there may be no later time for the name.
+    const uid = clocks.knowsStore ? "" : randomBytes(4).toString("hex");
+    const key = tailKey(folder, last.index, mark?.unixMs ?? 0, uid);
+    await archive.create(key, encodeSegment(clusterId, last, [], marks), signal, clocks);
+    this.#markedIndex = Math.max(this.#markedIndex, last.index);
+    return mark;
+  }
+
+  get #isIdle(): boolean {
+    const isStored = this.#storing === null && this.#builder.entryCount === 0;
+    return isStored && this.#timeline.last?.index === this.#stored.index;
+  }
+
+  /** A restore may take the part before this one from another archiver, which has cut the log before that mark. */
+  #repeatLastMark(): void {
+    const { last } = this.#timeline;
+    const isEmpty = this.#builder.entryCount === 0 && this.#builder.marks.length === 0;
+    if (last !== null && isEmpty) this.#note([last]);
+  }
+
+  #note(marks: readonly Mark[]): void {
+    for (const mark of marks) this.#builder.add(this.nextIndex, [], mark);
+  }
+
+  async #store(first: number, segment: BuiltSegment): Promise<void> {
+    const { archive, folder, clocks, signal, retry, onStored, onBreak } = this.#options;
+    const { last } = segment;
+    const key = segmentKey(folder, { first, last: last.index });
+    await retry(async () => {
+      // The cluster forgets these entries once they are acknowledged.
+      if (!(await archive.createSegment(key, segment, signal, clocks)))
+        onBreak(`${archive.objects.uri(key)} is damaged, and the store does not replace it`);
+    });
+    this.#stored = last;
+    this.#markedIndex = Math.max(this.#markedIndex, segment.mark?.index ?? 0);
+    onStored(segment);
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Tells an archiver that is stuck from one that waits. While the cluster or the store is away, attempts fail and are repeated,
+ * and that counts as progress: a restart would not help.
+ */
+import type { Clock } from "../../base/ports.ts";
+import type { ObjectStore } from "../store.ts";
+
+/** Longer than all deadlines and retries of one call, and than the members keep their log. */
+const STUCK_MS = 900_000;
+
+interface Call {
+  readonly key: string;
+  movedAtMs: number;
+}
+
+export class Progress {
+  readonly #clock: Clock;
+  readonly #calls = new Set<Call>();
+  #movedAtMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#movedAtMs = clock.now();
+  }
+
+  /** Called by the loop that reads the log, also after a failure. */
+  onTurn(): void {
+    this.#movedAtMs = this.#clock.now();
+  }
+
+  /** What has not moved for too long; empty if everything does. */
+  stuck(): readonly string[] {
+    const isStuck = (movedAtMs: number): boolean => this.#clock.now() - movedAtMs > STUCK_MS;
+    const time = `${STUCK_MS / 60_000} minutes`;
+    const calls = [...this.#calls].filter(({ movedAtMs }) => isStuck(movedAtMs));
+    return [
+      ...(isStuck(this.#movedAtMs) ? [`the log was neither read nor asked for in ${time}`] : []),
+      ...calls.map(({ key }) => `a request for ${key} has neither moved nor failed in ${time}`),
+    ];
+  }
+
+  /** The same store, whose calls are watched. */
+  watch(store: ObjectStore): ObjectStore {
+    return {
+      uri: (key) => store.uri(key),
+      probe: (signal) => store.probe(signal),
+      put: (key, body, options) =>
+        this.#call(key, (call) => store.put(key, this.#moving(call, body), options)),
+      get: (key, signal) => this.#stream(key, store.get(key, signal)),
+      head: (key, signal) => this.#call(key, () => store.head(key, signal)),
+      list: (prefix, signal) => this.#stream(prefix, store.list(prefix, signal)),
+      delete: (key, signal) => this.#call(key, () => store.delete(key, signal)),
+      close: () => store.close(),
+    };
+  }
+
+  async #call<T>(key: string, work: (call: Call) => Promise<T>): Promise<T> {
+    const call = this.#begin(key);
+    try {
+      return await work(call);
+    } finally {
+      this.#calls.delete(call);
+    }
+  }
+
+  async *#stream<T>(key: string, items: AsyncIterable<T>): AsyncGenerator<T, void, undefined> {
+    const call = this.#begin(key);
+    try {
+      yield* this.#moving(call, items);
+    } finally {
+      this.#calls.delete(call);
+    }
+  }
+
+  async *#moving<T>(call: Call, items: AsyncIterable<T>): AsyncGenerator<T, void, undefined> {
+    for await (const item of items) {
+      call.movedAtMs = this.#clock.now();
+      yield item;
+    }
+  }
+
+  #begin(key: string): Call {
+    const call = { key, movedAtMs: this.#clock.now() };
+    this.#calls.add(call);
+    return call;
+  }
+}

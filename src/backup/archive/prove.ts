@@ -1,0 +1,125 @@
+/** `archive prove`: restores the archive for real, and compares the result with a member by HashKV. */
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { ClientError } from "../../client/client.ts";
+import { type Time, sleep } from "../../process/time.ts";
+import { runQuorate } from "../transfer/quorate.ts";
+import { type ArchiveProveResult, TransferError } from "../transfer/result.ts";
+import {
+  type SourceOptions,
+  chooseSource,
+  openClient,
+  toTransferError,
+} from "../transfer/source.ts";
+import type { ArchiveStore } from "./archive-store.ts";
+import { fetchArchive } from "./fetch.ts";
+import { proofKey } from "./layout.ts";
+import { findPlace } from "./place.ts";
+
+export interface ProveOptions {
+  readonly archive: ArchiveStore;
+  readonly source: SourceOptions;
+  /** Command line of the program `quorate`. */
+  readonly quorate: readonly string[];
+  /** An existing folder with space for the snapshot, the log and the restored data. */
+  readonly folder: string;
+  readonly time: Time;
+  readonly log: (line: string) => void;
+}
+
+/** How long the archive may take to have the revision that the member has. */
+const CATCH_UP_MS = 120_000;
+const LOOK_MS = 2_000;
+
+/** What a member has said about its data. */
+interface Hashed {
+  readonly clusterId: bigint;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly hash: number;
+}
+
+/** Rejects with "SnapshotDamaged" if the data differ or a file is damaged. The archiver then begins with a new snapshot. */
+export async function proveArchive(
+  options: ProveOptions,
+): Promise<Omit<ArchiveProveResult, "seconds">> {
+  const { archive, source, time, log } = options;
+  const expected = await hashOf(source);
+  const { revision, clusterId } = expected;
+  log(`restoring revision ${revision}`);
+  const folder = await mkdtemp(join(options.folder, "prove-"));
+  const record = async (outcome: "provedAt" | "differedAt", hash: number | null): Promise<void> => {
+    const { folder: history } = await findPlace(archive, clusterId, source.signal);
+    const key = proofKey(history, time.wall(), randomBytes(4).toString("hex"));
+    const proof = { revision, hash, [outcome]: new Date(time.wall()).toISOString() };
+    await archive.createJson(key, proof, source.signal);
+  };
+  try {
+    const hash = await hashOfArchive(options, folder, expected).catch(async (thrown: unknown) => {
+      if (thrown instanceof TransferError && thrown.reason === "SnapshotDamaged")
+        await record("differedAt", null);
+      throw thrown;
+    });
+    const isEqual = hash === expected.hash;
+    await record(isEqual ? "provedAt" : "differedAt", hash);
+    if (isEqual) return { kind: "archiveProve", revision, hash };
+    throw new TransferError(
+      "SnapshotDamaged",
+      `the archive differs from the cluster: at revision ${revision} its hash is ${hash}, and that of the cluster ${expected.hash}`,
+    );
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function hashOf(source: SourceOptions): Promise<Hashed> {
+  const client = await openClient(source);
+  try {
+    const { endpoint, clusterId } = await chooseSource(client, source);
+    const found = await client.maintenance.hashKv({ endpoint, signal: source.signal });
+    const { hash, hashRevision: revision, compactRevision } = found;
+    return { clusterId, revision, compactRevision, hash };
+  } catch (thrown) {
+    throw thrown instanceof ClientError ? toTransferError(thrown) : thrown;
+  } finally {
+    client.close();
+  }
+}
+
+async function hashOfArchive(
+  { archive, source, quorate, time, log }: ProveOptions,
+  folder: string,
+  { clusterId, revision, compactRevision }: Hashed,
+): Promise<number> {
+  const { signal } = source;
+  const target = { kind: "revision", revision } as const;
+  const wanted = {
+    archive,
+    target,
+    clusterId: clusterId.toString(16),
+    isOwnOnly: true,
+    signal,
+    log,
+  };
+  const end = time.now() + CATCH_UP_MS;
+  const fetched = join(folder, "archive");
+  let files = null;
+  while (files === null) {
+    files = await fetchArchive(wanted, fetched).catch((thrown: unknown) => {
+      const isEarly = thrown instanceof TransferError && thrown.reason === "NotFound";
+      if (!isEarly || time.now() > end) throw thrown;
+      return null;
+    });
+    if (files === null) await sleep(time, LOOK_MS, signal);
+    signal.throwIfAborted();
+  }
+  const dataDir = join(folder, "data");
+  const restore = [files.base, `--log=${files.log}`, `--to-revision=${revision}`];
+  const at = `--data-dir=${dataDir}`;
+  await runQuorate(quorate, ["snapshot", "restore", ...restore, at, "--write-out=json"], signal);
+  // The cluster may have compacted since.
+  const compacted = compactRevision > 0 ? [`--compact-revision=${compactRevision}`] : [];
+  const hash = ["hashkv", at, `--rev=${revision}`, ...compacted, "--write-out=json"];
+  return (JSON.parse(await runQuorate(quorate, hash, signal)) as { hash: number }).hash;
+}

@@ -1,0 +1,125 @@
+/** From when to when an archive can be restored. Damage costs only the times that need the damaged file. */
+import type { Mark } from "../../archive/segment.ts";
+import { pathFromSnapshot } from "../../archive/segment-names.ts";
+import { readManifest } from "../transfer/backup.ts";
+import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
+import { type History, type Run, runsOf } from "./inventory.ts";
+
+/** Times between which everything is there. Both in milliseconds since 1970. */
+export interface Span {
+  readonly history: History;
+  readonly run: Run;
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** False if it can be restored only by revision. Both times are then that of its first snapshot. */
+  readonly isTimed: boolean;
+  /** The first snapshot has at least this revision. */
+  readonly firstRevision: number;
+  /** At the end. */
+  readonly revision: number;
+}
+
+/** Parts that are read in search of a mark. The archiver makes a snapshot after it had no times for long. */
+const SEARCHED_MAX = 32;
+
+/** The spans of these histories, the oldest first. Reads a few segments for each. */
+export async function restorableSpans(
+  archive: ArchiveStore,
+  histories: readonly History[],
+  signal: AbortSignal,
+): Promise<readonly Span[]> {
+  const found: { readonly span: Span; readonly orderMs: number }[] = [];
+  // The spans of one cluster stay in the order of its log, whatever the clocks have said.
+  const latest = new Map<string, number>();
+  for (const history of histories.toSorted((a, b) => a.number - b.number)) {
+    for (const run of runsOf(history)) {
+      const span = await spanOf(archive, history, run, signal);
+      if (span === null) continue;
+      const orderMs = Math.max(span.fromMs, latest.get(history.clusterId) ?? 0);
+      latest.set(history.clusterId, orderMs);
+      found.push({ span, orderMs });
+    }
+  }
+  return found.toSorted((a, b) => a.orderMs - b.orderMs).map(({ span }) => span);
+}
+
+/**
+ * The first mark at which the cluster had everything that a snapshot up to `index` contains; null if the run does not
+ * have it yet, or a part on the way is damaged.
+ */
+export async function firstMark(
+  archive: ArchiveStore,
+  history: History,
+  run: Run,
+  index: number,
+  signal: AbortSignal,
+  needed: "time" | "revision" = "time",
+): Promise<Mark | null> {
+  const isFirst = (mark: Mark): boolean =>
+    mark.index >= index && (needed === "revision" || mark.isUntimed !== true);
+  const path = pathFromSnapshot(run.segments, index);
+  for (const range of path.slice(0, SEARCHED_MAX)) {
+    const segment = await archive.segment(history.folder, range, signal).catch(nullIfDamaged);
+    if (segment === null && range.last > index) return null;
+    const mark = segment?.marks.find(isFirst);
+    if (mark !== undefined) return mark;
+  }
+  if (path.length > SEARCHED_MAX) return null;
+  return (await archive.tail(history, run.last, signal))?.segment.marks.find(isFirst) ?? null;
+}
+
+async function spanOf(
+  archive: ArchiveStore,
+  history: History,
+  run: Run,
+  signal: AbortSignal,
+): Promise<Span | null> {
+  const end = run.bases.length === 0 ? null : await lastMark(archive, history, run, signal);
+  if (end === null) return null;
+  let untimed: Span | null = null;
+  for (const base of run.bases) {
+    const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
+    if (manifest === null || base.index > end.index) continue;
+    const ms = untimedMs(Date.parse(manifest.created), base.modifiedMs, end.unixMs);
+    const { revision } = end;
+    untimed ??= {
+      history,
+      run,
+      fromMs: ms,
+      toMs: ms,
+      isTimed: false,
+      firstRevision: manifest.revision,
+      revision,
+    };
+    const first = await firstMark(archive, history, run, base.index, signal);
+    // A first mark that is later than the last one is from a clock that was ahead.
+    if (first !== null && first.unixMs <= end.unixMs)
+      return { ...untimed, fromMs: first.unixMs, toMs: end.unixMs, isTimed: true };
+  }
+  return untimed;
+}
+
+/**
+ * When a snapshot without marks was made, which puts its cluster before or after others. Some clock was wrong then, so those of
+ * archiver and store and the log's last time outvote each other. If the log never had a time (1 or less), the store decides.
+ */
+function untimedMs(archiverMs: number, storeMs: number | null, logMs: number): number {
+  if (storeMs === null || logMs <= 1) return storeMs ?? archiverMs;
+  return [archiverMs, storeMs, logMs].toSorted((a, b) => a - b)[1] ?? storeMs;
+}
+
+async function lastMark(
+  archive: ArchiveStore,
+  history: History,
+  run: Run,
+  signal: AbortSignal,
+): Promise<Mark | null> {
+  let mark = (await archive.tail(history, run.last, signal))?.segment.marks.at(-1);
+  for (const range of run.segments.toSorted((a, b) => b.last - a.last)) {
+    if (mark !== undefined) break;
+    mark = (await archive.segment(history.folder, range, signal).catch(nullIfDamaged))?.marks.at(
+      -1,
+    );
+  }
+  return mark ?? null;
+}

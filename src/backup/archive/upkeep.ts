@@ -1,0 +1,163 @@
+/**
+ * What an archiver does beside storing the log: snapshots, the deletion of what is too old, and finding out what can be restored.
+ * Each of these runs and fails on its own, so that none keeps another one from being done.
+ */
+import type { Logger } from "../../base/ports.ts";
+import type { Time } from "../../process/time.ts";
+import type { ArchiveStore } from "./archive-store.ts";
+import type { Bases } from "./bases.ts";
+import type { History } from "./inventory.ts";
+import { lineageOf } from "./lineage.ts";
+import type { LogWriter } from "./log-writer.ts";
+import { retryMs } from "./retry.ts";
+import { type ArchiveState, PROBLEMS, type Work } from "./state.ts";
+
+export interface UpkeepOptions {
+  readonly archive: ArchiveStore;
+  readonly bases: Bases;
+  readonly state: ArchiveState;
+  readonly time: Time;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** While nothing is written, the time until which that is known is stored this often. */
+const TAIL_MS = 20_000;
+/** How often the archiver looks for the result of a proof. */
+const PROOF_MS = 60_000;
+/** A deletion begins by reading a whole snapshot, so one that has failed waits so many times as long as other work. */
+const DELETION_PATIENCE = 30;
+
+type Chore = Exclude<Work, "log" | "store" | "time">;
+
+export class Upkeep {
+  readonly #options: UpkeepOptions;
+  readonly #working = new Map<Chore, Promise<void>>();
+  readonly #failures = new Map<Chore, number>();
+  /** A chore does not begin before this time. */
+  readonly #notBeforeMs = new Map<Chore, number>();
+  /** Once the log is stored up to one of these entries, what can be restored has changed. */
+  #reviewAfter = new Set([0]);
+  #isDeletionDue = false;
+  /** Once for each snapshot is enough. A retention releases further files all the time, so there would be no end. */
+  #hasDeleted = false;
+  /** The last proof that was read. */
+  #proof = "";
+
+  constructor(options: UpkeepOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Called when the log goes on with `firstIndex` and nothing is missing from there on. `history` has what is stored; null:
+   * nothing.
+   */
+  async enter(history: History | null, firstIndex: number): Promise<void> {
+    await this.#options.bases.open(history, firstIndex, this.#options.time.now());
+    this.#reviewAfter = new Set([0]);
+    this.#hasDeleted = false;
+    this.#notBeforeMs.clear();
+  }
+
+  /** Called when the snapshots so far do not lead to what is stored from now on. */
+  onBreak(reason: string): void {
+    this.#options.logger.warn({ reason }, "the archive needs a new snapshot");
+    this.#options.bases.replace();
+  }
+
+  /** Called each second. `isFrozen`: no member of the cluster is a source for a snapshot. */
+  onTick(writer: LogWriter, isFrozen: boolean): void {
+    const { time, bases } = this.#options;
+    if (!isFrozen && bases.isDue(writer.storedIndex, time.now()))
+      this.#maybeRun("snapshot", 0, () => this.#storeSnapshot(writer));
+    if ([...this.#reviewAfter].some((index) => index <= writer.markedIndex))
+      this.#maybeRun("review", 0, () => this.#review(writer));
+    if (this.#isDeletionDue) this.#maybeRun("deletion", 0, () => this.#delete(writer));
+    if (writer.hasLateMark && !this.#failures.has("tail")) this.#notBeforeMs.delete("tail");
+    this.#maybeRun("tail", TAIL_MS, () => this.#storeTail(writer));
+    this.#maybeRun("proof", PROOF_MS, () => this.#readProof(writer.folder));
+  }
+
+  async settle(): Promise<void> {
+    await Promise.all(this.#working.values());
+  }
+
+  /** `pauseMs`: the time until it may run again after a success. */
+  #maybeRun(chore: Chore, pauseMs: number, work: () => Promise<void>): void {
+    const { state, time, logger, signal } = this.#options;
+    if (this.#working.has(chore) || time.now() < (this.#notBeforeMs.get(chore) ?? 0)) return;
+    const onSuccess = (): void => {
+      this.#failures.delete(chore);
+      this.#notBeforeMs.set(chore, time.now() + pauseMs);
+      state.onSuccess(chore);
+    };
+    const onFailure = (thrown: unknown): void => {
+      if (signal.aborted) return;
+      const failures = (this.#failures.get(chore) ?? 0) + 1;
+      const waitMs = retryMs(failures) * (chore === "deletion" ? DELETION_PATIENCE : 1);
+      this.#failures.set(chore, failures);
+      this.#notBeforeMs.set(chore, time.now() + waitMs);
+      logger.warn(state.onFailure(chore, thrown), PROBLEMS[chore]);
+    };
+    const ended = work().then(onSuccess, onFailure);
+    this.#working.set(
+      chore,
+      ended.finally(() => this.#working.delete(chore)),
+    );
+  }
+
+  async #storeSnapshot(writer: LogWriter): Promise<void> {
+    const { bases, time, logger } = this.#options;
+    logger.info({ index: writer.storedIndex }, "storing a snapshot");
+    const index = await bases.make(writer.folder, writer.clusterId, time.now());
+    this.#reviewAfter.add(index);
+    this.#hasDeleted = false;
+  }
+
+  async #review({ folder, clusterId, storedIndex, markedIndex }: LogWriter): Promise<void> {
+    const { archive, state, signal } = this.#options;
+    for (const index of this.#reviewAfter)
+      if (index <= markedIndex) this.#reviewAfter.delete(index);
+    try {
+      const histories = await archive.inventory(signal);
+      const spans = await lineageOf(archive, histories, clusterId.toString(16), signal);
+      const last = spans.at(-1);
+      const isCurrent = last?.history.folder === folder && last.run.last >= storedIndex;
+      state.onSpans(spans, isCurrent);
+      this.#isDeletionDue = isCurrent && !this.#hasDeleted;
+    } catch (thrown) {
+      this.#reviewAfter.add(0);
+      throw thrown;
+    }
+  }
+
+  async #delete({ clusterId }: LogWriter): Promise<void> {
+    const { bases, logger } = this.#options;
+    const deleted = await bases.clean(clusterId.toString(16));
+    this.#isDeletionDue = false;
+    this.#hasDeleted = true;
+    if (deleted === 0) return;
+    logger.info({ objects: deleted }, "deleted what is older than the window");
+    this.#reviewAfter.add(0);
+  }
+
+  async #storeTail(writer: LogWriter): Promise<void> {
+    const { state } = this.#options;
+    const mark = await writer.storeTail();
+    if (mark === null) return;
+    state.onStored(mark.index, mark);
+    // The first time of a snapshot may come with a tail.
+    if (!state.isRestorable) this.#reviewAfter.add(0);
+  }
+
+  async #readProof(folder: string): Promise<void> {
+    const { archive, bases, state, signal, logger } = this.#options;
+    const proof = await archive.lastProof(folder, signal);
+    state.onProof(proof);
+    const differedAt = proof?.["differedAt"];
+    if (typeof differedAt !== "string" || differedAt === this.#proof) return;
+    this.#proof = differedAt;
+    if (bases.replaceOlder(Date.parse(differedAt)))
+      logger.error({ differedAt }, "a restore of the archive differed from the cluster");
+  }
+}

@@ -1,0 +1,93 @@
+/** `archive verify`: reads a whole archive, and checks every byte and that nothing is missing. */
+import { SegmentChain } from "../../archive/chain.ts";
+import { pathAfter } from "../../archive/segment-names.ts";
+import { readManifest } from "../transfer/backup.ts";
+import { type ArchiveVerifyResult, TransferError } from "../transfer/result.ts";
+import { retryIfDamaged, verifySnapshot } from "../transfer/verify.ts";
+import type { ArchiveStore } from "./archive-store.ts";
+import { type History, type StoredBase, type StoredSegment, runsOf } from "./inventory.ts";
+import { segmentKey } from "./layout.ts";
+import { restorableSpans } from "./restorable.ts";
+import { gapsBetween } from "./state.ts";
+
+/** In a message. */
+const PROBLEMS_MAX = 10;
+
+/** Rejects with "SnapshotDamaged", naming what is damaged, after everything was read; with "NotFound" if nothing is stored. */
+export async function verifyArchive(
+  archive: ArchiveStore,
+  signal: AbortSignal,
+  log: (line: string) => void,
+): Promise<Omit<ArchiveVerifyResult, "seconds">> {
+  const histories = await archive.inventory(signal);
+  const problems: string[] = [];
+  let [segments, bases, bytes] = [0, 0, 0];
+  const check = async (work: () => Promise<void>): Promise<boolean> => {
+    try {
+      await retryIfDamaged(work, log);
+      return true;
+    } catch (thrown) {
+      if (!(thrown instanceof TransferError && thrown.reason === "SnapshotDamaged")) throw thrown;
+      log(thrown.message);
+      problems.push(thrown.message);
+      return false;
+    }
+  };
+  for (const history of histories) {
+    log(`reading ${archive.objects.uri(history.folder)}`);
+    for (const base of history.bases.filter(({ isComplete }) => isComplete)) {
+      await check(() => verifyBase(archive, base, signal));
+      bases++;
+    }
+    for (const { first, segments: stored } of runsOf(history)) {
+      let chain = new SegmentChain(first - 1, 0);
+      // Parts that only repeat others are left out, as in a restore.
+      for (const range of pathAfter(stored, first - 1)) {
+        const isWhole = await check(() => verifyNext(archive, history, range, chain, signal));
+        if (!isWhole) chain = new SegmentChain(range.last, 0);
+        segments++;
+        bytes += range.bytes;
+      }
+    }
+  }
+  if (problems.length > 0) {
+    const more = problems.length - PROBLEMS_MAX;
+    const text = [...problems.slice(0, PROBLEMS_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
+    throw new TransferError("SnapshotDamaged", text.join("; "));
+  }
+  if (bases + segments === 0)
+    throw new TransferError(
+      "NotFound",
+      `there is no archive in ${archive.objects.uri(archive.folder)}: check --cluster and --path`,
+    );
+  const gaps = gapsBetween(await restorableSpans(archive, histories, signal));
+  return { kind: "archiveVerify", segments, bases, bytes, gaps };
+}
+
+async function verifyBase(
+  archive: ArchiveStore,
+  { folder }: StoredBase,
+  signal: AbortSignal,
+): Promise<void> {
+  const manifest = await readManifest(archive.objects, folder, signal);
+  if (manifest === null) return; // deleted meanwhile
+  const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
+  await verifySnapshot(archive.objects, `${folder}/${manifest.file}`, expected, signal);
+}
+
+async function verifyNext(
+  archive: ArchiveStore,
+  { folder }: History,
+  range: StoredSegment,
+  chain: SegmentChain,
+  signal: AbortSignal,
+): Promise<void> {
+  const segment = await archive.segment(folder, range, signal);
+  try {
+    chain.add(segment);
+  } catch (thrown) {
+    const reason = thrown instanceof Error ? thrown.message : String(thrown);
+    const uri = archive.objects.uri(segmentKey(folder, range));
+    throw new TransferError("SnapshotDamaged", `${uri}: ${reason}`, thrown);
+  }
+}

@@ -1,0 +1,246 @@
+/** Stores backups in a container of Azure Blob Storage. Microsoft's libraries are loaded when the first store is opened. */
+import type { NetworkRequestOptions, NetworkResponse } from "@azure/msal-node";
+import type * as Azure from "@azure/storage-blob";
+import { Readable } from "node:stream";
+import { decodePassword } from "../base/text.ts";
+import { rereadUserBytes } from "../base/user-file.ts";
+import { BucketStore, STORE_LIMITS, type StoreLimits } from "./bucket-store.ts";
+import { slicesOf } from "./parts.ts";
+import type {
+  Download,
+  Marks,
+  Page,
+  PageQuery,
+  Part,
+  StoreDriver,
+  StoredObject,
+  Upload,
+} from "./store-driver.ts";
+import { type ErrorKinds, toLoginError, toStoreError } from "./store-errors.ts";
+import { type ObjectStore, StoreError } from "./store.ts";
+
+export interface AzureSettings {
+  readonly account: string;
+  readonly container: string;
+  /** Without the container; null: Azure's public endpoint of the account. */
+  readonly endpoint: string | null;
+  readonly credentials: AzureCredentials;
+}
+
+export type AzureCredentials =
+  | { readonly kind: "key"; readonly key: string }
+  /** Workload identity: a token of the pod's ServiceAccount is exchanged for one of Microsoft Entra. */
+  | {
+      readonly kind: "identity";
+      readonly tenantId: string;
+      readonly clientId: string;
+      readonly tokenFile: string;
+      /** `https://login.microsoftonline.com/`, or that of another cloud. */
+      readonly authorityHost: string;
+    };
+
+/** Names of metadata must be identifiers of C#. */
+const OWNER = "quorate_backup";
+const WRITE_ID = "quorate_write";
+const SCOPE = "https://storage.azure.com/.default";
+const PUBLIC_AUTHORITY = "https://login.microsoftonline.com/";
+const ROLE = "the identity needs the role Storage Blob Data Contributor for the container";
+
+const KINDS: ErrorKinds = {
+  AuthenticationFailed: "credentials",
+  BlobImmutableDueToLegalHold: "immutable",
+  BlobImmutableDueToPolicy: "immutable",
+  InvalidAuthenticationInfo: "credentials",
+  NoAuthenticationInformation: "credentials",
+};
+
+/** The credentials that the operator, or Azure's webhook for workload identity, puts into the environment of a Job. */
+export function azureCredentials(
+  environment: Readonly<Record<string, string | undefined>>,
+): AzureCredentials {
+  const key = environment["AZURE_STORAGE_KEY"];
+  if (key !== undefined) return { kind: "key", key };
+  const required = (name: string): string => {
+    const value = environment[name];
+    if (value !== undefined) return value;
+    throw new StoreError(
+      "credentials",
+      `the pod has no ${name}: name a Secret with AZURE_STORAGE_KEY, or a ServiceAccount with workload identity`,
+    );
+  };
+  const tenantId = required("AZURE_TENANT_ID");
+  const clientId = required("AZURE_CLIENT_ID");
+  const tokenFile = required("AZURE_FEDERATED_TOKEN_FILE");
+  const authorityHost = environment["AZURE_AUTHORITY_HOST"] ?? PUBLIC_AUTHORITY;
+  return { kind: "identity", tenantId, clientId, tokenFile, authorityHost };
+}
+
+/** Sends no request. */
+export async function openAzure(
+  settings: AzureSettings,
+  limits: StoreLimits = STORE_LIMITS,
+): Promise<ObjectStore> {
+  const sdk = await import("@azure/storage-blob");
+  const { account, container, endpoint, credentials } = settings;
+  const base = endpoint ?? `https://${account}.blob.core.windows.net`;
+  const credential =
+    credentials.kind === "key"
+      ? new sdk.StorageSharedKeyCredential(account, credentials.key)
+      : await workloadIdentity(credentials, limits.idleMs);
+  const url = `${base.replace(/\/+$/, "")}/${container}`;
+  const client = new sdk.ContainerClient(url, credential, { retryOptions: { maxTries: 1 } });
+  return new BucketStore(new AzureDriver(client), limits);
+}
+
+/** Exchanges the token of the pod's ServiceAccount for one of Microsoft Entra. The library keeps it until it expires. */
+async function workloadIdentity(
+  identity: AzureCredentials & { readonly kind: "identity" },
+  timeoutMs: number,
+): Promise<TokenCredential> {
+  const { ConfidentialClientApplication } = await import("@azure/msal-node");
+  const { tenantId, clientId, tokenFile, authorityHost } = identity;
+  const authority = new URL(tenantId, authorityHost);
+  /** The library replaces the error of a request with one that does not name the cause. */
+  let failure: unknown = null;
+  const send =
+    (method: string) =>
+    async <T>(url: string, options?: NetworkRequestOptions): Promise<NetworkResponse<T>> =>
+      await fetchJson<T>(url, { ...options, method }, timeoutMs).catch((thrown: unknown) => {
+        failure = thrown;
+        throw thrown;
+      });
+  const application = new ConfidentialClientApplication({
+    auth: {
+      clientId,
+      authority: authority.href,
+      // Otherwise the library asks Microsoft's public cloud whether it knows this host.
+      knownAuthorities: [authority.host],
+      // Read each time, because the kubelet replaces the token.
+      clientAssertion: async () => decodePassword(tokenFile, await rereadUserBytes(tokenFile)),
+    },
+    // Its own client has no timeout for a login, and uses `fetch`, which an attempt cannot watch.
+    system: {
+      networkClient: { sendGetRequestAsync: send("GET"), sendPostRequestAsync: send("POST") },
+    },
+  });
+  return {
+    getToken: async () => {
+      failure = null;
+      try {
+        const found = await application.acquireTokenByClientCredential({ scopes: [SCOPE] });
+        if (found === null) throw new Error("there was no token in the response");
+        return { token: found.accessToken, expiresOnTimestamp: found.expiresOn?.getTime() ?? 0 };
+      } catch (thrown) {
+        throw toLoginError(failure ?? thrown, `the login at ${authority.href}`, null);
+      }
+    },
+  };
+}
+
+async function fetchJson<T>(
+  url: string,
+  request: RequestInit,
+  timeoutMs: number,
+): Promise<NetworkResponse<T>> {
+  const response = await fetch(url, { ...request, signal: AbortSignal.timeout(timeoutMs) });
+  const { status, headers } = response;
+  const text = await response.text();
+  if (status >= 500)
+    throw Object.assign(new Error(`the response has the status ${status}`), { status });
+  return { status, headers: Object.fromEntries(headers), body: JSON.parse(text) as T };
+}
+
+interface TokenCredential {
+  getToken(): Promise<{ readonly token: string; readonly expiresOnTimestamp: number }>;
+}
+
+class AzureDriver implements StoreDriver {
+  readonly #client: Azure.ContainerClient;
+
+  constructor(client: Azure.ContainerClient) {
+    this.#client = client;
+  }
+
+  uri(key: string): string {
+    return `${this.#client.url}/${key}`;
+  }
+
+  explain(thrown: unknown, key: string | null, signal: AbortSignal): StoreError {
+    const where = key === null ? this.#client.url : this.uri(key);
+    return toStoreError(thrown, where, KINDS, signal, (kind) => (kind === "denied" ? ROLE : null));
+  }
+
+  async head(key: string, abortSignal: AbortSignal): Promise<StoredObject> {
+    const found = await this.#client.getBlobClient(key).getProperties({ abortSignal });
+    if (isDirectory(found)) throw new StoreError("notFound", `${this.uri(key)} is a directory`);
+    return {
+      key,
+      bytes: found.contentLength ?? 0,
+      owner: found.metadata?.[OWNER] ?? null,
+      writeId: found.metadata?.[WRITE_ID] ?? null,
+      modifiedMs: found.lastModified?.getTime() ?? null,
+    };
+  }
+
+  async list({ prefix, token, objectsMax }: PageQuery, abortSignal: AbortSignal): Promise<Page> {
+    const pages = this.#client
+      .listBlobsFlat({ prefix, includeMetadata: true, abortSignal })
+      .byPage({
+        ...(token === undefined ? {} : { continuationToken: token }),
+        ...(objectsMax === undefined ? {} : { maxPageSize: objectsMax }),
+      });
+    const page = (await pages.next()).value as Azure.ContainerListBlobFlatSegmentResponse;
+    const objects = page.segment.blobItems
+      .filter((blob) => !isDirectory(blob))
+      .map(({ name, properties }) => ({
+        key: name,
+        bytes: properties.contentLength ?? 0,
+        owner: null,
+        modifiedMs: properties.lastModified.getTime(),
+      }));
+    return { objects, next: page.continuationToken || null };
+  }
+
+  async read(key: string, offset: number, abortSignal: AbortSignal): Promise<Download> {
+    const blob = this.#client.getBlobClient(key);
+    const found = await blob.download(offset, undefined, { abortSignal, maxRetryRequests: 0 });
+    const { readableStreamBody: body, etag, contentLength, contentRange } = found;
+    if (!(body instanceof Readable)) throw new Error("the response has no body");
+    return { body, version: etag, contentLength, contentRange };
+  }
+
+  /** Azure deletes blocks that are never committed after a week. */
+  upload(key: string, { owner, writeId }: Marks): Upload {
+    const blob = this.#client.getBlockBlobClient(key);
+    const metadata = { [OWNER]: owner, [WRITE_ID]: writeId };
+    const blocks: string[] = [];
+    const add = async ({ index, bytes }: Part, abortSignal: AbortSignal): Promise<void> => {
+      const block = Buffer.from(String(index).padStart(6, "0")).toString("base64");
+      await blob.stageBlock(block, () => slicesOf(bytes), bytes.length, { abortSignal });
+      blocks[index] = block;
+    };
+    return {
+      add,
+      finish: async (last, abortSignal) => {
+        const { index, bytes } = last;
+        if (index === 0) {
+          await blob.upload(() => slicesOf(bytes), bytes.length, { metadata, abortSignal });
+          return;
+        }
+        if (bytes.length > 0 && blocks.length === index) await add(last, abortSignal);
+        await blob.commitBlockList(blocks, { metadata, abortSignal });
+      },
+    };
+  }
+
+  async delete(key: string, abortSignal: AbortSignal): Promise<void> {
+    await this.#client
+      .getBlobClient(key)
+      .deleteIfExists({ deleteSnapshots: "include", abortSignal });
+  }
+}
+
+/** An account with a hierarchical namespace shows each directory as an empty blob. */
+function isDirectory({ metadata = {} }: { readonly metadata?: Azure.Metadata }): boolean {
+  return Object.entries(metadata).some((entry) => /^hdi_isfolder=true$/i.test(entry.join("=")));
+}

@@ -1,0 +1,271 @@
+/** A store in a bucket: deadlines, retries, resumed reads and paging, the same for every `StoreDriver`. */
+import { randomUUID } from "node:crypto";
+import { sleep, systemTime } from "../process/time.ts";
+import { backoffMs } from "../base/backoff.ts";
+import { chunksOf } from "./chunks.ts";
+import { partsOf } from "./parts.ts";
+import { Attempt, type Deadlines, networkError, untilAborted } from "./store-attempt.ts";
+import type { Checksum, Download, StoreDriver, StoredObject } from "./store-driver.ts";
+import {
+  type ObjectInfo,
+  type ObjectStore,
+  type PutOptions,
+  StoreError,
+  checkKey,
+  nullIfNotFound,
+} from "./store.ts";
+
+export interface StoreLimits extends Deadlines {
+  /** Of one request. A read starts to count again when it has made progress. */
+  readonly attempts: number;
+  /** Before the second attempt. It doubles with each further one. */
+  readonly pauseMs: number;
+}
+
+/** The pauses also give GKE's server for identities the seconds that it needs to learn of a new pod. */
+export const STORE_LIMITS: StoreLimits = {
+  connectMs: 10_000,
+  idleMs: 60_000,
+  attempts: 5,
+  pauseMs: 500,
+};
+const PAUSE_MS_MAX = 10_000;
+/** Timeout for deleting the parts of a failed upload. */
+const DISCARD_MS = 10_000;
+/** Pages in a row without a new object. Stores send some while they skip deleted objects. */
+const EMPTY_PAGES_MAX = 1_000;
+
+type Work<T> = (signal: AbortSignal) => Promise<T>;
+
+export class BucketStore implements ObjectStore {
+  readonly #driver: StoreDriver;
+  readonly #limits: StoreLimits;
+
+  constructor(driver: StoreDriver, limits: StoreLimits = STORE_LIMITS) {
+    this.#driver = driver;
+    this.#limits = limits;
+  }
+
+  uri(key: string): string {
+    return this.#driver.uri(key);
+  }
+
+  async probe(signal: AbortSignal, prefix = ""): Promise<void> {
+    // Not a HEAD request: its response has no body, which tells wrong credentials from missing permissions.
+    await this.#call(null, signal, (abort) => this.#driver.list({ prefix, objectsMax: 1 }, abort));
+  }
+
+  async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
+    const { owner, signal } = options;
+    const existing = await this.head(key, signal);
+    if (existing !== null && existing.owner !== owner)
+      throw new StoreError("conflict", `${this.uri(key)} exists and belongs to another backup`);
+    const writeId = randomUUID();
+    const upload = this.#driver.upload(key, { owner, writeId });
+    const parts = partsOf(body);
+    try {
+      let next = await untilAborted(signal, () => parts.next());
+      while (next.done !== true) {
+        // The source fills the next part while this one is sent.
+        const [part, pending] = [next.value, parts.next()];
+        pending.catch(() => {}); // thrown when it is awaited
+        await this.#call(key, signal, (abort) => upload.add(part, abort));
+        next = await untilAborted(signal, () => pending);
+      }
+      const last = next.value;
+      await this.#finish(key, writeId, signal, (abort) => upload.finish(last, abort));
+      return last.offset + last.bytes.length;
+    } catch (thrown) {
+      const discard: Work<void> = async (abort) => await upload.discard?.(abort);
+      await this.#once(key, AbortSignal.timeout(DISCARD_MS), discard).catch(() => {});
+      throw signal.aborted && thrown === signal.reason
+        ? this.#driver.explain(thrown, key, signal)
+        : thrown;
+    } finally {
+      // Not awaited: after a failure of the store, the source may be busy for long.
+      void parts.throw(new Error("the upload has ended")).catch(() => {});
+    }
+  }
+
+  /** If only the response was lost, the store would reject a second attempt: the upload is gone, or the object immutable. */
+  async #finish(
+    key: string,
+    writeId: string,
+    signal: AbortSignal,
+    finish: Work<void>,
+  ): Promise<void> {
+    const head: Work<StoredObject> = (abort) => this.#driver.head(key, abort);
+    await this.#retry(signal, async () => {
+      try {
+        await this.#once(key, signal, finish);
+      } catch (thrown) {
+        const found = await this.#once(key, signal, head).catch(() => null);
+        if (found?.writeId !== writeId) throw thrown;
+      }
+    });
+  }
+
+  async *get(key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
+    checkKey(key);
+    const progress = new ReadProgress(this.uri(key));
+    for (let failures = 1; ; failures++) {
+      const { offset } = progress;
+      const attempt = new Attempt(this.#limits, signal);
+      try {
+        const download = await attempt.wait((abort) => this.#driver.read(key, offset, abort));
+        download.body.on("error", () => {}); // the attempt reports it
+        const chunks = chunksOf(download.body, (next) => attempt.wait(next));
+        yield* progress.continueWith(download, chunks);
+        break;
+      } catch (thrown) {
+        attempt.abandon(thrown);
+        const error = this.#driver.explain(thrown, key, signal);
+        if (progress.isComplete && error.kind === "unreachable") break;
+        if (progress.offset > offset) failures = 1;
+        if (!progress.isResumable) failures = this.#limits.attempts;
+        await this.#pauseOrThrow(error, failures, signal);
+      } finally {
+        // Also when the caller stops reading.
+        if (progress.isComplete) attempt.finish();
+        else attempt.abandon();
+      }
+    }
+    progress.verify();
+  }
+
+  async head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
+    checkKey(key);
+    const head: Work<ObjectInfo> = async (abort) => {
+      const { bytes, owner, modifiedMs } = await this.#driver.head(key, abort);
+      return { key, bytes, owner, modifiedMs };
+    };
+    return await this.#call(key, signal, head).catch(nullIfNotFound);
+  }
+
+  async *list(prefix: string, signal: AbortSignal): AsyncGenerator<ObjectInfo, void, undefined> {
+    const [keys, tokens] = [new Set<string>(), new Set<string>()];
+    let position: { readonly token?: string } = {};
+    for (let emptyPages = 0; ; emptyPages++) {
+      const query = { prefix, ...position };
+      const page = await this.#call(null, signal, (abort) => this.#driver.list(query, abort));
+      for (const object of page.objects) {
+        if (keys.has(object.key)) continue;
+        keys.add(object.key);
+        emptyPages = 0;
+        yield object;
+      }
+      if (page.next === null) return;
+      if (tokens.has(page.next) || emptyPages >= EMPTY_PAGES_MAX)
+        throw new StoreError(
+          "failed",
+          `${this.uri(prefix)}: the listing is incomplete: the store's pages do not advance after ${keys.size} objects`,
+        );
+      tokens.add(page.next);
+      position = { token: page.next };
+    }
+  }
+
+  async delete(key: string, signal: AbortSignal): Promise<void> {
+    checkKey(key);
+    await this.#call(key, signal, (abort) => this.#driver.delete(key, abort));
+  }
+
+  close(): void {
+    this.#driver.close?.();
+  }
+
+  async #call<T>(key: string | null, signal: AbortSignal, work: Work<T>): Promise<T> {
+    return await this.#retry(signal, () => this.#once(key, signal, work));
+  }
+
+  async #once<T>(key: string | null, signal: AbortSignal, work: Work<T>): Promise<T> {
+    const attempt = new Attempt(this.#limits, signal);
+    try {
+      return await attempt.wait(work);
+    } catch (thrown) {
+      throw this.#driver.explain(thrown, key, signal);
+    } finally {
+      attempt.finish();
+    }
+  }
+
+  async #retry<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    for (let failures = 1; ; failures++) {
+      try {
+        return await work();
+      } catch (thrown) {
+        await this.#pauseOrThrow(thrown, failures, signal);
+      }
+    }
+  }
+
+  async #pauseOrThrow(thrown: unknown, failures: number, signal: AbortSignal): Promise<void> {
+    const { attempts, pauseMs } = this.#limits;
+    const isTransient =
+      thrown instanceof StoreError && (thrown.kind === "unreachable" || thrown.kind === "failed");
+    if (!isTransient || failures >= attempts) throw thrown;
+    const backoff = { firstMs: pauseMs, longestMs: PAUSE_MS_MAX };
+    await sleep(systemTime, backoffMs(backoff, failures, { next: Math.random }), signal);
+  }
+}
+
+/** Joins several responses into the bytes of one version of an object. */
+class ReadProgress {
+  readonly #uri: string;
+  #version: string | undefined;
+  /** Of the whole object. */
+  #bytes: number | undefined;
+  #checksum: Checksum | undefined;
+  #isReplaced = false;
+  /** Bytes that the caller has. */
+  offset = 0;
+
+  constructor(uri: string) {
+    this.#uri = uri;
+  }
+
+  get isComplete(): boolean {
+    return this.offset === this.#bytes;
+  }
+
+  get isResumable(): boolean {
+    if (this.offset === 0) return true;
+    return this.#version !== undefined && !this.#isReplaced && !this.isComplete;
+  }
+
+  verify(): void {
+    if (this.#checksum?.matches() === false)
+      throw new StoreError(
+        "failed",
+        `${this.#uri}: the bytes that arrived do not match the checksum`,
+      );
+  }
+
+  async *continueWith(
+    { version, contentLength, contentRange = "", checksum }: Download,
+    chunks: AsyncIterable<Uint8Array>,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    // A store or proxy that ignores the range sends the whole object.
+    const [, start = 0, total = contentLength] = /(\d+)-\d+\/(\d+)/.exec(contentRange) ?? [];
+    if (this.offset === 0) {
+      [this.#version, this.#checksum] = [version, checksum];
+      this.#bytes = total === undefined ? undefined : Number(total);
+    }
+    this.#isReplaced = version !== this.#version;
+    if (this.#isReplaced)
+      throw new StoreError("failed", `${this.#uri} was replaced while it was read`);
+    let at = Number(start);
+    if (at > this.offset)
+      throw new StoreError("failed", `${this.#uri}: byte ${this.offset} is not in ${contentRange}`);
+    for await (const chunk of chunks) {
+      const fresh = chunk.subarray(this.offset - at);
+      at += chunk.length;
+      this.offset += fresh.length;
+      this.#checksum?.update(fresh);
+      if (fresh.length > 0) yield fresh;
+    }
+    this.#bytes ??= at;
+    if (!this.isComplete)
+      throw networkError("ECONNRESET", `the response ended at byte ${at} of ${this.#bytes}`);
+  }
+}

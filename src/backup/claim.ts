@@ -1,0 +1,203 @@
+/**
+ * Stores backups in a directory on a mounted volume. An object is written to a temporary file, synced and renamed, so it is never
+ * incomplete. The owner of an object is recognized by its folder, whose name contains the backup's uid.
+ */
+import { randomBytes } from "node:crypto";
+import { type Dirent, createReadStream } from "node:fs";
+import { mkdir, open, opendir, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { codeOf } from "../base/errors.ts";
+import {
+  type ObjectInfo,
+  type ObjectStore,
+  type PutOptions,
+  StoreError,
+  type StoreErrorKind,
+  checkKey,
+  nullIfNotFound,
+} from "./store.ts";
+import { chunksOf } from "./chunks.ts";
+import { syncDirectory } from "../process/sync-directory.ts";
+
+const READ_BYTES = 1024 * 1024;
+const PART = ".part";
+
+export class ClaimStore implements ObjectStore {
+  readonly #root: string;
+  /** Folders without temporary files of earlier processes. */
+  readonly #cleaned = new Set<string>();
+
+  /** `root`: existing directory where the claim is mounted. */
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  uri(key: string): string {
+    return `file://${join(this.#root, key)}`;
+  }
+
+  async probe(): Promise<void> {
+    await wrap(this.#root, () => readdir(this.#root));
+  }
+
+  async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
+    checkKey(key);
+    const { owner, signal } = options;
+    const path = join(this.#root, key);
+    const folder = dirname(path);
+    const isOwn = basename(folder).endsWith(owner);
+    if (!isOwn && (await this.head(key)) !== null)
+      throw new StoreError("conflict", `${this.uri(key)} exists and belongs to another backup`);
+    await wrap(folder, () => this.#prepare(folder));
+    const part = join(folder, `.${basename(path)}.${randomBytes(6).toString("hex")}${PART}`);
+    try {
+      const bytes = await writeAll(part, body, signal);
+      await wrap(path, async () => {
+        await rename(part, path);
+        await syncDirectory(folder);
+      });
+      return bytes;
+    } catch (thrown) {
+      await rm(part, { force: true }).catch(() => {});
+      throw thrown;
+    }
+  }
+
+  async *get(key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
+    checkKey(key);
+    const path = join(this.#root, key);
+    yield* chunksOf(createReadStream(path, { highWaterMark: READ_BYTES }), async (next) => {
+      throwIfAborted(path, signal);
+      return await wrap(path, next);
+    });
+  }
+
+  async head(key: string): Promise<ObjectInfo | null> {
+    checkKey(key);
+    const path = join(this.#root, key);
+    try {
+      const { size, mtime } = await wrap(path, () => stat(path));
+      return { key, bytes: size, owner: null, modifiedMs: mtime.getTime() };
+    } catch (error) {
+      return nullIfNotFound(error);
+    }
+  }
+
+  async *list(prefix: string, signal: AbortSignal): AsyncGenerator<ObjectInfo, void, undefined> {
+    for (const folders: string[] = [""]; ;) {
+      const folder = folders.pop();
+      if (folder === undefined) return;
+      for (const entry of await this.#entries(folder)) {
+        throwIfAborted(this.#root, signal);
+        const key = folder === "" ? entry.name : `${folder}/${entry.name}`;
+        // Enter a folder only if it contains the prefix or lies below it.
+        if (entry.isDirectory()) {
+          if (`${key}/`.startsWith(prefix) || prefix.startsWith(`${key}/`)) folders.push(key);
+        } else if (key.startsWith(prefix) && !entry.name.endsWith(PART)) {
+          const found = await this.head(key);
+          if (found !== null) yield found;
+        }
+      }
+    }
+  }
+
+  async delete(key: string): Promise<void> {
+    checkKey(key);
+    const path = join(this.#root, key);
+    await wrap(path, () => rm(path, { force: true }));
+    // Remove the folder with its last object, and with the temporary files of interrupted uploads.
+    const folder = dirname(path);
+    if (folder === this.#root || (await wrap(folder, () => this.#isUsed(folder)))) return;
+    await wrap(folder, async () => {
+      for (const { name } of await this.#entries(dirname(key)))
+        if (name.endsWith(PART)) await rm(join(folder, name), { force: true });
+      await rmdir(folder).catch((error: unknown) => {
+        if (codeOf(error) !== "ENOENT" && codeOf(error) !== "ENOTEMPTY") throw error;
+      });
+    });
+  }
+
+  close(): void {}
+
+  /** Creates the folders durably, and removes the temporary files of interrupted uploads. */
+  async #prepare(folder: string): Promise<void> {
+    const first = await mkdir(folder, { recursive: true, mode: 0o750 });
+    for (let folderPath = folder; first !== undefined && folderPath.length >= first.length;) {
+      folderPath = dirname(folderPath);
+      await syncDirectory(folderPath);
+    }
+    if (this.#cleaned.has(folder)) return;
+    this.#cleaned.add(folder);
+    for (const name of await readdir(folder))
+      if (name.endsWith(PART)) await rm(join(folder, name), { force: true });
+  }
+
+  /** Whether a folder has complete files, or folders. Reads no more of it than necessary. */
+  async #isUsed(folder: string): Promise<boolean> {
+    try {
+      for await (const { name } of await opendir(folder)) if (!name.endsWith(PART)) return true;
+      return false;
+    } catch (thrown) {
+      if (codeOf(thrown) === "ENOENT") return false;
+      throw thrown;
+    }
+  }
+
+  async #entries(folder: string): Promise<Dirent[]> {
+    const path = join(this.#root, folder);
+    try {
+      return await wrap(path, () => readdir(path, { withFileTypes: true }));
+    } catch (error) {
+      if (error instanceof StoreError && error.kind === "notFound" && folder !== "") return [];
+      throw error;
+    }
+  }
+}
+
+async function writeAll(
+  path: string,
+  body: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<number> {
+  const file = await wrap(path, () => open(path, "wx", 0o640));
+  let bytes = 0;
+  try {
+    for await (const chunk of body) {
+      throwIfAborted(path, signal);
+      await wrap(path, () => file.appendFile(chunk));
+      bytes += chunk.length;
+    }
+    throwIfAborted(path, signal);
+    await wrap(path, () => file.sync());
+    return bytes;
+  } finally {
+    await file.close();
+  }
+}
+
+function throwIfAborted(path: string, signal: AbortSignal): void {
+  if (signal.aborted) throw new StoreError("aborted", `${path}: aborted`, signal.reason);
+}
+
+const KINDS: Readonly<Record<string, StoreErrorKind>> = {
+  EACCES: "denied",
+  EPERM: "denied",
+  EROFS: "denied",
+  ENOENT: "notFound",
+  ENOTDIR: "notFound",
+  ENOSPC: "full",
+  EDQUOT: "full",
+  ESTALE: "unreachable",
+  ENOTCONN: "unreachable",
+  ETIMEDOUT: "unreachable",
+};
+
+async function wrap<T>(path: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (thrown) {
+    if (thrown instanceof StoreError) throw thrown;
+    const reason = thrown instanceof Error ? thrown.message : String(thrown);
+    throw new StoreError(KINDS[codeOf(thrown) ?? ""] ?? "failed", `${path}: ${reason}`, thrown);
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Encrypts objects on their way to another store, and decrypts them on their way back. What describes backups stays readable:
+ * files with the ending .json hold no keys and values. Objects that were stored without encryption can still be read.
+ */
+import {
+  Opener,
+  parseSealingKeys,
+  SEALED_HEAD_BYTES,
+  SEALED_MAGIC,
+  Sealer,
+  type SealingKey,
+} from "../archive/sealing.ts";
+import { QuorateError } from "../base/errors.ts";
+import { decodeLoosely } from "../base/text.ts";
+import { readUserBytes } from "../base/user-file.ts";
+import type { ObjectInfo, ObjectStore, PutOptions } from "./store.ts";
+import { TransferError } from "./transfer/result.ts";
+
+const FLAG = "--encryption-key-file";
+
+export class SealedStore implements ObjectStore {
+  readonly #store: ObjectStore;
+  readonly #keyFile: string | null;
+
+  /** `keyFile`: see `parseSealingKeys`; the first key encrypts. Null: nothing is encrypted, and what is cannot be read. */
+  constructor(store: ObjectStore, keyFile: string | null) {
+    this.#store = store;
+    this.#keyFile = keyFile;
+    this.#keys(); // reports a wrong file at once
+  }
+
+  uri(key: string): string {
+    return this.#store.uri(key);
+  }
+
+  async probe(signal: AbortSignal): Promise<void> {
+    await this.#store.probe(signal);
+  }
+
+  async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {
+    const [first] = key.endsWith(".json") ? [] : this.#keys();
+    return await this.#store.put(key, first === undefined ? body : seal(body, first), options);
+  }
+
+  async *get(key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
+    let opener: Opener | null = null;
+    let head: Buffer | null = Buffer.alloc(0);
+    try {
+      for await (const chunk of this.#store.get(key, signal)) {
+        let bytes = chunk;
+        if (head !== null) {
+          head = Buffer.concat([head, chunk]);
+          if (head.length < SEALED_HEAD_BYTES) continue;
+          bytes = head;
+          if (isSealed(head)) {
+            opener = new Opener(head, this.#keys());
+            bytes = head.subarray(SEALED_HEAD_BYTES);
+          }
+          head = null;
+        }
+        const opened = opener === null ? bytes : opener.add(bytes);
+        if (opened.length > 0) yield opened;
+      }
+      if (head !== null && isSealed(head)) opener = new Opener(head, this.#keys());
+      const last = opener === null ? head : opener.end();
+      if (last !== null && last.length > 0) yield last;
+    } catch (thrown) {
+      throw thrown instanceof QuorateError ? named(this.uri(key), thrown) : thrown;
+    }
+  }
+
+  async head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
+    return await this.#store.head(key, signal);
+  }
+
+  list(prefix: string, signal: AbortSignal): AsyncIterable<ObjectInfo> {
+    return this.#store.list(prefix, signal);
+  }
+
+  async delete(key: string, signal: AbortSignal): Promise<void> {
+    await this.#store.delete(key, signal);
+  }
+
+  close(): void {
+    this.#store.close();
+  }
+
+  /** Reads the file each time, so that a new first line takes effect without a restart. */
+  #keys(): readonly SealingKey[] {
+    if (this.#keyFile === null) return [];
+    try {
+      // Comments may be in any encoding.
+      return parseSealingKeys(decodeLoosely(readUserBytes(this.#keyFile, "it")));
+    } catch (thrown) {
+      const reason = thrown instanceof Error ? thrown.message : String(thrown);
+      throw new TransferError("Misconfigured", `${FLAG}=${this.#keyFile}: ${reason}`, thrown);
+    }
+  }
+}
+
+function isSealed(head: Buffer): boolean {
+  return head.subarray(0, SEALED_MAGIC.length).equals(SEALED_MAGIC);
+}
+
+async function* seal(
+  body: AsyncIterable<Uint8Array>,
+  key: SealingKey,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const sealer = new Sealer(key);
+  yield sealer.head;
+  for await (const chunk of body) {
+    const sealed = sealer.add(chunk);
+    if (sealed.length > 0) yield sealed;
+  }
+  yield sealer.end();
+}
+
+function named(uri: string, thrown: QuorateError): TransferError {
+  const isMissingKey = thrown.code === "configuration";
+  return new TransferError(
+    isMissingKey ? "Misconfigured" : "SnapshotDamaged",
+    `${uri}: ${thrown.message}${isMissingKey ? ` (${FLAG})` : ""}`,
+    thrown,
+  );
+}

@@ -1,0 +1,43 @@
+/** Writes a stored snapshot to a file. */
+import { createWriteStream } from "node:fs";
+import { Readable } from "node:stream";
+import { finished, pipeline } from "node:stream/promises";
+import { codeOf } from "../../base/errors.ts";
+import type { ObjectStore } from "../store.ts";
+import { TransferError } from "./result.ts";
+import { type ExpectedHashes, readSnapshot } from "./verify.ts";
+
+/** Resolves with the size of the uncompressed snapshot after it was verified and written to disk. */
+export async function downloadSnapshot(
+  store: Pick<ObjectStore, "uri" | "get">,
+  key: string,
+  expected: ExpectedHashes,
+  path: string,
+  signal: AbortSignal,
+): Promise<number> {
+  let sizeBytes = 0;
+  const snapshot = readSnapshot(
+    store,
+    key,
+    expected,
+    signal,
+    (read) => (sizeBytes = read.sizeBytes),
+  );
+  const file = createWriteStream(path, { mode: 0o600, flush: true });
+  await explainFull(path, async () => {
+    await pipeline(Readable.from(snapshot, { objectMode: false }), file);
+    await finished(file);
+  });
+  return sizeBytes;
+}
+
+/** Reports a full volume as such. `path` is the file that is written. */
+export async function explainFull<T>(path: string, write: () => Promise<T>): Promise<T> {
+  try {
+    return await write();
+  } catch (thrown) {
+    const code = codeOf(thrown);
+    if (code !== "ENOSPC" && code !== "EDQUOT") throw thrown;
+    throw new TransferError("VolumeFull", `${path}: no space is left on the volume`, thrown);
+  }
+}

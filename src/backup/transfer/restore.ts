@@ -1,0 +1,271 @@
+/**
+ * `transfer restore`: builds the data directory of the restored cluster's first member from a stored snapshot. `transfer
+ * restore-copy` builds it from the data that a copied volume already has, which belong to a member of another cluster. Files
+ * beside a data directory `D` on the mounted volume:
+ *
+ * ```
+ * D                    data directory of the member
+ * D.restore-<nonce>    work directory, deleted at the end
+ * D.before-<nonce>     previous data, kept until a user deletes them
+ * D.restored           marker: JSON with the nonce and the phase
+ * ```
+ * A restore may be killed at any moment and continues with the same nonce. The marker says "built" before `D` is touched and
+ * "done" afterwards. In between are two renames; which of them happened shows in the files.
+ */
+import { mkdir, open, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { codeOf } from "../../base/errors.ts";
+import type { ObjectStore } from "../store.ts";
+import { syncDirectory } from "../../process/sync-directory.ts";
+import { type RestoredMember, restoreMember } from "./quorate.ts";
+import { type RestoreResult, TransferError } from "./result.ts";
+import { downloadSnapshot } from "./download.ts";
+import { type ExpectedHashes, retryIfDamaged } from "./verify.ts";
+
+export interface StoredSnapshot {
+  readonly store: Pick<ObjectStore, "uri" | "get">;
+  readonly key: string;
+  /** Called only if the snapshot still has to be fetched. */
+  readonly describe: () => Promise<SnapshotInfo>;
+}
+
+/** A snapshot with the log after it. */
+export interface StoredLog {
+  /** Copies both to this folder. `checkSpace` is called with the size of the snapshot before. */
+  readonly fetch: (
+    folder: string,
+    checkSpace: (bytes: number) => Promise<void>,
+  ) => Promise<{ readonly base: string; readonly log: string; readonly bytes: number }>;
+  /** For the program `quorate`, beside the log: the time or the revision to restore. */
+  readonly flags: readonly string[];
+}
+
+export interface RestoreOptions {
+  /** Null: the volume is a copy of a member's, and its data are the source. */
+  readonly snapshot: StoredSnapshot | StoredLog | null;
+  readonly dataDir: string;
+  readonly nonce: string;
+  /** Whether existing data are moved aside. Otherwise the restore refuses a volume with data. */
+  readonly inPlace: boolean;
+  /** Command line of the program `quorate`. */
+  readonly quorate: readonly string[];
+  readonly member: RestoredMember;
+  readonly signal: AbortSignal;
+  readonly now: () => number;
+  readonly log: (line: string) => void;
+}
+
+/** What the manifest and the flags say about a stored snapshot. */
+export interface SnapshotInfo {
+  readonly expected: ExpectedHashes;
+  /** Size of the uncompressed snapshot; null if unknown. */
+  readonly sizeBytes: number | null;
+}
+
+interface Marker {
+  readonly nonce: string;
+  readonly phase: "built" | "done";
+  readonly result: RestoreResult;
+}
+
+/** Free space needed for each byte of the snapshot: the file, the new store, and what LevelDB rewrites meanwhile. */
+const SPACE_FACTOR = 2.5;
+/** Space for the first segments of the WAL. */
+const SPACE_EXTRA_BYTES = 256 * 1024 * 1024;
+
+export async function runRestore(options: RestoreOptions): Promise<RestoreResult> {
+  const { dataDir, nonce, log } = options;
+  const marker = await readMarker(dataDir);
+  if (marker?.nonce === nonce && marker.phase === "done") {
+    log(`a previous attempt has already restored ${dataDir}`);
+    return marker.result;
+  }
+  let result = marker?.nonce === nonce ? marker.result : null;
+  if (result === null) {
+    await rejectIfInUse(options);
+    result = await retryIfDamaged(() => build(options), log);
+    await writeMarker(dataDir, { nonce, phase: "built", result });
+  }
+  await swap(options);
+  // Also if an earlier attempt made the renames: it may have been killed before they were durable.
+  await syncDirectory(dirname(dataDir));
+  // The VolumeSnapshot still has them, and without their links the new data take no space twice. A followed cluster has them too.
+  if (options.snapshot === null || options.member.follow !== undefined)
+    await rm(asideOf(options), { recursive: true, force: true });
+  await writeMarker(dataDir, { nonce, phase: "done", result });
+  await rm(workDirOf(options), { recursive: true, force: true });
+  log(`restored ${dataDir}: cluster ${result.clusterId}, revision ${result.revision}`);
+  return result;
+}
+
+function workDirOf({ dataDir, nonce }: RestoreOptions): string {
+  return `${dataDir}.restore-${nonce}`;
+}
+
+function asideOf({ dataDir, nonce }: RestoreOptions): string {
+  return `${dataDir}.before-${nonce}`;
+}
+
+async function rejectIfInUse({ snapshot, dataDir, inPlace }: RestoreOptions): Promise<void> {
+  const isFull = await hasData(dataDir);
+  if (snapshot === null && !isFull)
+    throw new TransferError(
+      "NotFound",
+      `the volume has no data in ${dataDir}: name a VolumeSnapshot of a member's volume`,
+    );
+  if (snapshot === null || inPlace || !isFull) return;
+  throw new TransferError(
+    "VolumeInUse",
+    `${dataDir} contains data of a member: restoring a new cluster needs an empty volume`,
+  );
+}
+
+async function hasData(dataDir: string): Promise<boolean> {
+  return (await entriesOf(dataDir)).some((name) => name !== "lost+found");
+}
+
+/** Builds the new data in the work directory. The previous data stay in place. */
+async function build(options: RestoreOptions): Promise<RestoreResult> {
+  const { snapshot, dataDir, signal, log } = options;
+  const began = options.now();
+  const work = workDirOf(options);
+  await dropLeftovers(dataDir);
+  await mkdir(work, { mode: 0o700 });
+  const from = await fetchSource(options, work);
+  log(`building the member ${options.member.name}`);
+  const built = await restoreMember(
+    options.quorate,
+    from.file,
+    join(work, "data"),
+    options.member,
+    signal,
+    from.flags,
+  );
+  if (snapshot !== null) await rm(from.folder, { recursive: true, force: true });
+  await syncDirectory(work);
+  await syncDirectory(dirname(dataDir));
+  const seconds = Math.ceil((options.now() - began) / 1000);
+  return { kind: "restore", ...built, sizeBytes: from.bytes, seconds };
+}
+
+interface SourceFiles {
+  /** A snapshot, or the data directory of a member. */
+  readonly file: string;
+  readonly flags: readonly string[];
+  /** What can be deleted once the member is built. */
+  readonly folder: string;
+  readonly bytes: number;
+}
+
+async function fetchSource(options: RestoreOptions, work: string): Promise<SourceFiles> {
+  const { snapshot, dataDir, signal, log } = options;
+  const folder = join(work, "source");
+  if (snapshot === null) {
+    await checkSpace(dataDir, 0);
+    return { file: dataDir, flags: [], folder, bytes: 0 };
+  }
+  if ("fetch" in snapshot) {
+    const fetched = await snapshot.fetch(folder, (bytes) => checkSpace(dataDir, bytes));
+    log(`fetched ${fetched.bytes} bytes`);
+    const flags = [`--log=${fetched.log}`, ...snapshot.flags];
+    return { file: fetched.base, flags, folder, bytes: fetched.bytes };
+  }
+  const info = await snapshot.describe();
+  await checkSpace(dataDir, info.sizeBytes);
+  await mkdir(folder, { mode: 0o700 });
+  const file = join(folder, "snapshot.db");
+  const { store, key } = snapshot;
+  const bytes = await downloadSnapshot(store, key, info.expected, file, signal);
+  log(`fetched ${bytes} bytes`);
+  return { file, flags: [], folder, bytes };
+}
+
+/** Deletes the work directories of all earlier attempts. Previous data that were moved aside stay. */
+async function dropLeftovers(dataDir: string): Promise<void> {
+  const parent = dirname(dataDir);
+  for (const name of await entriesOf(parent)) {
+    if (name.startsWith(`${basename(dataDir)}.restore-`))
+      await rm(join(parent, name), { recursive: true, force: true });
+  }
+}
+
+async function checkSpace(dataDir: string, sizeBytes: number | null): Promise<void> {
+  if (sizeBytes === null) return;
+  const { bavail, bsize } = await statfs(dirname(dataDir));
+  const [free, needed] = [bavail * bsize, sizeBytes * SPACE_FACTOR + SPACE_EXTRA_BYTES];
+  if (free >= needed) return;
+  throw new TransferError(
+    "VolumeFull",
+    `the volume has ${mebibytes(free)} MiB of free space, but the restore needs ${mebibytes(needed)} MiB: increase its size`,
+  );
+}
+
+function mebibytes(bytes: number): number {
+  return Math.ceil(bytes / (1024 * 1024));
+}
+
+/** Replaces the data directory with the new one. Continues if an earlier attempt was interrupted. */
+async function swap(options: RestoreOptions): Promise<void> {
+  const { dataDir, log } = options;
+  const built = join(workDirOf(options), "data");
+  const aside = asideOf(options);
+  if (!(await exists(built))) return;
+  if (await exists(dataDir)) {
+    if (await exists(aside))
+      throw new TransferError(
+        "VolumeInUse",
+        `${dataDir} was created by another process during the restore`,
+      );
+    if (options.snapshot !== null && (await hasData(dataDir)))
+      log(`keeping the previous data of ${dataDir} in ${aside}`);
+    await rename(dataDir, aside);
+  }
+  await rename(built, dataDir);
+}
+
+function markerPath(dataDir: string): string {
+  return `${dataDir}.restored`;
+}
+
+async function readMarker(dataDir: string): Promise<Marker | null> {
+  try {
+    return JSON.parse(await readFile(markerPath(dataDir), "utf8")) as Marker;
+  } catch (thrown) {
+    const code = codeOf(thrown);
+    if (code === "ENOENT") return null;
+    const reason = thrown instanceof Error ? thrown.message : String(thrown);
+    throw new TransferError("VolumeInUse", `${markerPath(dataDir)} cannot be read: ${reason}`);
+  }
+}
+
+async function writeMarker(dataDir: string, marker: Marker): Promise<void> {
+  const path = markerPath(dataDir);
+  const file = await open(`${path}.new`, "w", 0o600);
+  try {
+    await file.writeFile(`${JSON.stringify(marker)}\n`);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  await rename(`${path}.new`, path);
+  await syncDirectory(dirname(path));
+}
+
+async function exists(path: string): Promise<boolean> {
+  return await stat(path).then(
+    () => true,
+    (thrown: unknown) => {
+      if (codeOf(thrown) === "ENOENT") return false;
+      throw thrown;
+    },
+  );
+}
+
+async function entriesOf(path: string): Promise<string[]> {
+  try {
+    return await readdir(path);
+  } catch (thrown) {
+    if (codeOf(thrown) === "ENOENT") return [];
+    throw thrown;
+  }
+}

@@ -1,0 +1,116 @@
+/** A running cluster as the source of a restore: its newest state is read like a stored snapshot. */
+import { existsSync } from "node:fs";
+import { Client } from "../../client/client.ts";
+import { openWithPasswordFile } from "../../client/passwords.ts";
+import type { ObjectStore } from "../store.ts";
+import type { TransferOptions } from "./options.ts";
+import { TransferError } from "./result.ts";
+import { snapshotPieces, toTransferError } from "./source.ts";
+
+const CALL_MS = 20_000;
+
+interface Found {
+  readonly endpoint: string;
+  readonly isLeader: boolean;
+  readonly revision: number;
+  readonly clusterId: string;
+  readonly sizeBytes: number;
+}
+
+export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
+  readonly #endpoints: readonly string[];
+  /** Hexadecimal; null: any cluster. */
+  readonly #clusterId: string | null;
+  readonly #client: Client;
+
+  static async open(options: TransferOptions, signal: AbortSignal): Promise<RunningCluster> {
+    const endpoints = options.required("endpoints").split(",");
+    const common = { endpoints, timeoutMs: CALL_MS, ...tlsOf(options) };
+    const [name, path] = [options.text("user"), options.text("password-file")];
+    if (name === null || path === null) return new RunningCluster(options, new Client(common));
+    const build = (password: string): Client => new Client({ ...common, user: { name, password } });
+    try {
+      const client = await openWithPasswordFile(path, `--password-file=${path}`, build, signal);
+      return new RunningCluster(options, client);
+    } catch (thrown) {
+      throw toTransferError(thrown);
+    }
+  }
+
+  private constructor(options: TransferOptions, client: Client) {
+    this.#endpoints = options.required("endpoints").split(",");
+    this.#clusterId = options.text("cluster-id");
+    this.#client = client;
+  }
+
+  uri(): string {
+    return `the snapshot of ${this.#endpoints.join(",")}`;
+  }
+
+  /** Size of the snapshot, in bytes. */
+  async size(signal: AbortSignal): Promise<number> {
+    return (await this.#choose(signal)).sizeBytes;
+  }
+
+  async *get(_key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
+    const member = await this.#choose(signal);
+    try {
+      for await (const { bytes } of snapshotPieces(this.#client, member, signal)) yield bytes;
+    } catch (thrown) {
+      throw toTransferError(thrown);
+    }
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  /** The member with the newest data, if possible not the leader. */
+  async #choose(signal: AbortSignal): Promise<Found> {
+    const asked = await Promise.allSettled(
+      this.#endpoints.map(async (endpoint) => await this.#ask(endpoint, signal)),
+    );
+    signal.throwIfAborted();
+    const found = asked.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
+    const [best] = found.toSorted(
+      (a, b) => b.revision - a.revision || Number(a.isLeader) - Number(b.isLeader),
+    );
+    if (best === undefined) {
+      const failed = asked.find((each) => each.status === "rejected");
+      throw toTransferError(failed?.reason);
+    }
+    const other = found.find(({ clusterId }) => clusterId !== (this.#clusterId ?? best.clusterId));
+    if (other !== undefined)
+      throw new TransferError(
+        "Misconfigured",
+        `${other.endpoint} belongs to the cluster ${other.clusterId}, and not to ${this.#clusterId ?? best.clusterId}`,
+      );
+    return best;
+  }
+
+  async #ask(endpoint: string, signal: AbortSignal): Promise<Found> {
+    const status = await this.#client.maintenance.status({ endpoint, signal });
+    const { memberId = 0n, clusterId = 0n, revision = 0 } = status.header ?? {};
+    return {
+      endpoint,
+      isLeader: status.leader === memberId,
+      revision,
+      clusterId: clusterId.toString(16),
+      sizeBytes: status.dbSize,
+    };
+  }
+}
+
+function tlsOf(options: TransferOptions) {
+  const folder = options.text("tls-dir");
+  if (folder === null) return {};
+  const file = (name: string): { file: string } => ({ file: `${folder}/${name}` });
+  const serverName = options.text("server-names")?.split(",");
+  return {
+    tls: {
+      ca: file("ca.crt"),
+      ...(existsSync(`${folder}/tls.crt`) ? { cert: file("tls.crt"), key: file("tls.key") } : {}),
+      ...(serverName === undefined ? {} : { serverName }),
+    },
+  };
+}
