@@ -2,7 +2,7 @@
 import { JWT_METHODS, JwtTokens } from "../../src/auth/jwt.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { readUserBytes, readUserPem } from "../../src/base/user-file.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../../src/process/duration.ts";
 import { throwConfigError, type FlagReader } from "./flag-reader.ts";
 
 const TTL_DEFAULT_SECONDS = 300;

@@ -6,8 +6,8 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { OLDER_KEYS } from "./etcd-flags.ts";
 import type { Flag } from "./flag.ts";
 import { FLAGS, nearestFlag } from "./flags.ts";
-import { parseInteger } from "./go-values.ts";
-import { editDistance, nearest } from "./nearest.ts";
+import { parseInteger } from "../../src/process/go-values.ts";
+import { editDistance, nearest } from "../../src/base/nearest.ts";
 import { isAboutSecurity } from "./security-keys.ts";
 
 const requireHere = createRequire(import.meta.url);

@@ -6,7 +6,7 @@ import { readUserBytes } from "../../src/base/user-file.ts";
 import type { HostUrl } from "../../src/base/urls.ts";
 import { readAuth, type AuthConfig } from "./auth-token.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../../src/process/duration.ts";
 import { readFeatureGates } from "./feature-gates.ts";
 import { type FollowConfig, readFollow } from "./follow.ts";
 import { type IntegrityConfig, readIntegrity } from "./integrity.ts";

@@ -1,7 +1,7 @@
 /** `--feature-gates=Name=true,Name=false`: etcd's switches for new or optional features. */
 import { GATES } from "./gate-flags.ts";
-import { parseBoolean } from "./go-values.ts";
-import { nearest } from "./nearest.ts";
+import { parseBoolean } from "../../src/process/go-values.ts";
+import { nearest } from "../../src/base/nearest.ts";
 import { throwConfigError, type FlagReader } from "./flag-reader.ts";
 
 export interface FeatureGates {

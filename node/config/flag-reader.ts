@@ -1,10 +1,10 @@
 /** Reads settings as typed values, and rejects invalid ones. */
 import { QuorateError } from "../../src/base/errors.ts";
 import { type HostUrl, parseHostUrl } from "../../src/base/urls.ts";
-import { parseDuration } from "./duration.ts";
+import { parseDuration } from "../../src/process/duration.ts";
 import type { FlagKind } from "./flag.ts";
 import { FLAGS } from "./flags.ts";
-import { parseBoolean, parseInteger } from "./go-values.ts";
+import { parseBoolean, parseInteger } from "../../src/process/go-values.ts";
 import type { Settings } from "./sources.ts";
 
 /** Throws "configuration". `message` is one line that says what to change. */

@@ -8,7 +8,7 @@ import { type Flag, flag } from "./flag.ts";
 import { FOLLOW_FLAGS } from "./follow-flags.ts";
 import { GATE_FLAGS } from "./gate-flags.ts";
 import { INTEGRITY_FLAGS } from "./integrity-flags.ts";
-import { nearest } from "./nearest.ts";
+import { nearest } from "../../src/base/nearest.ts";
 import { TLS_FLAGS } from "./tls-flags.ts";
 
 export const DEFAULT_PEER_URL = "http://localhost:2380";

@@ -1,6 +1,6 @@
 /** Tells which keys of a configuration file are meant to protect a member, even if they are misspelled. */
 import type { Flag } from "./flag.ts";
-import { editDistance } from "./nearest.ts";
+import { editDistance } from "../../src/base/nearest.ts";
 
 const SECURITY_WORD =
   /secur|transport|ca-?file|cert|tls|ssl|cipher|auth|bcrypt|crl|trust|allowed|whitelist|allowlist|cors|passw|grpc.gateway|listen|\b(ca|key)\b/;

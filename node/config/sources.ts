@@ -3,7 +3,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { readYaml } from "./config-file.ts";
 import type { Flag } from "./flag.ts";
 import { FLAGS, nearestFlag } from "./flags.ts";
-import { parseBoolean } from "./go-values.ts";
+import { parseBoolean } from "../../src/process/go-values.ts";
 
 export interface Settings {
   /** The given values, without defaults, by the current names of the flags. */

@@ -1,6 +1,6 @@
 /** The condition ArchiveReady, and the archive in the status of its cluster. Pure. */
 import { timeText } from "../../src/base/time-text.ts";
-import { durationMs } from "../api/duration.ts";
+import { durationMs } from "../../src/process/duration.ts";
 import type { ArchiveStatus, DefaultedArchiveSpec } from "../api/gen/types.ts";
 import type { ArchiveState } from "../cluster/model/backup-port.ts";
 import type { Read } from "../cluster/model/observed-state.ts";

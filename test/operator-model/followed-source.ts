@@ -2,7 +2,7 @@
  * A cluster elsewhere that the modeled one follows: where a restore Job copies its data from, and what the leader reads then.
  * Each write is a revision.
  */
-import { durationMs } from "../../operator/api/duration.ts";
+import { durationMs } from "../../src/process/duration.ts";
 import type { Pod } from "../../operator/cluster/model/kube-types.ts";
 import type { FollowReport } from "../../operator/members/port.ts";
 import { ConsensusError, type Lineage } from "./consensus.ts";

@@ -1,5 +1,5 @@
 /** What to try instead of an unknown command. */
-import { editDistance, nearest } from "../../config/nearest.ts";
+import { misspelled } from "../../../src/base/nearest.ts";
 
 /** The commands that users mean by the words of other tools, and of etcdctl's API version 2. */
 const MEANT: readonly (readonly [words: readonly string[], command: string])[] = [
@@ -38,12 +38,7 @@ export function meantBy(words: string): string | null {
 /** The name of which `word` is a synonym or a typo; null if none is close. */
 export function similar(word: string, names: readonly string[]): string | null {
   const synonym = SYNONYMS.find((all) => all.includes(word))?.find((one) => names.includes(one));
-  if (synonym !== undefined) return synonym;
-  const letters = (text: string): string => text.split("").toSorted().join("");
-  const swapped = names.find((name) => letters(name) === letters(word));
-  const name = swapped ?? nearest(word, names);
-  const isClose = editDistance(word, name) <= Math.max(1, Math.floor(name.length / 3));
-  return name !== "" && (swapped !== undefined || isClose) ? name : null;
+  return synonym ?? misspelled(word, names);
 }
 
 /** The end of an error message. `parent`: the command whose --help lists the right words. */

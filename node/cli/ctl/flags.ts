@@ -1,5 +1,5 @@
 /** Parses flags like etcdctl: `--name value`, `--name=value`, `-w json`, `-wjson`, anywhere before `--`. */
-import { parseDuration } from "../../config/duration.ts";
+import { parseDuration } from "../../../src/process/duration.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { parseInt64, quote } from "./go-text.ts";
 

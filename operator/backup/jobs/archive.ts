@@ -1,6 +1,6 @@
 /** The objects of a cluster's archive: the Deployment whose pod stores every change, and the Job that restores it as a proof. */
 import type { DefaultedArchiveSpec, JobTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import type { AppliedObject } from "../../cluster/model/action.ts";
 import type { ArchivedState, BackupStorage } from "../../cluster/model/backup-port.ts";

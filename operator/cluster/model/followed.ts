@@ -1,5 +1,5 @@
 /** The cluster that this one follows: how members, and the Job that copies its data, reach it, and what depends on it. */
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import { type ObservedState, valueOf } from "./observed-state.ts";
 
 /** Recorded in the journal, since the members' template has these as flags. */

@@ -1,6 +1,6 @@
 /** The command line of a member, the same for every member. */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import type { PinnedSettings } from "../model/journal.ts";
 import { CLIENT_PORT, type ClusterKey, PEER_PORT, PROBE_PORT, podHost } from "../model/names.ts";
 import {

@@ -4,7 +4,7 @@
  */
 import type { BootReport } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import { type Action, wait } from "../model/action.ts";
 import {
   type ManagedCertificate,

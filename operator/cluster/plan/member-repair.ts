@@ -13,7 +13,7 @@ import { isOutdatedReplica } from "../model/followed.ts";
 import { isBeingRestored, isTerminating, unreadySince } from "../model/kube-types.ts";
 import { awaitReplacement, isOnDeletedClaim } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import {
   type MemberSlot,
   type ClusterView,

@@ -2,7 +2,7 @@
  * Deleted pods that do not go, mostly because their machine is off: Kubernetes keeps such a pod until its node confirms that it
  * has stopped, and a StatefulSet creates no other pod of that name before.
  */
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import type { Action } from "../model/action.ts";
 import { type Pod, isKept, isOverdue, unreadySince } from "../model/kube-types.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";

@@ -2,7 +2,7 @@
  * Changes the peer URLs of all members to the other scheme, one at a time. The next one follows when all members were seen
  * healthy twice. Meanwhile all of them accept and dial both schemes, so none restarts.
  */
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import { type Action, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
 import type { MovePeersOperation } from "../model/journal.ts";

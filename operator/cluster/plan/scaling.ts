@@ -1,6 +1,6 @@
 /** Adds or removes members, one at a time. */
 import { type Action, stalled, wait } from "../model/action.ts";
-import { durationMs } from "../../api/duration.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import { unreadySince } from "../model/kube-types.ts";
 import { neededMembers, unsafeWithout } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";

@@ -4,7 +4,7 @@ import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { parseTime } from "../../base/time-text.ts";
 import { decodeLoosely } from "../../base/text.ts";
 import { readUserBytes } from "../../base/user-file.ts";
-import { parseDuration } from "../../../operator/api/duration.ts";
+import { parseDuration } from "../../process/duration.ts";
 import { azureCredentials, openAzure } from "../azure.ts";
 import { ClaimStore } from "../claim.ts";
 import { GOOGLE_EXCHANGE, type GcsCredentials, openGcs } from "../gcs.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isWindowOpen } from "../../../../operator/cluster/plan/update-windows.ts";
-import { durationMs, parseDuration } from "../../../../operator/api/duration.ts";
+import { durationMs, parseDuration } from "../../../../src/process/duration.ts";
 import { parseQuantity, quantityOf } from "../../../../operator/api/quantity.ts";
 import { QUORATE_BACKUP_SCHEDULE, QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
 import { CRON } from "../../../../operator/api/schema/cron.ts";
@@ -54,12 +54,13 @@ export function agreements(server: () => ApiServer): void {
         }
     });
 
-    it("the API server and the operator accept the same durations", async () => {
+    it("the operator reads every duration that the API server accepts", async () => {
       const good = ["30s", "1h30m", "1.5h", "90000ms", "1m1m"];
       for (const text of [...good, "", "90", "1d", "-1m", "1.m", "1 m", "90000000us"]) {
         const edits = { "repair.notReadyAfter": text };
         const { accepted } = await server().judge(QUORATE_CLUSTER, edit(schema, edits));
-        assert.equal(parseDuration(text) !== null, accepted, `"${text}"`);
+        assert.equal(accepted, good.includes(text), `"${text}"`);
+        if (accepted) assert.notEqual(parseDuration(text), null, text);
       }
       for (const [heartbeat, election] of [
         ["0.1s", "500ms"],

@@ -9,7 +9,7 @@ import {
   loadConfig,
   type Config,
 } from "../../../../node/config/config.ts";
-import { parseDuration } from "../../../../node/config/duration.ts";
+import { parseDuration } from "../../../../src/process/duration.ts";
 import { FLAGS, nearestFlag } from "../../../../node/config/flags.ts";
 import { readSettings, type Settings } from "../../../../node/config/sources.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";

@@ -11,6 +11,15 @@ export function nearest(word: string, candidates: Iterable<string>): string {
   return best;
 }
 
+/** The name of which `word` is a typo; null if none is close. */
+export function misspelled(word: string, names: readonly string[]): string | null {
+  const letters = (text: string): string => text.split("").toSorted().join("");
+  const swapped = names.find((name) => letters(name) === letters(word));
+  const name = swapped ?? nearest(word, names);
+  const isClose = editDistance(word, name) <= Math.max(1, Math.floor(name.length / 3));
+  return name !== "" && (swapped !== undefined || isClose) ? name : null;
+}
+
 /** Levenshtein distance, computed row by row. */
 export function editDistance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, at) => at);

@@ -1,0 +1,208 @@
+/** Reads a command line by a table of flags: `--name value`, `--name=value`, `-o json`, `-ojson`, anywhere before `--`. */
+import { QuorateError } from "../base/errors.ts";
+import { misspelled } from "../base/nearest.ts";
+import type { Flag, FlagTable, FlagValues, Reading } from "./flag.ts";
+import { parseBoolean } from "./go-values.ts";
+
+/** `argument` is as the user wrote it. */
+export type FlagProblem =
+  | { kind: "unknown"; argument: string; name: string; known: readonly string[] }
+  | { kind: "valueMissing"; argument: string; name: string }
+  | { kind: "operand"; argument: string }
+  | { kind: "invalid"; name: string; flag: Flag; text: string; expected: string };
+
+/** How programs differ, since some must read a command line exactly as their counterpart in etcd does. */
+export interface Dialect extends Pick<Reading, "parseBoolean" | "parseInteger"> {
+  /** Whether arguments other than flags are allowed. */
+  readonly takesOperands: boolean;
+  /** Whether `-name` means `--name`, as for Go's flag package. */
+  readonly takesOneDash: boolean;
+  /** Whether in `--a --b` the second is the value of the first. Otherwise that value is missing. */
+  readonly takesDashedValues: boolean;
+  /** Whether a value is checked where it stands, even if a later one replaces it. */
+  readonly checksEveryValue: boolean;
+  /** Whether an empty value stands for the default. */
+  readonly ignoresEmpty: boolean;
+  readonly error: (problem: FlagProblem) => Error;
+}
+
+/** Throws "configuration". Other dialects are variations of this one. */
+export const PLAIN: Dialect = {
+  takesOperands: false,
+  takesOneDash: true,
+  takesDashedValues: false,
+  checksEveryValue: false,
+  ignoresEmpty: false,
+  parseBoolean,
+  parseInteger: (text) => (/^-?\d+$/.test(text) && Number.isSafeInteger(+text) ? +text : null),
+  error: (problem) => new QuorateError("configuration", describeProblem(problem)),
+};
+
+/** One line that says what to change. */
+export function describeProblem(problem: FlagProblem): string {
+  switch (problem.kind) {
+    case "unknown": {
+      const guess = misspelled(problem.name, problem.known);
+      const hint = guess === null ? "see --help" : `did you mean --${guess}?`;
+      return `unknown flag ${problem.argument.split("=", 1).join("")}: ${hint}`;
+    }
+    case "valueMissing":
+      return `--${problem.name} needs a value: write --${problem.name}=VALUE`;
+    case "operand":
+      return `'${problem.argument}' is not a flag: flags are written --name=value`;
+    case "invalid":
+      return `--${problem.name}=${problem.text} must be ${problem.expected}`;
+  }
+}
+
+export interface CommandLine {
+  /** The text of each flag that is given, by its current name. */
+  readonly given: ReadonlyMap<string, string>;
+  readonly operands: readonly string[];
+  /** How many of the operands stand before `--`; null if there is no `--`. */
+  readonly operandsBeforeDashes: number | null;
+}
+
+export interface Flags<Table extends FlagTable> {
+  readonly values: FlagValues<Table>;
+  /** False if the flag has its default because it is not given. */
+  readonly isSet: (name: keyof Table & string) => boolean;
+}
+
+/** A program with further sources, such as the environment, calls `scanFlags` and `readFlags` itself. */
+export function parseFlags<Table extends FlagTable>(
+  table: Table,
+  args: readonly string[],
+  dialect: Dialect = PLAIN,
+): Flags<Table> & CommandLine {
+  const line = scanFlags(table, args, dialect);
+  return { ...line, ...readFlags(table, line.given, dialect) };
+}
+
+/** Separates flags from operands. Of a repeated flag the last value counts. */
+export function scanFlags(
+  table: FlagTable,
+  args: readonly string[],
+  dialect: Dialect = PLAIN,
+): CommandLine {
+  const names = namesOf(table);
+  const written = new Map<string, string>();
+  const operands: string[] = [];
+  let operandsBeforeDashes: number | null = null;
+  const rest = [...args];
+  for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
+    if (operandsBeforeDashes !== null || !/^-./s.test(argument)) {
+      if (!dialect.takesOperands) throw dialect.error({ kind: "operand", argument });
+      operands.push(argument);
+    } else if (argument === "--") operandsBeforeDashes = operands.length;
+    else {
+      const { name, flag, attached, grouped } = findFlag(names, argument, dialect);
+      if (grouped !== undefined) rest.unshift(grouped);
+      const text = attached ?? takeValue(flag, rest, dialect);
+      if (text === undefined) throw dialect.error({ kind: "valueMissing", argument, name });
+      if (dialect.checksEveryValue) readValue(name, flag, text, dialect);
+      written.set(name, text);
+      if (flag.isFinal === true) break;
+    }
+  }
+  return { given: byCurrentName(table, written), operands, operandsBeforeDashes };
+}
+
+/** The flags by their current and their former names. */
+export function namesOf<Row extends Flag>(table: Readonly<Record<string, Row>>): Map<string, Row> {
+  const names = new Map(Object.entries(table));
+  for (const flag of Object.values(table))
+    for (const name of flag.formerNames ?? []) names.set(name, flag);
+  return names;
+}
+
+/** Replaces former names. If a flag is given by both names, the current one counts. */
+export function byCurrentName(
+  table: FlagTable,
+  written: ReadonlyMap<string, string>,
+): Map<string, string> {
+  const given = new Map<string, string>();
+  for (const [name, text] of written) {
+    const renamed = Object.keys(table).find((each) => table[each]?.formerNames?.includes(name));
+    if (renamed === undefined || !written.has(renamed)) given.set(renamed ?? name, text);
+  }
+  return given;
+}
+
+interface Found {
+  readonly name: string;
+  readonly flag: Flag;
+  /** The value, if it is a part of the same argument. */
+  readonly attached?: string | undefined;
+  /** Further letters, as `-p` in `-fp`. */
+  readonly grouped?: string;
+}
+
+function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: Dialect): Found {
+  const [, dashes, word = "", value] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
+  const long = dashes === "--" || dialect.takesOneDash ? names.get(word) : undefined;
+  if (long !== undefined) return { name: word, flag: long, attached: value };
+  const [name, flag] = [...names].find(([, { short }]) => short === argument[1]) ?? [];
+  if (name === undefined || flag === undefined)
+    throw dialect.error({ kind: "unknown", argument, name: word, known: [...names.keys()] });
+  const tail = argument.slice(2);
+  if (tail === "") return { name, flag };
+  return flag.kind === "boolean" && /^[a-z]/i.test(tail)
+    ? { name, flag, grouped: `-${tail}` }
+    : { name, flag, attached: tail.replace(/^=/, "") };
+}
+
+/** Removes the flag's value from the start of `rest`; undefined if it is missing. */
+function takeValue(flag: Flag, rest: string[], dialect: Dialect): string | undefined {
+  const isValue = rest.length > 0 && (dialect.takesDashedValues || !/^-./s.test(rest[0] ?? ""));
+  if (flag.kind === "boolean") return isValue && flag.takesWord === true ? rest.shift() : "true";
+  return isValue ? rest.shift() : undefined;
+}
+
+/** The flags that variables set, such as `PREFIX_DATA_DIR` for `--data-dir`. An empty variable counts as unset, as in etcd. */
+export function scanEnvironment(
+  table: FlagTable,
+  environment: Readonly<Record<string, string | undefined>>,
+  prefix: string,
+): Map<string, string> {
+  const written = new Map<string, string>();
+  for (const name of namesOf(table).keys()) {
+    const text = environment[prefix + name.toUpperCase().replaceAll("-", "_")] ?? "";
+    if (text !== "") written.set(name, text);
+  }
+  return byCurrentName(table, written);
+}
+
+/** Checks and converts the given texts, and adds the defaults. */
+export function readFlags<Table extends FlagTable>(
+  table: Table,
+  given: ReadonlyMap<string, string>,
+  dialect: Dialect = PLAIN,
+): Flags<Table> {
+  const isSet = (name: string): boolean =>
+    given.has(name) && !(dialect.ignoresEmpty && given.get(name) === "");
+  const values = {};
+  for (const [name, flag] of Object.entries(table)) {
+    const text = (isSet(name) ? given.get(name) : flag.default) ?? null;
+    const get = (): unknown => (text === null ? null : readValue(name, flag, text, dialect));
+    const property = flag.checkedOnUse === true ? { get } : { value: get(), enumerable: true };
+    Object.defineProperty(values, name, property);
+  }
+  return { values: values as FlagValues<Table>, isSet };
+}
+
+function readValue(name: string, flag: Flag, text: string, dialect: Dialect): unknown {
+  const reject = (expected: string): never => {
+    throw dialect.error({ kind: "invalid", name, flag, text, expected });
+  };
+  return flag.read(text, { ...dialect, name, reject });
+}
+
+/** Whether the next argument is the value of this one, as after `-o` or `--output`. */
+export function takesNext(table: FlagTable, argument: string): boolean {
+  return [...namesOf(table)].some(
+    ([name, { kind, short }]) =>
+      kind !== "boolean" &&
+      (argument === `--${name}` || (short !== undefined && argument === `-${short}`)),
+  );
+}

@@ -1,0 +1,167 @@
+/**
+ * Declares flags. A table of them, by name, is all that parsing, the type of the values, help and completion need:
+ *
+ *     const FLAGS = { timeout: flag.duration("5s", "time to wait", { short: "t" }) };
+ *     parseFlags(FLAGS, args).values.timeout; // in milliseconds
+ *
+ * The value of a flag whose default is null is null unless the flag is given.
+ */
+import type { FlagWords } from "../base/command-completion.ts";
+import { helpLine } from "../base/terminal-text.ts";
+import { parseDuration } from "./duration.ts";
+
+export interface FlagOptions {
+  /** One letter, as in `-o json`. */
+  readonly short?: string;
+  /** Stands for the value in --help, such as FILE. */
+  readonly placeholder?: string;
+  /** These names still work. If the current name is given in the same place, that one counts. */
+  readonly formerNames?: readonly string[];
+  /** An invalid value is an error only if the program uses it. */
+  readonly checkedOnUse?: boolean;
+  /** The arguments after this flag are not read, as after --help. */
+  readonly isFinal?: boolean;
+  /** A boolean that may also be written `--name false`. */
+  readonly takesWord?: boolean;
+}
+
+export interface Flag<Value = unknown> extends FlagOptions {
+  /** A boolean needs no value on the command line. */
+  readonly kind: "text" | "boolean" | "integer" | "duration";
+  /** As on the command line. */
+  readonly default: string | null;
+  /** One line. */
+  readonly help: string;
+  readonly read: (text: string, reading: Reading) => Value;
+}
+
+/** What the program's dialect contributes to reading one value. */
+export interface Reading {
+  readonly name: string;
+  readonly parseBoolean: (text: string) => boolean | null;
+  readonly parseInteger: (text: string) => number | null;
+  /** `expected` continues "must be". */
+  readonly reject: (expected: string) => never;
+}
+
+export type FlagTable = Readonly<Record<string, Flag>>;
+export type FlagValues<Table extends FlagTable> = {
+  readonly [Name in keyof Table]: ReturnType<Table[Name]["read"]>;
+};
+
+type OrNull<Default> = Default extends null ? null : never;
+
+/** What 0 and negative values stand for, if not for themselves. */
+interface Meanings {
+  readonly zero?: number | "default";
+  readonly negative?: number | "default";
+}
+
+export function text<Default extends string | null>(
+  initial: Default,
+  help: string,
+  options: FlagOptions = {},
+): Flag<string | OrNull<Default>> {
+  return { ...options, kind: "text", default: initial, help, read: (given) => given };
+}
+
+export function boolean(initial: boolean, help: string, options: FlagOptions = {}): Flag<boolean> {
+  const read = (given: string, { parseBoolean, reject }: Reading): boolean =>
+    parseBoolean(given) ?? reject("true or false");
+  return { ...options, kind: "boolean", default: String(initial), help, read };
+}
+
+export function integer<Default extends number | null>(
+  initial: Default,
+  help: string,
+  options: FlagOptions & Meanings & { readonly min?: number; readonly max?: number } = {},
+): Flag<number | OrNull<Default>> {
+  const { min = -Infinity, max = Infinity } = options;
+  const read = (given: string, { parseInteger, reject }: Reading): number => {
+    const value = parseInteger(given) ?? reject("a whole number");
+    if (value < min) reject(`at least ${min}`);
+    if (value > max) reject(`at most ${max}`);
+    return meaningOf(value, initial, options);
+  };
+  return { ...options, kind: "integer", default: initial?.toString() ?? null, help, read };
+}
+
+/** The value is in milliseconds. */
+export function duration<Default extends string | null>(
+  initial: Default,
+  help: string,
+  options: FlagOptions & Meanings & { readonly sign?: "positive" | "notNegative" } = {},
+): Flag<number | OrNull<Default>> {
+  const { sign } = options;
+  const read = (given: string, { reject }: Reading): number => {
+    const ms = parseDuration(given);
+    if (ms === null || (ms < 0 && sign !== undefined) || (ms === 0 && sign === "positive"))
+      return reject("a duration such as 500ms, 10s or 2h");
+    return meaningOf(ms, parseDuration(initial ?? ""), options);
+  };
+  return { ...options, kind: "duration", default: initial, help, read };
+}
+
+function meaningOf(value: number, initial: number | null, { zero, negative }: Meanings): number {
+  const meaning = value === 0 ? zero : value < 0 ? negative : value;
+  return (meaning === "default" ? initial : meaning) ?? value;
+}
+
+/** An empty value stands for the default. */
+export function choice<const Choice extends string, Default extends NoInfer<Choice> | null>(
+  choices: readonly Choice[],
+  initial: Default,
+  help: string,
+  options: FlagOptions = {},
+): Flag<Choice | Default> {
+  const read = (given: string, { reject }: Reading): Choice | Default =>
+    given === ""
+      ? initial
+      : (choices.find((each) => each === given) ?? reject(`one of: ${choices.join(", ")}`));
+  return { ...text(initial, help, options), read };
+}
+
+/** Comma-separated, without empty and repeated items. */
+export function list(
+  initial: string,
+  help: string,
+  options: FlagOptions = {},
+): Flag<readonly string[]> {
+  return map(text(initial, help, options), (given) => {
+    const items = given.split(",").map((item) => item.trim());
+    return [...new Set(items)].filter((item) => item !== "");
+  });
+}
+
+/** The same flag with a value that is converted or checked further. */
+export function map<From, To>(
+  flag: Flag<From>,
+  convert: (value: NonNullable<From>, reading: Reading) => To,
+): Flag<To | OrNull<From>> {
+  const read = (given: string, reading: Reading): To | OrNull<From> => {
+    const value = flag.read(given, reading);
+    return value === null || value === undefined ? (null as OrNull<From>) : convert(value, reading);
+  };
+  return { ...flag, read };
+}
+
+/** One line of --help for each flag, each with its newline. */
+export function flagHelp(table: FlagTable, nameColumns: number): string {
+  const lines = Object.entries(table).map(([name, flag]) => {
+    const short = flag.short === undefined ? "" : `-${flag.short}, `;
+    const value = flag.placeholder === undefined ? "" : ` ${flag.placeholder}`;
+    const initial = [null, "", "false"].includes(flag.default) ? "" : ` (default: ${flag.default})`;
+    return `${helpLine(`${short}--${name}${value}`, nameColumns, flag.help + initial)}\n`;
+  });
+  return lines.join("");
+}
+
+/** For the completion of shells. */
+export function flagWords(table: FlagTable): FlagWords[] {
+  return Object.entries(table).map(([name, { short, kind, help }]) => ({
+    name,
+    short,
+    takesValue: kind !== "boolean",
+    help,
+  }));
+}
