@@ -72,12 +72,6 @@ export interface ServeOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** Parts that are created last, but needed by callbacks of the first ones. */
-interface LateParts {
-  member: Member | null;
-  clients: GrpcServer | null;
-}
-
 export async function serve(options: ServeOptions): Promise<Running> {
   const { config, logger } = options;
   for (const warning of config.warnings) logger.warn({}, warning);
@@ -116,11 +110,10 @@ async function start(options: ServeOptions, tls: MemberTls): Promise<Running> {
   const dial = peerDialer(tls.peer);
   const connect = peerConnector(tls.peer);
   const boot = openBoot(options, { dial, status, probes });
-  const open = (how: BootStart): Promise<OpenMember> =>
-    openParts(options, { ...how, dial, connect, status }, boot);
-  const parts = await (boot === null ? open(startOf(config)) : boot.open(open));
-  const { member } = parts;
-  const stopMember = await startServing(options, { ...parts, tls, status, probes });
+  const open = (how: BootStart): Promise<Member> =>
+    buildMember(options, { ...how, dial, connect, status }, boot);
+  const member = await (boot === null ? open(startOf(config)) : boot.open(open));
+  const stopMember = await startServing(options, { member, tls, status, probes });
   let stopped: Promise<void> | null = null;
   const stop = (graceful: boolean): Promise<void> => (stopped ??= stopMember(graceful));
   if (boot === null) status.run(member);
@@ -154,22 +147,15 @@ function startOf({ forceNewCluster }: Config): BootStart {
   };
 }
 
-interface OpenMember {
-  readonly member: Member;
-  readonly clock: Clock;
-  readonly late: LateParts;
-}
-
 /** Opens the member's data. No listener exists yet. */
-async function openParts(
+async function buildMember(
   options: ServeOptions,
   parts: BootStart & { dial: PeerDialer; connect: PeerConnector; status: BootStatus },
   boot: Boot | null,
-): Promise<OpenMember> {
+): Promise<Member> {
   const { config, logger, clock = monotonicClock, onFatal } = options;
   const stats = new MemberStats();
   const { dial, connect, bootstrap, force, status } = parts;
-  const late: LateParts = { member: null, clients: null };
   const authenticator = new Authenticator(config);
   const opened = await openMember({
     config,
@@ -180,10 +166,9 @@ async function openParts(
     onStage: (stage) => status.set("Starting", stage),
     clock,
     stats,
-    onLogFull: (full) => late.member?.setLogFull(full),
     onFatal,
   });
-  const member = new Member({
+  return new Member({
     config,
     opened,
     authenticator,
@@ -192,12 +177,9 @@ async function openParts(
     stats,
     dial,
     connect,
-    flushClients: () => late.clients?.flush(),
     onEnd: boot === null ? options.onEnd : (reason) => boot.onRemoved(reason),
     onFatal,
   });
-  late.member = member;
-  return { member, clock, late };
 }
 
 /**
@@ -206,17 +188,17 @@ async function openParts(
  */
 async function startServing(
   options: ServeOptions,
-  parts: OpenMember & { tls: MemberTls; status: BootStatus; probes: ProbeServer },
+  parts: { member: Member; tls: MemberTls; status: BootStatus; probes: ProbeServer },
 ): Promise<(graceful: boolean) => Promise<void>> {
   const { config, logger } = options;
-  const { member, clock, late, tls, probes } = parts;
+  const { member, tls, probes } = parts;
   const received: ReceivedBytes = new Map();
   const peers = buildPeerServer(options, member, received);
   const watchdog = new StreamWatchdog();
   const slow = new SlowRequests({
     logger,
     timeline: member.loop.timeline,
-    now: () => clock.now(),
+    now: () => member.clock.now(),
     revision: () => member.machine.store.revision,
   });
   const health = new HealthService();
@@ -227,11 +209,10 @@ async function startServing(
     const { buildMetrics } = await import("./collectors/build.ts");
     return buildMetrics({ member, calls, clients: server, received, tls, slow });
   });
-  late.clients = clients;
   requirePeerCertificates(tls.peer, config, member.identity.memberId, () => member.machine.members);
   await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer);
   await member.integrity.checkAtStart();
-  member.start();
+  member.start(clients);
   await listenAll(clients, "listen-client-urls", config.listenClientUrls, tls.client);
   await listenAll(plain, "listen-client-http-urls", config.listenClientHttpUrls, tls.client);
   probes.use(http);

@@ -85,7 +85,8 @@ export interface OpenOptions {
   readonly force: ForceOptions | null;
   /** Called before steps that take long. */
   readonly onStage: (stage: string) => void;
-  readonly onLogFull: (full: boolean) => void;
+  /** For commands, which cannot wait for disk space as a running member does. */
+  readonly onLogFull?: () => void;
   /** The disk or the data failed, so the process must end. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -108,7 +109,7 @@ export async function openMember(options: OpenOptions): Promise<Opened> {
     const lock = await (config.bootDir === null ? takeLock(dataDir) : awaitLock(dataDir, options));
     const lastRun = new LastRun(dataDir);
     try {
-      return await openLocked(options, dataDir, lastRun, () => lock.close());
+      return { ...(await openLocked(options, dataDir, lastRun)), unlock: () => lock.close() };
     } catch (error) {
       lastRun.onShutdown();
       await lock.close();
@@ -154,80 +155,113 @@ async function awaitLock(
       if (!(error instanceof QuorateError) || error.code !== "configuration") throw error;
       if (isFirst) {
         onStage("waiting until the process that uses the data directory has ended");
-        logger.warn({ reason: error.message }, "waiting until that process has ended");
+        logger.warn(
+          { reason: error.message },
+          "data directory is in use by another process; waiting",
+        );
       }
       await sleep(LOCK_RETRY_MS);
     }
   }
 }
 
+/** What the steps of one attempt to open a member share. */
+interface Attempt {
+  readonly options: OpenOptions;
+  readonly dataDir: DataDir;
+  readonly lastRun: LastRun;
+  /** Closes what is open if the attempt fails. The log's thread would keep the process alive, and its lock would fail the next. */
+  readonly undo: AsyncDisposableStack;
+}
+
+type Data = Omit<Opened, "dataDir" | "recollection" | "logTimes" | "lastRun" | "unlock">;
+
 async function openLocked(
   options: OpenOptions,
   dataDir: DataDir,
   lastRun: LastRun,
-  unlock: () => Promise<void>,
-): Promise<Opened> {
-  const { config, logger } = options;
-  const hasData = dataDir.hasMember;
-  let members: readonly Member[] | null = null;
-  let peers: readonly Member[] = [];
-  let identity: Identity;
-  let request: RebuildRequest | null = null;
-  let savedVote: SavedVote | null = null;
-  if (hasData) {
-    await forceIfAsked(options, dataDir);
-    identity = dataDir.readIdentity();
-    request = readRebuildRequest(dataDir);
-    if (request === null) assertLogExists(dataDir);
-    else savedVote = await rebuild(options, dataDir, identity, request);
-    dataDir.dropUnusedStores();
-  } else {
-    const initial = options.bootstrap ?? (await bootstrap(config, options.dial, logger));
-    ({ identity, members, peers } = initial);
-    if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
-    dataDir.dropUnfinished();
-  }
-  const began = options.clock.now();
-  // The log's thread would keep the process alive, and its lock would fail the next attempt.
+): Promise<Omit<Opened, "unlock">> {
   await using undo = new AsyncDisposableStack();
-  const wal = await openWal(options, dataDir, identity);
-  undo.defer(ignoreErrors(() => wal.wal.close()));
-  const logMs = Math.round(options.clock.now() - began);
-  const requestIds = new RequestIds(identity.memberId, Date.now());
-  const openMachine = machineOpener(options, requestIds, dataDir.space);
-  if (hasData) await lastRun.checkStore(dataDir.storePath(), logger);
-  const machine = await openStore(options, dataDir, openMachine, { logMs, ...wal.recovery });
-  undo.defer(ignoreErrors(() => machine.close()));
-  if (members !== null) {
-    machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
-    await machine.buffer.drain();
-    await machine.buffer.flush();
-  }
-  const hardState = await alignLogWithStore(
-    wal.wal,
-    { ...wal.recovery.hardState, ...savedVote },
-    machine,
-  );
-  if (request !== null) {
-    endRebuildRequest(dataDir);
-    const { revision } = machine.store;
-    logger.info({ index: machine.appliedIndex, revision }, "rebuilt this member from its peers");
-  }
-  if (!hasData) {
-    savePeers(dataDir, members ?? peers, identity.memberId);
-    noteFlag(dataDir, options.force);
-    dataDir.writeIdentity(identity);
-  } else if (machine.members.list().length === 0) {
-    // The member joined the cluster, but was stopped before it received a snapshot.
-    peers = await findPeers(config, readPeers(dataDir), identity, options);
-  }
-  const recollection = recollect(dataDir, identity, hardState.term, wal.wal.lastIndex());
-  const logTimes = await LogTimes.open(dataDir.timesPath, logger);
+  const attempt = { options, dataDir, lastRun, undo };
+  const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
+  const recollection = recollect(dataDir, data.identity, data.hardState.term, data.wal.lastIndex());
+  const logTimes = await LogTimes.open(dataDir.timesPath, options.logger);
   lastRun.onStoreOpen();
   undo.move();
-  const parts = { dataDir, identity, wal: wal.wal, machine, hardState, requestIds, peers };
-  const rebuilt = request !== null;
-  return { ...parts, openMachine, rebuilt, recollection, logTimes, lastRun, unlock };
+  return { ...data, dataDir, recollection, logTimes, lastRun };
+}
+
+/** The identity is written last: until then, the next start begins again. */
+async function openNew(attempt: Attempt): Promise<Data> {
+  const { options, dataDir } = attempt;
+  const { identity, members, peers } =
+    options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
+  if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
+  dataDir.dropUnfinished();
+  const data = await openLogAndStore(attempt, identity);
+  if (members !== null) {
+    data.machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
+    await data.machine.buffer.drain();
+    await data.machine.buffer.flush();
+  }
+  const hardState = await alignLogWithStore(data.wal, data.hardState, data.machine);
+  savePeers(dataDir, members ?? peers, identity.memberId);
+  noteFlag(dataDir, options.force);
+  dataDir.writeIdentity(identity);
+  return { ...data, hardState, peers, rebuilt: false };
+}
+
+async function openExisting(attempt: Attempt): Promise<Data> {
+  const { options, dataDir } = attempt;
+  await forceIfAsked(options, dataDir);
+  const identity = dataDir.readIdentity();
+  const request = readRebuildRequest(dataDir);
+  if (request === null) assertLogExists(dataDir);
+  const savedVote = request === null ? null : await rebuild(options, dataDir, identity, request);
+  dataDir.dropUnusedStores();
+  const data = await openLogAndStore(attempt, identity);
+  const { wal, machine } = data;
+  const hardState = await alignLogWithStore(wal, { ...data.hardState, ...savedVote }, machine);
+  if (request !== null) {
+    endRebuildRequest(dataDir);
+    const fields = { index: machine.appliedIndex, revision: machine.store.revision };
+    options.logger.info(fields, "rebuilt this member from its peers");
+  }
+  // Without members, it joined the cluster, but was stopped before it received a snapshot.
+  const peers =
+    machine.members.list().length === 0
+      ? await findPeers(options.config, readPeers(dataDir), identity, options)
+      : [];
+  return { ...data, hardState, peers, rebuilt: request !== null };
+}
+
+/** The store opens with the checkpoint of its index if there is one. Log and store may not match yet: see `alignLogWithStore`. */
+async function openLogAndStore(
+  { options, dataDir, lastRun, undo }: Attempt,
+  identity: Identity,
+): Promise<Omit<Data, "peers" | "rebuilt">> {
+  const { clock, config, logger } = options;
+  const msSince = (began: number): number => Math.round(clock.now() - began);
+  const logBegan = clock.now();
+  const { wal, recovery } = await openWal(options, dataDir, identity);
+  undo.defer(ignoreErrors(() => wal.close()));
+  const logMs = msSince(logBegan);
+  const requestIds = new RequestIds(identity.memberId, Date.now());
+  const openMachine = machineOpener(options, requestIds, dataDir.space);
+  if (dataDir.hasMember) await lastRun.checkStore(dataDir.storePath(), logger);
+  const storeBegan = clock.now();
+  const backend = await LevelBackend.open(dataDir.storePath(), config);
+  const storeMs = msSince(storeBegan);
+  const indexBegan = clock.now();
+  const checkpoint = await openCheckpoint(dataDir.storePath());
+  const machine = await openMachine(backend, checkpoint);
+  undo.defer(ignoreErrors(() => machine.close()));
+  await checkpoint?.close();
+  const { keyCount, revision, loadedCheckpoint } = machine.store;
+  const replay = recovery.lastIndex - machine.appliedIndex;
+  const found = { keys: keyCount, revision, indexAt: loadedCheckpoint?.main ?? 0, replay };
+  logger.info({ logMs, storeMs, indexMs: msSince(indexBegan), ...found }, "opened log and store");
+  return { identity, wal, machine, hardState: recovery.hardState, requestIds, openMachine };
 }
 
 /** Begins a run, unless the disk still lacks what a peer has reported in an earlier one. */
@@ -357,30 +391,6 @@ async function rebuild(
   return await repair({ config, logger, dataDir, dial, identity, probeLog }, request);
 }
 
-/** Opens the store, with the checkpoint of its index if there is one. */
-async function openStore(
-  options: OpenOptions,
-  dataDir: DataDir,
-  openMachine: MachineOpener,
-  log: { readonly logMs: number; readonly lastIndex: number },
-): Promise<StateMachine> {
-  const { clock, logger } = options;
-  const { logMs } = log;
-  const began = clock.now();
-  const backend = await LevelBackend.open(dataDir.storePath(), options.config);
-  const opened = clock.now();
-  const checkpoint = await openCheckpoint(dataDir.storePath());
-  const machine = await openMachine(backend, checkpoint);
-  await checkpoint?.close();
-  const storeMs = Math.round(opened - began);
-  const indexMs = Math.round(clock.now() - opened);
-  const { keyCount, revision, loadedCheckpoint: restored } = machine.store;
-  const replay = log.lastIndex - machine.appliedIndex;
-  const found = { keys: keyCount, revision, indexAt: restored?.main ?? 0, replay };
-  logger.info({ logMs, storeMs, indexMs, ...found }, "opened log and store");
-  return machine;
-}
-
 /**
  * With its log, a member loses its vote and what it has acknowledged. Started again with the same id, it could vote
  * twice. A log that a rebuild or a forced cluster has moved away does not count as lost.
@@ -429,7 +439,7 @@ async function openWal(
       metadata: logMetadata(identity),
       segmentBytes: config.walSegmentBytes,
       roomBytes: () => dataDir.space.logBytesMax(),
-      onFull: options.onLogFull,
+      onFull: () => options.onLogFull?.(),
       onFailure: options.onFatal,
       onWrite: (seconds, bytes) => {
         options.stats.logWrites.observe(seconds);

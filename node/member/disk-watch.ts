@@ -5,6 +5,11 @@ import type { MemberContext } from "../consensus/member-context.ts";
 /** In election timeouts. Long, because the other members may have no space either. */
 const TRANSFER_PAUSE_ELECTIONS = 3;
 
+/** What is left on the disk of the log or of the store is kept for deletes and compactions. */
+export function lacksDiskSpace({ dataDir, wal }: Pick<MemberContext, "dataDir" | "wal">): boolean {
+  return wal.full || dataDir.space.isFull;
+}
+
 /** The log or the store waits for disk space. A restart would not help. */
 export function isOutOfSpace({ dataDir, wal }: Pick<MemberContext, "dataDir" | "wal">): boolean {
   return dataDir.space.isExhausted || wal.isStalled;
@@ -32,10 +37,12 @@ export class DiskWatch {
     const context = this.#context;
     const { config, dataDir, logger } = context;
     const freeBytes = dataDir.space.measure();
-    if (dataDir.space.isFull !== this.#wasFull) {
-      this.#wasFull = dataDir.space.isFull;
-      const fields = { dataDir: dataDir.root, freeBytes };
-      if (!this.#wasFull) logger.info(fields, "store has disk space again");
+    if (lacksDiskSpace(context) !== this.#wasFull) {
+      this.#wasFull = !this.#wasFull;
+      const fields = context.wal.full
+        ? { walDir: dataDir.wal }
+        : { dataDir: dataDir.root, freeBytes };
+      if (!this.#wasFull) logger.info(fields, "disk has space again");
       else logger.error(fields, "disk is full: writes are rejected until there is space again");
     }
     if (!context.isLeader() || !isOutOfSpace(context)) this.#leadsStuckSinceMs = nowMs;

@@ -2,11 +2,11 @@
  * Releases old parts of the log once nobody needs them: the store is flushed and its index has a checkpoint, so that a restart
  * does not, and followers and named readers have the entries.
  */
-import { statfs } from "node:fs/promises";
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { LogReaders } from "../consensus/log-readers.ts";
+import type { DiskSpace } from "../storage/disk-space.ts";
 import { IndexCheckpoints } from "../storage/index-checkpoint.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
@@ -15,9 +15,6 @@ import type { Wal } from "../../src/wal/wal.ts";
  * snapshot, and the reader has to take one.
  */
 const BYTES_MAX = 512 * 1024 * 1024;
-/** With less of the disk free, the log does not wait for its readers. */
-const FREE_SHARE_MIN = 0.1;
-const MEASURE_MS = 5_000;
 /** Pause between two attempts to get space for the log. */
 const RETRY_MS = 1_000;
 
@@ -27,8 +24,7 @@ export interface RetentionOptions {
   /** Called at each use, since a received snapshot replaces the state machine. */
   readonly machine: () => StateMachine;
   readonly storePath: () => string;
-  /** The directory of the log. */
-  readonly logPath: string;
+  readonly disk: Pick<DiskSpace, "isFull" | "isLogDiskLow">;
   readonly catchUpEntries: number;
   /** Size of the log's files up to which followers and readers are waited for. Default 512 MiB. */
   readonly bytesMax?: number;
@@ -40,22 +36,20 @@ export class LogRetention {
   readonly #wal: Wal;
   readonly #machine: () => StateMachine;
   readonly #readers: Pick<LogReaders, "firstNeeded">;
-  readonly #logPath: string;
+  readonly #disk: RetentionOptions["disk"];
   readonly #catchUpEntries: number;
   readonly #bytesMax: number;
   readonly #onFatal: (error: unknown) => void;
   readonly #checkpoints: IndexCheckpoints;
   #flushing: Promise<void> | null = null;
   #nowMs = 0;
-  #isShortOfSpace = false;
   #isDiskFull = false;
   #retriedAtMs = Number.NEGATIVE_INFINITY;
-  #measuredAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: RetentionOptions) {
     this.#wal = options.wal;
     this.#readers = options.readers;
-    this.#logPath = options.logPath;
+    this.#disk = options.disk;
     this.#machine = options.machine;
     this.#catchUpEntries = options.catchUpEntries;
     this.#bytesMax = options.bytesMax ?? BYTES_MAX;
@@ -65,10 +59,10 @@ export class LogRetention {
   }
 
   /** Called about ten times a second. On a full disk the log keeps only what the store lacks. */
-  tick(nowMs: number, isDiskFull = false): void {
+  tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    this.#isDiskFull = isDiskFull || this.#wal.isStalled;
+    this.#isDiskFull = this.#disk.isFull || this.#wal.isStalled;
     this.#release();
     if (!this.#isDiskFull) this.#checkpoints.tick(nowMs);
     if (buffer.flushDue(nowMs)) void this.#flush();
@@ -108,18 +102,6 @@ export class LogRetention {
   /** The first entry that the log keeps for its readers. They never keep the member from writing. */
   #firstForReaders(end: number): number {
     const first = this.#readers.firstNeeded(this.#nowMs);
-    if (first >= end) return first;
-    if (this.#nowMs - this.#measuredAtMs >= MEASURE_MS) void this.#measure();
-    return this.#wal.full || this.#isShortOfSpace ? end : first;
-  }
-
-  async #measure(): Promise<void> {
-    this.#measuredAtMs = this.#nowMs;
-    try {
-      const { bavail, blocks } = await statfs(this.#logPath);
-      this.#isShortOfSpace = bavail < blocks * FREE_SHARE_MIN;
-    } catch {
-      // The log itself reports a disk that fails.
-    }
+    return first < end && (this.#wal.full || this.#disk.isLogDiskLow()) ? end : first;
   }
 }

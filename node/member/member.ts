@@ -4,6 +4,7 @@ import type { ApiError } from "../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import type { Clock } from "../../src/base/ports.ts";
+import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import { Raft } from "../../src/raft/raft.ts";
@@ -64,8 +65,6 @@ export interface MemberOptions {
   readonly stats: MemberStats;
   readonly dial: PeerDialer;
   readonly connect: PeerConnector;
-  /** Writes the output of a turn to the client sockets. */
-  readonly flushClients: () => void;
   /** The member was removed from the cluster, or cannot continue. The process should end. */
   readonly onEnd: (reason: string) => void;
   readonly onFatal: (error: unknown) => void;
@@ -104,12 +103,14 @@ export class Member implements MemberContext {
   readonly #storage: MemberRaftStorage;
   readonly #retention: LogRetention;
   readonly #selfRemoval: SelfRemoval;
-  readonly #spaceQuota: SpaceQuota;
+  readonly #spaceQuota: SpaceQuota = new SpaceQuota(this);
   readonly #periodicTasks: PeriodicTasks;
   #machine: StateMachine;
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
   /** Once this entry is applied, a single voter starts its election; null otherwise. */
   #campaignAt: Index | null = null;
+  /** Null before `start`. */
+  #clients: Pick<GrpcServer, "flush"> | null = null;
   leaderChanges = 0;
 
   constructor(options: MemberOptions) {
@@ -151,7 +152,6 @@ export class Member implements MemberContext {
       onFatal: options.onFatal,
       streamBytesMax: config.watchStreamBytes,
     });
-    this.#spaceQuota = new SpaceQuota(this);
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
     this.leases = new LeaseManager(this, config.electionMs);
     this.#retention = new LogRetention({
@@ -162,7 +162,7 @@ export class Member implements MemberContext {
       },
       machine: () => this.#machine,
       storePath: () => this.dataDir.storePath(),
-      logPath: this.dataDir.wal,
+      disk: this.dataDir.space,
       catchUpEntries: config.snapshotCatchUpEntries,
       logger,
       onFatal: options.onFatal,
@@ -175,7 +175,9 @@ export class Member implements MemberContext {
     return this.#machine;
   }
 
-  start(): void {
+  /** `clients` is flushed at the end of each turn, so that replies leave at once. */
+  start(clients: Pick<GrpcServer, "flush">): void {
+    this.#clients = clients;
     this.#onMembers();
     this.admission.start();
     this.#periodicTasks.start();
@@ -248,11 +250,6 @@ export class Member implements MemberContext {
     return this.#spaceQuota.errorFor(bytes);
   }
 
-  /** The log could not create its next file because the disk is full, or can again. */
-  setLogFull(full: boolean): void {
-    this.#spaceQuota.setLogFull(full);
-  }
-
   async transferLeadership(target: MemberId): Promise<boolean> {
     this.loop.transfer(target);
     const deadline = this.clock.now() + TRANSFER_ELECTIONS * this.config.electionMs;
@@ -319,7 +316,7 @@ export class Member implements MemberContext {
         this.#maybeCampaign(applied);
         this.watch.flush();
         this.logReaders.onTurn();
-        this.#options.flushClients();
+        this.#clients?.flush();
         this.links.flush();
       },
     };

@@ -73,7 +73,7 @@ export class PeriodicTasks {
     if (this.#selfRemoval.isRemoved && !this.#context.isLeader()) links.probe();
     watch.tick(now);
     this.#disk.tick(now);
-    this.#retention.tick(now, this.#context.dataDir.space.isFull);
+    this.#retention.tick(now);
   }
 
   #everySecond(): void {

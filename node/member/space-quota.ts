@@ -3,28 +3,20 @@ import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
+import { lacksDiskSpace } from "./disk-watch.ts";
 
 export class SpaceQuota {
   readonly #context: MemberContext;
   #raisingAlarm = false;
-  #logFull = false;
 
   constructor(context: MemberContext) {
     this.#context = context;
   }
 
-  /** The log could not create its next file because the disk is full, or can again. */
-  setLogFull(full: boolean): void {
-    const { logger } = this.#context;
-    this.#logFull = full;
-    if (full) logger.error({}, "disk is full: writes are rejected until the log has space again");
-    else logger.info({}, "log has disk space again");
-  }
-
   /** Why a write of `bytes` is rejected; null if it is allowed. */
   errorFor(bytes: number): ApiError | null {
     const context = this.#context;
-    if (this.#logFull || context.dataDir.space.isFull) return API_ERRORS.noSpace;
+    if (lacksDiskSpace(context)) return API_ERRORS.noSpace;
     if (context.dbSize() + bytes < context.config.quotaBytes) return null;
     void this.#raiseNoSpace();
     return API_ERRORS.noSpace;

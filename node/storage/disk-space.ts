@@ -29,6 +29,8 @@ const FULL_UNTIL = 1.625;
 const GIVE_BACK_BELOW = 0.875;
 const LOG_LEAVES = 0.625;
 const STEP_NEEDS = { commit: 0.5, flush: 0.25 } as const;
+/** With a smaller share of its disk free, the log does not wait for its readers. */
+const LOG_FREE_SHARE_MIN = 0.1;
 /** A program that is still filling the disk would take the reserve too. */
 const STEADY_MS = 1_000;
 /** The part of the reserve that only a start may use. */
@@ -81,7 +83,7 @@ export class DiskSpace {
   /** Adjusts the reserve, and returns the bytes that are free then. */
   measure(): number {
     const work = this.#workBytes();
-    const free = freeBytes(this.#directory);
+    const free = sizeOf(this.#directory).free;
     const left = free - (this.#store?.().pendingBytes ?? 0);
     this.#isFull = left < work * (this.#isFull ? FULL_UNTIL : FULL_BELOW);
     const held = this.#heldBytes();
@@ -89,7 +91,7 @@ export class DiskSpace {
     if (wanted >= held + MIB && left > work * FULL_UNTIL + MIB) void this.#grow();
     if (wanted > held - MIB) return free;
     this.#shrink(wanted);
-    return freeBytes(this.#directory);
+    return sizeOf(this.#directory).free;
   }
 
   /** Resolves once there is room for this step of the store. */
@@ -104,8 +106,14 @@ export class DiskSpace {
   /** The most that a new file of the log may take. */
   logBytesMax(): number {
     const isShared = statSync(this.#logDirectory).dev === statSync(this.#directory).dev;
-    if (!isShared) return freeBytes(this.#logDirectory);
+    if (!isShared) return sizeOf(this.#logDirectory).free;
     return this.measure() - this.#workBytes() * LOG_LEAVES;
+  }
+
+  /** Whether the log should keep no entries for readers that are behind. */
+  isLogDiskLow(): boolean {
+    const { free, total } = sizeOf(this.#logDirectory);
+    return free < total * LOG_FREE_SHARE_MIN;
   }
 
   #reserveFor(free: number, held: number, work: number): number {
@@ -153,12 +161,13 @@ export class DiskSpace {
   }
 }
 
-/** Unlimited if the file system does not tell. */
-function freeBytes(directory: string): number {
+/** In bytes. Unlimited if the file system does not tell. */
+function sizeOf(directory: string): { readonly free: number; readonly total: number } {
   try {
     const { bavail, blocks, bsize } = statfsSync(directory);
-    return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+    if (blocks > 0) return { free: bavail * bsize, total: blocks * bsize };
   } catch {
-    return Number.POSITIVE_INFINITY;
+    // The store and the log report a disk that fails.
   }
+  return { free: Infinity, total: Infinity };
 }

@@ -51,10 +51,7 @@ export class LogTimes {
     this.#saved = this.#count;
     this.#isStale = this.#count * MARK_BYTES !== bytes.length;
     if (this.#isStale)
-      logger.warn(
-        { path, marks: this.#count },
-        "the end of the log's times is damaged: cut it off",
-      );
+      logger.warn({ path, marks: this.#count }, "discarded the damaged end of the log's times");
   }
 
   /** The newest mark; null if there is none. */

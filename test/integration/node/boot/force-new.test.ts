@@ -70,7 +70,6 @@ class MemberFiles implements Disposable {
       onStage,
       clock: monotonicClock,
       stats: new MemberStats(),
-      onLogFull: () => {},
       onFatal: (error) => assert.fail(String(error)),
     });
   }

@@ -30,12 +30,13 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
     await fixture.machine.buffer.flush();
   };
   await write(count);
+  const space = { isLow: false };
   const retention = new LogRetention({
     wal,
     readers,
     machine: () => fixture.machine,
     storePath: () => tmpdir(),
-    logPath: tmpdir(),
+    disk: { isFull: false, isLogDiskLow: () => space.isLow },
     catchUpEntries: 10,
     bytesMax: SEGMENTS_MAX * SMALL_SEGMENT,
     logger: silentLogger,
@@ -43,7 +44,7 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
       throw error;
     },
   });
-  return { wal, retention, write };
+  return { wal, retention, write, space };
 }
 
 describe("LogRetention", () => {
@@ -74,6 +75,18 @@ describe("LogRetention", () => {
     assert.ok(wal.bytesOnDisk <= SEGMENTS_MAX * SMALL_SEGMENT, `${wal.bytesOnDisk} bytes`);
     const kept = wal.lastIndex() - wal.firstIndex();
     assert.ok(kept > 20 && kept < 200, `${kept} entries are kept`);
+    await retention.settle();
+  });
+
+  it("does not wait for readers once little of the disk is free", async () => {
+    const readers = new LogReaders(false, 0);
+    readers.begin("archive", 0, 0);
+    const { wal, retention, space } = await withEntries(40, readers);
+    retention.tick(1_000);
+    assert.equal(wal.firstIndex(), 1);
+    space.isLow = true;
+    retention.tick(2_000);
+    assert.ok(wal.firstIndex() > 1, `the log begins with ${wal.firstIndex()}`);
     await retention.settle();
   });
 
