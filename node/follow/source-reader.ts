@@ -61,9 +61,9 @@ export class SourceReader implements FollowControl {
     const { logger } = this.#context;
     const source = clusterId.toString(16);
     if (state === FollowState.diverged)
-      logger.error({ source, reason }, "no longer has the data of the followed cluster");
+      logger.error({ source, reason }, "data no longer match the followed cluster");
     else if (state === FollowState.off)
-      logger.info({ source }, "takes writes, and follows no more");
+      logger.info({ source }, "stopped following; now accepting writes");
     this.update();
   }
 
@@ -234,7 +234,7 @@ export class SourceReader implements FollowControl {
   #onReading(): void {
     this.#failure = null;
     const { revision } = this.#context.machine.store;
-    this.#context.logger.info({ revision }, "reads the followed cluster");
+    this.#context.logger.info({ revision }, "connected to the followed cluster");
   }
 
   #onFailure(thrown: unknown): void {
@@ -250,12 +250,15 @@ export class SourceReader implements FollowControl {
     this.#comparison = comparison;
     if (comparison.kind === "equal") {
       this.equal = { revision: comparison.revision, unixMs: Date.now() };
-      logger.info({ revision: comparison.revision }, "has the data of the followed cluster");
+      logger.info({ revision: comparison.revision }, "data match the followed cluster");
     } else if (comparison.kind === "different") {
       this.equal = null;
-      logger.error({ reason: comparison.reason }, "the data differ from the followed cluster");
+      logger.error({ reason: comparison.reason }, "data differ from the followed cluster");
     } else {
-      logger.info({ reason: comparison.reason }, "the data cannot be compared now");
+      logger.info(
+        { reason: comparison.reason },
+        "cannot compare data with the followed cluster now",
+      );
     }
   }
 

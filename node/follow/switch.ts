@@ -61,7 +61,7 @@ export async function switchOver(
   }
   const refusedMs = Math.ceil(context.clock.now() - frozenAtMs);
   const { revision } = context.machine.store;
-  context.logger.info({ refusedMs, revision }, "takes writes instead of the followed cluster");
+  context.logger.info({ refusedMs, revision }, "switch completed; this cluster now accepts writes");
   const warnings =
     context.machine.following.record.source === FollowSource.etcd ? [ETCD_GOES_ON] : [];
   return followSwitchResponse({ refusedMs, revision, warnings });

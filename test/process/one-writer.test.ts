@@ -166,8 +166,8 @@ describe("a standby", { timeout: 300_000 }, () => {
       const cluster = await Cluster.prepare({ ...ONE, flags: [...QUICK, followFlag(east)] });
       const [west, to] = own(stack, await startStandby(full, { kind: "quorate", cluster }));
       const comparisons = () =>
-        readFileSync(west.member(0).logFile, "utf8").split("has the data of the followed").length -
-        1;
+        readFileSync(west.member(0).logFile, "utf8").split("data match the followed cluster")
+          .length - 1;
       await until("the data are equal", WAIT_MS, () => comparisons() === 1);
       // The write comes between the switch's first comparison and its freeze.
       await slowDown(west, 300, from, to);
