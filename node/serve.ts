@@ -1,4 +1,5 @@
 /** Runs a member with its listeners. */
+import type { Registry } from "prom-client";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
 import { dropGatherBuffers } from "../src/grpc/message-reader.ts";
@@ -17,7 +18,6 @@ import { CallStats } from "./metrics/grpc-calls.ts";
 import { monotonicClock } from "./runtime/clock.ts";
 import type { Config } from "./config/config.ts";
 import { transferLeadershipAway } from "./consensus/leadership-transfer.ts";
-import type { MetricsRegistry } from "./metrics/text-format.ts";
 import { findingOf } from "./integrity/damage.ts";
 import { Access } from "./http/gateway/access.ts";
 import { Gateway } from "./http/gateway/gateway.ts";
@@ -279,7 +279,7 @@ function buildListeners(
     readonly slow: SlowRequests;
     readonly health: HealthService;
   },
-  metrics: (calls: CallStats, clients: GrpcServer) => Promise<MetricsRegistry>,
+  metrics: (calls: CallStats, clients: GrpcServer) => Promise<Registry>,
 ): ClientListeners {
   const { options, member, status, stalls, watchdog, slow, health } = parts;
   const { config } = options;
@@ -319,7 +319,7 @@ function buildListeners(
     networkThreads: config.networkThreads,
     manyClients: true,
   });
-  let registry: Promise<MetricsRegistry> | null = null;
+  let registry: Promise<Registry> | null = null;
   http = buildHttp(member, status, stalls, access, () => (registry ??= metrics(observer, clients)));
   const alone = { router: new Map(), http, limits, observer: null, onError };
   return { clients, plain: new GrpcServer({ ...alone, streams, manyClients: true }), http };

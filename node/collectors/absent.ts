@@ -2,7 +2,8 @@
  * Metrics of parts of etcd that Quorate does not have. Their value is always 0. Dashboards and alerts use them, and would show
  * empty panels or report a missing metric without them.
  */
-import { expose, exposeHistogram, type MetricsRegistry } from "../metrics/text-format.ts";
+import type { Registry } from "prom-client";
+import { expose, exposeHistogram } from "../../src/process/metrics.ts";
 import { exponentialBounds, Histogram } from "../metrics/histogram.ts";
 
 const DISK_SECONDS = exponentialBounds(0.001, 2, 14);
@@ -65,7 +66,7 @@ const TIMES: readonly (readonly [name: string, bounds: readonly number[], help: 
   ],
 ];
 
-export function exposeAbsent(registry: MetricsRegistry): void {
+export function exposeAbsent(registry: Registry): void {
   for (const [type, name, help] of COUNTS) expose(registry, type, `etcd_${name}`, help, () => 0);
   for (const [name, bounds, help] of TIMES) {
     const empty = new Histogram(bounds);

@@ -1,8 +1,7 @@
 /** Builds all metrics of a member: those of etcd, so that its dashboards and alerts work unchanged, and those of Quorate. */
-import { collectDefaultMetrics, Registry } from "prom-client";
+import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { CallStats } from "../metrics/grpc-calls.ts";
-import { MetricsRegistry } from "../metrics/text-format.ts";
 import type { Member } from "../member/member.ts";
 import type { ReceivedBytes } from "../rpc/peer-service.ts";
 import { exposeAbsent } from "./absent.ts";
@@ -13,6 +12,7 @@ import { exposeIntegrity } from "./integrity.ts";
 import { exposeNetwork } from "./network.ts";
 import { exposeQuorate } from "./quorate.ts";
 import { exposeProcess } from "./process.ts";
+import { MemberRegistry } from "./scrapes.ts";
 import { exposeServer } from "./server.ts";
 import { exposeStore } from "./store.ts";
 import type { SlowRequests } from "../metrics/slow-requests.ts";
@@ -28,9 +28,8 @@ export interface MetricsParts {
   readonly tls: MemberTls;
 }
 
-export function buildMetrics(parts: MetricsParts): MetricsRegistry {
-  const runtime = runtimeMetrics();
-  const registry = new MetricsRegistry(() => runtime.metrics());
+export function buildMetrics(parts: MetricsParts): Registry {
+  const registry = new MemberRegistry();
   exposeServer(registry, parts.member);
   exposeStore(registry, parts.member);
   exposeDisk(registry, parts.member);
@@ -42,18 +41,5 @@ export function buildMetrics(parts: MetricsParts): MetricsRegistry {
   exposeTls(registry, parts.tls);
   exposeProcess(registry);
   exposeAbsent(registry);
-  return registry;
-}
-
-/**
- * The metrics `nodejs_…` of prom-client. Its `process_…` metrics count only from the first scrape on, so process.ts replaces
- * them.
- */
-function runtimeMetrics(): Registry {
-  const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
-  for (const { name } of registry.getMetricsAsArray()) {
-    if (name.startsWith("process_")) registry.removeSingleMetric(name);
-  }
   return registry;
 }

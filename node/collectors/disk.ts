@@ -1,9 +1,10 @@
 /** Metrics `etcd_disk_…` of the WAL and the store. Names, types and buckets are etcd's. */
-import { expose, exposeHistogram, type MetricsRegistry } from "../metrics/text-format.ts";
+import type { Registry } from "prom-client";
+import { expose, exposeHistogram } from "../../src/process/metrics.ts";
 import type { Histogram } from "../metrics/histogram.ts";
 import type { Member } from "../member/member.ts";
 
-export function exposeDisk(registry: MetricsRegistry, member: Member): void {
+export function exposeDisk(registry: Registry, member: Member): void {
   const { stats } = member;
   const histogram = (name: string, help: string, values: Histogram): void =>
     exposeHistogram(registry, `etcd_disk_${name}`, help, () => values);

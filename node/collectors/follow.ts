@@ -1,21 +1,17 @@
 /** Metrics `quorate_follow_…` of a cluster that follows another one. */
+import type { Registry } from "prom-client";
 import { FollowState } from "../../src/api/gen/command.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
 import { DOUBTS } from "../follow/successor-watch.ts";
 import type { Member } from "../member/member.ts";
-import {
-  expose,
-  exposeLabeled,
-  type MetricsRegistry,
-  type Sample,
-} from "../metrics/text-format.ts";
+import { expose, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
 
 const STATES = [
   ["following", FollowState.following],
   ["diverged", FollowState.diverged],
 ] as const;
 
-export function exposeFollow(registry: MetricsRegistry, member: Member): void {
+export function exposeFollow(registry: Registry, member: Member): void {
   const { sourceReader } = member;
   exposeLabeled(
     registry,
@@ -30,10 +26,7 @@ export function exposeFollow(registry: MetricsRegistry, member: Member): void {
   );
   exposeTakeover(registry, member);
   const known = (name: string, help: string, read: (from: SourceReader) => number | null): void =>
-    exposeLabeled(registry, "gauge", `quorate_follow_${name}`, help, [], () => {
-      const value = read(sourceReader);
-      return value === null ? [] : [[{}, value]];
-    });
+    expose(registry, "gauge", `quorate_follow_${name}`, help, () => read(sourceReader));
   known(
     "lag_seconds",
     "On the leader: this cluster has everything that the followed one had so long ago.",
@@ -50,15 +43,14 @@ export function exposeFollow(registry: MetricsRegistry, member: Member): void {
     "On the leader: when the data of both clusters were last found equal.",
     ({ equal }) => (equal === null ? null : equal.unixMs / 1000),
   );
-  exposeLabeled(
+  expose(
     registry,
     "gauge",
     "quorate_follow_staleness_seconds",
     "This member has everything that the followed cluster had so long ago.",
-    [],
     () => {
       const { ageMs } = member.freshness;
-      return ageMs === null ? [] : [[{}, ageMs / 1000]];
+      return ageMs === null ? null : ageMs / 1000;
     },
   );
   expose(
@@ -70,7 +62,7 @@ export function exposeFollow(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeTakeover(registry: MetricsRegistry, member: Member): void {
+function exposeTakeover(registry: Registry, member: Member): void {
   exposeLabeled(
     registry,
     "gauge",

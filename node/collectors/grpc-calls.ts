@@ -1,4 +1,5 @@
 /** Metrics `grpc_server_…` with the names of go-grpc-prometheus, and etcd's metrics about client traffic. */
+import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { Status } from "../../src/grpc/service.ts";
 import { STATUS_NAMES } from "../../src/api/api-errors.ts";
@@ -7,10 +8,9 @@ import {
   expose,
   exposeHistograms,
   exposeLabeled,
-  type MetricsRegistry,
   type Labels,
   type Sample,
-} from "../metrics/text-format.ts";
+} from "../../src/process/metrics.ts";
 
 const METHOD_LABELS = ["grpc_method", "grpc_service", "grpc_type"];
 
@@ -26,7 +26,7 @@ interface MethodLabels {
   readonly byStatus: readonly Labels[];
 }
 
-export function exposeCalls(registry: MetricsRegistry, { calls, clients }: CallParts): void {
+export function exposeCalls(registry: Registry, { calls, clients }: CallParts): void {
   const methods = Array.from(calls.byPath.values(), toLabels);
   exposeLabeled(
     registry,
@@ -85,7 +85,7 @@ export function exposeCalls(registry: MetricsRegistry, { calls, clients }: CallP
 }
 
 /** A unary call has one message in each direction, and a response only with the status OK. */
-function exposeMessages(registry: MetricsRegistry, methods: readonly MethodLabels[]): void {
+function exposeMessages(registry: Registry, methods: readonly MethodLabels[]): void {
   exposeLabeled(
     registry,
     "counter",

@@ -1,8 +1,9 @@
 /** Metrics `quorate_integrity_…` of the checks for damaged and divergent data. */
-import { expose, type MetricsRegistry } from "../metrics/text-format.ts";
+import type { Registry } from "prom-client";
+import { expose } from "../../src/process/metrics.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 
-export function exposeIntegrity(registry: MetricsRegistry, integrity: Integrity): void {
+export function exposeIntegrity(registry: Registry, integrity: Integrity): void {
   const { scrub, checks } = integrity;
   const gauge = (name: string, help: string, read: () => number): void =>
     expose(registry, "gauge", `quorate_integrity_${name}`, help, read);

@@ -1,12 +1,12 @@
 /** Metrics `etcd_network_…` of the traffic and snapshots between members. Names, labels and buckets are etcd's. */
+import type { Registry } from "prom-client";
 import type { MemberId } from "../../src/raft/types.ts";
 import {
   exposeHistograms,
   exposeLabeled,
-  type MetricsRegistry,
   type Labels,
   type Sample,
-} from "../metrics/text-format.ts";
+} from "../../src/process/metrics.ts";
 import type { Member } from "../member/member.ts";
 import type { Link } from "../peer/link.ts";
 import type { ReceivedBytes } from "../rpc/peer-service.ts";
@@ -24,7 +24,7 @@ interface LinkLabels {
 
 const hex = (id: MemberId): string => id.toString(16);
 
-export function exposeNetwork(registry: MetricsRegistry, { member, received }: NetworkParts): void {
+export function exposeNetwork(registry: Registry, { member, received }: NetworkParts): void {
   const ofLinks = (
     type: "gauge" | "counter",
     name: string,
@@ -89,7 +89,7 @@ export function exposeNetwork(registry: MetricsRegistry, { member, received }: N
 }
 
 function exposeTransfers(
-  registry: MetricsRegistry,
+  registry: Registry,
   verb: "send" | "receive",
   label: "To" | "From",
   stats: TransferStats,

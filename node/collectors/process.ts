@@ -1,12 +1,12 @@
 /** Metrics `process_…` and `os_fd_…` of the operating system, with the names that all Prometheus client libraries use. */
 import { readdirSync, readFileSync } from "node:fs";
-import { expose, exposeLabeled, type MetricsRegistry } from "../metrics/text-format.ts";
+import type { Registry } from "prom-client";
+import { expose } from "../../src/process/metrics.ts";
 import { fromProc, limitOf } from "../runtime/process-limits.ts";
 
 const MICROSECONDS = 1e6;
 
-export function exposeProcess(registry: MetricsRegistry): void {
-  exposeScrapes(registry);
+export function exposeProcess(registry: Registry): void {
   exposeTraffic(registry);
   const gauge = (name: string, help: string, read: () => number): void =>
     expose(registry, "gauge", name, help, read);
@@ -55,7 +55,7 @@ function virtualBytes(): number {
 }
 
 /** The counters belong to the network namespace of the process. In Kubernetes that is the pod. */
-function exposeTraffic(registry: MetricsRegistry): void {
+function exposeTraffic(registry: Registry): void {
   const counter = (name: string, help: string, field: string): void =>
     expose(registry, "counter", name, help, () => trafficOf(field));
   counter(
@@ -79,27 +79,4 @@ function trafficOf(field: string): number {
       .map((line) => line.split(" "));
     return Number(values[names.indexOf(field)] ?? 0);
   });
-}
-
-function exposeScrapes(registry: MetricsRegistry): void {
-  const { scrapes } = registry;
-  expose(
-    registry,
-    "gauge",
-    "promhttp_metric_handler_requests_in_flight",
-    "Current number of scrapes being served.",
-    () => scrapes.inFlight,
-  );
-  exposeLabeled(
-    registry,
-    "counter",
-    "promhttp_metric_handler_requests_total",
-    "Total number of scrapes by HTTP status code.",
-    ["code"],
-    () => [
-      [{ code: "200" }, scrapes.succeeded],
-      [{ code: "500" }, scrapes.failed],
-      [{ code: "503" }, 0],
-    ],
-  );
 }

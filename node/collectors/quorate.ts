@@ -1,16 +1,11 @@
 /** Metrics `quorate_…`, for which etcd has no equivalent. */
+import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { MemoryReport } from "../../src/api/boot.ts";
 import { buildMemoryReport } from "../config/memory.ts";
 import { memoryLimitBytes } from "../runtime/process-limits.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
-import {
-  expose,
-  exposeHistogram,
-  exposeLabeled,
-  type MetricsRegistry,
-  type Sample,
-} from "../metrics/text-format.ts";
+import { expose, exposeHistogram, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
 import type { Histogram } from "../metrics/histogram.ts";
 import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../metrics/slow-requests.ts";
@@ -25,7 +20,7 @@ export interface QuorateParts {
 
 type Read = () => number;
 
-export function exposeQuorate(registry: MetricsRegistry, parts: QuorateParts): void {
+export function exposeQuorate(registry: Registry, parts: QuorateParts): void {
   exposeBudgets(registry, parts.member);
   exposeMemory(registry, parts.member);
   exposeLoop(registry, parts);
@@ -37,7 +32,7 @@ export function exposeQuorate(registry: MetricsRegistry, parts: QuorateParts): v
 }
 
 /** The memory budgets. Each has a flag that sets its size. */
-function exposeBudgets(registry: MetricsRegistry, member: Member): void {
+function exposeBudgets(registry: Registry, member: Member): void {
   const { config } = member;
   const budgets: readonly (readonly [budget: string, limit: number, used: Read])[] = [
     ["proposals", config.proposalBudgetBytes, () => member.loop.proposals.bytes],
@@ -64,7 +59,7 @@ function exposeBudgets(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeMemory(registry: MetricsRegistry, member: Member): void {
+function exposeMemory(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: Read): void =>
     expose(registry, "gauge", `quorate_memory_${name}`, help, read);
   const room = (): MemoryReport => buildMemoryReport(member.config, 0, memoryLimitBytes());
@@ -83,7 +78,7 @@ function exposeMemory(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeLoop(registry: MetricsRegistry, { member, slow }: QuorateParts): void {
+function exposeLoop(registry: Registry, { member, slow }: QuorateParts): void {
   const { stats } = member;
   exposeLabeled(
     registry,
@@ -146,7 +141,7 @@ function exposeLoop(registry: MetricsRegistry, { member, slow }: QuorateParts): 
   );
 }
 
-function exposeRaft(registry: MetricsRegistry, member: Member): void {
+function exposeRaft(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: Read): void =>
     expose(registry, "gauge", `quorate_${name}`, help, read);
   gauge("raft_term", "Raft term of this member.", () => member.raftStatus().term);
@@ -188,7 +183,7 @@ function exposeRaft(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeLog(registry: MetricsRegistry, member: Member): void {
+function exposeLog(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: Read): void =>
     expose(registry, "gauge", `quorate_${name}`, help, read);
   exposeHistogram(
@@ -238,7 +233,7 @@ function exposeLog(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeStore(registry: MetricsRegistry, member: Member): void {
+function exposeStore(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: Read): void =>
     expose(registry, "gauge", `quorate_${name}`, help, read);
   exposeHistogram(
@@ -263,7 +258,7 @@ function exposeStore(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeClients(registry: MetricsRegistry, { clients }: QuorateParts): void {
+function exposeClients(registry: Registry, { clients }: QuorateParts): void {
   const gauge = (name: string, help: string, read: Read): void =>
     expose(registry, "gauge", `quorate_client_${name}`, help, read);
   const counter = (name: string, help: string, read: Read): void =>
@@ -298,7 +293,7 @@ function exposeClients(registry: MetricsRegistry, { clients }: QuorateParts): vo
   );
 }
 
-function exposePeers(registry: MetricsRegistry, member: Member): void {
+function exposePeers(registry: Registry, member: Member): void {
   exposeLabeled(
     registry,
     "gauge",

@@ -1,20 +1,15 @@
 /** Metrics `etcd_server_…` and `etcd_cluster_…`. Names, types and help texts are etcd's. */
+import type { Registry } from "prom-client";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
-import {
-  expose,
-  exposeHistograms,
-  exposeLabeled,
-  type MetricsRegistry,
-  type Sample,
-} from "../metrics/text-format.ts";
+import { expose, exposeHistograms, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
 import { GATES } from "../config/gate-flags.ts";
 import type { Member } from "../member/member.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
 import { ETCD_VERSION } from "../runtime/version.ts";
 import type { CheckOutcome } from "../metrics/health-stats.ts";
 
-export function exposeServer(registry: MetricsRegistry, member: Member): void {
+export function exposeServer(registry: Registry, member: Member): void {
   exposeLeadership(registry, member);
   exposeProposals(registry, member);
   exposeApplies(registry, member);
@@ -23,7 +18,7 @@ export function exposeServer(registry: MetricsRegistry, member: Member): void {
   exposeHealth(registry, member);
 }
 
-function exposeLeadership(registry: MetricsRegistry, member: Member): void {
+function exposeLeadership(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: () => number): void =>
     expose(registry, "gauge", `etcd_server_${name}`, help, read);
   const counter = (name: string, help: string, read: () => number): void =>
@@ -71,7 +66,7 @@ function exposeLeadership(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeProposals(registry: MetricsRegistry, member: Member): void {
+function exposeProposals(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: () => number): void =>
     expose(registry, "gauge", `etcd_server_${name}`, help, read);
   const counter = (name: string, help: string, read: () => number): void =>
@@ -112,7 +107,7 @@ function exposeProposals(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeApplies(registry: MetricsRegistry, member: Member): void {
+function exposeApplies(registry: Registry, member: Member): void {
   const { applies, ranges, requests } = member.stats;
   exposeHistograms(
     registry,
@@ -157,7 +152,7 @@ function exposeApplies(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeIdentity(registry: MetricsRegistry, member: Member): void {
+function exposeIdentity(registry: Registry, member: Member): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -187,7 +182,7 @@ function exposeIdentity(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeBuild(registry: MetricsRegistry, member: Member): void {
+function exposeBuild(registry: Registry, member: Member): void {
   exposeLabeled(
     registry,
     "gauge",
@@ -233,7 +228,7 @@ const ALARM_NAMES: ReadonlyMap<number, string> = new Map(
   Object.entries(AlarmType).map(([name, type]) => [type, name.toUpperCase()]),
 );
 
-function exposeHealth(registry: MetricsRegistry, member: Member): void {
+function exposeHealth(registry: Registry, member: Member): void {
   const { health } = member.stats;
   expose(
     registry,

@@ -1,14 +1,10 @@
 /** Metrics `etcd_mvcc_…` and `etcd_debugging_…` of the store, watchers and leases. Names, types and help texts are etcd's. */
-import {
-  expose,
-  exposeHistogram,
-  type MetricsRegistry,
-  type HistogramValues,
-} from "../metrics/text-format.ts";
+import type { Registry } from "prom-client";
+import { expose, exposeHistogram, type HistogramValues } from "../../src/process/metrics.ts";
 import { exponentialBounds } from "../metrics/histogram.ts";
 import type { Member } from "../member/member.ts";
 
-export function exposeStore(registry: MetricsRegistry, member: Member): void {
+export function exposeStore(registry: Registry, member: Member): void {
   exposeSizes(registry, member);
   exposeOperations(registry, member);
   exposeCompactions(registry, member);
@@ -17,7 +13,7 @@ export function exposeStore(registry: MetricsRegistry, member: Member): void {
   exposeLeases(registry, member);
 }
 
-function exposeSizes(registry: MetricsRegistry, member: Member): void {
+function exposeSizes(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: () => number): void =>
     expose(registry, "gauge", name, help, read);
   gauge(
@@ -69,7 +65,7 @@ function exposeSizes(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeOperations(registry: MetricsRegistry, member: Member): void {
+function exposeOperations(registry: Registry, member: Member): void {
   const counter = (name: string, help: string, read: () => number): void =>
     expose(registry, "counter", name, help, read);
   counter(
@@ -106,7 +102,7 @@ function exposeOperations(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeCompactions(registry: MetricsRegistry, { stats }: Member): void {
+function exposeCompactions(registry: Registry, { stats }: Member): void {
   const { compactions } = stats;
   const histogram = (name: string, help: string, values: HistogramValues): void =>
     exposeHistogram(
@@ -139,7 +135,7 @@ function exposeCompactions(registry: MetricsRegistry, { stats }: Member): void {
   );
 }
 
-function exposeDeliveries(registry: MetricsRegistry, { stats }: Member): void {
+function exposeDeliveries(registry: Registry, { stats }: Member): void {
   const { watches } = stats;
   const histogram = (name: string, help: string, values: HistogramValues): void =>
     exposeHistogram(
@@ -170,7 +166,7 @@ function exposeDeliveries(registry: MetricsRegistry, { stats }: Member): void {
   );
 }
 
-function exposeWatchers(registry: MetricsRegistry, member: Member): void {
+function exposeWatchers(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: () => number): void =>
     expose(registry, "gauge", `etcd_debugging_mvcc_${name}`, help, read);
   gauge("watch_stream_total", "Total number of watch streams.", () => member.watch.streamCount);
@@ -194,7 +190,7 @@ function exposeWatchers(registry: MetricsRegistry, member: Member): void {
   );
 }
 
-function exposeLeases(registry: MetricsRegistry, member: Member): void {
+function exposeLeases(registry: Registry, member: Member): void {
   const counter = (name: string, help: string, read: () => number): void =>
     expose(registry, "counter", `etcd_debugging_${name}`, help, read);
   counter(

@@ -1,9 +1,10 @@
 /** Metrics `quorate_tls_…`. */
-import { exposeLabeled, type MetricsRegistry, type Sample } from "../metrics/text-format.ts";
+import type { Registry } from "prom-client";
+import { exposeLabeled, type Sample } from "../../src/process/metrics.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import type { MemberTls } from "../tls/open.ts";
 
-export function exposeTls(registry: MetricsRegistry, { client, peer }: MemberTls): void {
+export function exposeTls(registry: Registry, { client, peer }: MemberTls): void {
   const both = [client, peer];
   exposeLabeled(
     registry,

@@ -1,4 +1,5 @@
 /** Answers the HTTP routes of a running member, beside gRPC. */
+import type { Registry } from "prom-client";
 import type {
   HttpHandler,
   HttpRequest,
@@ -9,7 +10,6 @@ import { NOT_FOUND } from "../../src/grpc/http-exchange.ts";
 import type { BootStatus } from "./boot-status.ts";
 import { bootResponse } from "./probe-server.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
-import type { MetricsRegistry } from "../metrics/text-format.ts";
 import { isGatewayPath, splitTarget, type Access } from "./gateway/access.ts";
 import type { Gateway } from "./gateway/gateway.ts";
 import { textSizeMax } from "./gateway/request-message.ts";
@@ -32,7 +32,7 @@ export function buildHttp(
   status: BootStatus,
   stuck: StuckWork,
   access: Access,
-  registry: () => Promise<MetricsRegistry>,
+  registry: () => Promise<Registry>,
 ): HttpHandler {
   return (request, respond) => {
     const rejection = access.findError(request);
@@ -84,7 +84,7 @@ async function answer(
   context: MemberContext,
   status: BootStatus,
   stuck: StuckWork,
-  registry: () => Promise<MetricsRegistry>,
+  registry: () => Promise<Registry>,
   request: HttpRequest,
 ): Promise<HttpResponse> {
   const [path, query] = splitTarget(request.target);

@@ -9,7 +9,7 @@ import {
   Status,
 } from "../../src/grpc/service.ts";
 import { GRPC_TYPE } from "../../src/api/services.ts";
-import type { Sample } from "./text-format.ts";
+import type { Sample } from "../../src/process/metrics.ts";
 import { Histogram } from "./histogram.ts";
 import type { RequestStats, RequestTimes } from "./request-stats.ts";
 import { isWrite } from "./request-trace.ts";

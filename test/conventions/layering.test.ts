@@ -138,7 +138,7 @@ const MEMBER: Program = {
     "@grpc/grpc-js": ["peer/", "integrity/", "cli/"],
     bcryptjs: ["auth/"],
     esbuild: [],
-    "prom-client": ["collectors/", "metrics/"],
+    "prom-client": ["collectors/", "http/"],
     ws: ["http/gateway/"],
     yaml: ["config/"],
   },

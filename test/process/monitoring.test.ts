@@ -34,7 +34,7 @@ function documentedRows(): string[] {
 }
 
 function rowOf(metric: Metric): string {
-  return `| ${metricRow({ ...metric, labels: labelNames(metric) }).join(" | ")} |`;
+  return `| ${metricRow({ ...metric, labelNames: labelNames(metric) }).join(" | ")} |`;
 }
 
 /** Labels come with samples, so a metric that has no samples yet is compared without them. */

@@ -1,6 +1,6 @@
 /** docs/reference/metrics.md: every metric of a member. */
 import { buildMetrics, type MetricsParts } from "../../collectors/build.ts";
-import type { Family } from "../../metrics/text-format.ts";
+import type { Family } from "../../../src/process/metrics.ts";
 import { code, GENERATED, page, prose, table } from "./markdown.ts";
 
 const INTRODUCTION = `A member serves them at \`/metrics\`. [Monitoring](../monitoring.md) says how to scrape them, and has the alerts and the
@@ -38,14 +38,14 @@ export function metricsPage(): string {
 }
 
 /** The cells of one metric; a test compares them with what a member exports. */
-export function metricRow({ name, type, help, labels }: Family): string[] {
-  const braced = labels.length === 0 ? name : `${name}{${labels.join(",")}}`;
+export function metricRow({ name, type, help, labelNames }: Family): string[] {
+  const braced = labelNames.length === 0 ? name : `${name}{${labelNames.join(",")}}`;
   return [code(braced), type, prose(help)];
 }
 
 /** Collectors register their metrics first, and read the member only during a scrape. So this works without a member. */
 function families(): readonly Family[] {
-  return buildMetrics(anything() as MetricsParts).families;
+  return buildMetrics(anything() as MetricsParts).getMetricsAsArray() as unknown as Family[];
 }
 
 /** Returns an object that can stand for any part of a member: its properties and return values are the object itself. */

@@ -1,5 +1,6 @@
 /** The process of `quorate-operator archive`. */
-import { Counter, Gauge, Registry, collectDefaultMetrics } from "prom-client";
+import { Registry, collectDefaultMetrics } from "prom-client";
+import { expose } from "../../process/metrics.ts";
 import { columnsOf, fitText } from "../../base/terminal-text.ts";
 import { systemTime } from "../../process/time.ts";
 import { openLog } from "../../process/logger.ts";
@@ -73,30 +74,10 @@ async function serveState(state: ArchiveState, host: string | null, port: number
 
 export function metricsOf(state: ArchiveState): Registry {
   const registry = new Registry();
-  const registers = [registry];
-  const gauge = (name: string, help: string, read: () => number | null): void => {
-    new Gauge({
-      name: `quorate_archive_${name}`,
-      help,
-      registers,
-      collect() {
-        const value = read();
-        if (value === null) this.remove();
-        else this.set(value);
-      },
-    });
-  };
-  const counter = (name: string, help: string, read: () => number): void => {
-    new Counter({
-      name: `quorate_archive_${name}`,
-      help,
-      registers,
-      collect() {
-        this.reset();
-        this.inc(read());
-      },
-    });
-  };
+  const gauge = (name: string, help: string, read: () => number | null): void =>
+    expose(registry, "gauge", `quorate_archive_${name}`, help, read);
+  const counter = (name: string, help: string, read: () => number): void =>
+    expose(registry, "counter", `quorate_archive_${name}`, help, read);
   gauge(
     "lag_seconds",
     "Age of the newest state of the cluster that is stored completely.",

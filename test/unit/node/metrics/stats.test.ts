@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Counter, Gauge, Histogram as ClientHistogram, Registry } from "prom-client";
 
+import { MemberRegistry } from "../../../../node/collectors/scrapes.ts";
 import { CallStats } from "../../../../node/metrics/grpc-calls.ts";
 import {
   expose,
   exposeHistogram,
   exposeHistograms,
   exposeLabeled,
-  MetricsRegistry,
-} from "../../../../node/metrics/text-format.ts";
+} from "../../../../src/process/metrics.ts";
 import { exponentialBounds, Histogram } from "../../../../node/metrics/histogram.ts";
 import { exposeProcess } from "../../../../node/collectors/process.ts";
 import { ApplyStats } from "../../../../node/metrics/apply-stats.ts";
@@ -37,9 +37,9 @@ function lines(text: string): string[] {
     });
 }
 
-describe("the metrics registry", () => {
-  it("prints the same text as prom-client for the same values", async () => {
-    const ours = new MetricsRegistry();
+describe("a metric that is read at the scrape", () => {
+  it("prints the same text as prom-client's own for the same values", async () => {
+    const ours = new Registry();
     const histogram = new Histogram([0.1, 1, 10]);
     for (const value of OBSERVED) histogram.observe(value);
     expose(ours, "gauge", "a_gauge", "A gauge.", () => -7.5);
@@ -72,22 +72,16 @@ describe("the metrics registry", () => {
     assert.deepEqual(lines(await ours.metrics()), lines((await registers[0]?.metrics()) ?? ""));
   });
 
-  it("appends the metrics of a library, and ends with a newline", async () => {
-    const registry = new MetricsRegistry(() => Promise.resolve("other 1\n"));
-    expose(registry, "gauge", "own", "Own.", () => 2);
-    assert.equal(await registry.metrics(), "# HELP own Own.\n# TYPE own gauge\nown 2\nother 1\n");
-  });
-
-  it("rejects a second metric with the same name", () => {
-    const registry = new MetricsRegistry();
-    expose(registry, "gauge", "same", "", () => 1);
-    assert.throws(() => expose(registry, "gauge", "same", "", () => 1), /same is exposed twice/);
+  it("has no sample for a value that is unknown", async () => {
+    const registry = new Registry();
+    expose(registry, "gauge", "own", "Own.", () => null);
+    assert.equal(await registry.metrics(), "# HELP own Own.\n# TYPE own gauge\n");
   });
 });
 
 describe("process metrics", () => {
   it("count from the start of the process, and have the names of all client libraries", async () => {
-    const registry = new MetricsRegistry();
+    const registry = new Registry();
     exposeProcess(registry);
     const metrics = parseMetrics(await registry.metrics());
     const { user, system } = process.cpuUsage();
@@ -210,14 +204,13 @@ describe("calls", () => {
 
 describe("a scrape", () => {
   it("counts itself, and is in flight until it has ended", async () => {
-    const registry = new MetricsRegistry();
-    exposeProcess(registry);
+    const registry = new MemberRegistry();
     await registry.metrics();
     const metrics = parseMetrics(await registry.metrics());
     assert.equal(valueOf(metrics.get("promhttp_metric_handler_requests_in_flight")), 1);
     const handled = metrics.get("promhttp_metric_handler_requests_total");
     assert.equal(valueOf(handled, { code: "200" }), 1);
-    assert.equal(registry.scrapes.inFlight, 0);
+    assert.ok(metrics.has("nodejs_heap_size_used_bytes"));
   });
 });
 

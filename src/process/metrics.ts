@@ -1,0 +1,109 @@
+/**
+ * Metrics whose values are kept in plain fields elsewhere, and read at the scrape. prom-client's own counters and histograms
+ * hash their labels at each update, which is too slow for the request path, and its histograms cannot be set to given counts.
+ */
+import type { Metric, Registry } from "prom-client";
+
+export type Labels = Readonly<Record<string, string>>;
+export type Sample = readonly [labels: Labels, value: number];
+
+export interface HistogramValues {
+  /** Upper bounds, ascending, without +Inf. */
+  readonly bounds: readonly number[];
+  /** Observations in each bucket alone, not cumulative. */
+  readonly counts: readonly number[];
+  readonly sum: number;
+  readonly count: number;
+}
+
+export interface Family {
+  readonly name: string;
+  readonly help: string;
+  readonly type: string;
+  readonly labelNames: readonly string[];
+}
+
+/** One line of a scrape, as prom-client's histograms return it. The text of `sharedLabels` is cached for each object. */
+interface Line {
+  readonly metricName?: string;
+  readonly labels?: Labels;
+  readonly sharedLabels: Labels;
+  readonly value: number;
+}
+
+const NO_LABELS: Labels = {};
+
+/** A registry needs only `name` and `get` of a metric: prom-client's aggregator registers such objects too. */
+function register(registry: Registry, family: Family, read: () => Line[]): void {
+  const metric = { ...family, get: async () => ({ ...family, values: read() }) };
+  registry.registerMetric(metric as unknown as Metric);
+}
+
+/** Adds a gauge or counter without labels. It has no sample while `read` returns null. */
+export function expose(
+  registry: Registry,
+  type: "gauge" | "counter",
+  name: string,
+  help: string,
+  read: () => number | null,
+): void {
+  exposeLabeled(registry, type, name, help, [], () => {
+    const value = read();
+    return value === null ? [] : [[NO_LABELS, value]];
+  });
+}
+
+/** Adds a gauge or counter with labels. It has as many samples as `read` returns. */
+export function exposeLabeled(
+  registry: Registry,
+  type: "gauge" | "counter",
+  name: string,
+  help: string,
+  labelNames: readonly string[],
+  read: () => readonly Sample[],
+): void {
+  register(registry, { name, help, type, labelNames }, () =>
+    read().map(([sharedLabels, value]) => ({ sharedLabels, value })),
+  );
+}
+
+/** Adds a histogram without labels. */
+export function exposeHistogram(
+  registry: Registry,
+  name: string,
+  help: string,
+  read: () => HistogramValues,
+): void {
+  exposeHistograms(registry, name, help, [], () => [[NO_LABELS, read()]]);
+}
+
+/** Adds a histogram for each set of labels. */
+export function exposeHistograms(
+  registry: Registry,
+  name: string,
+  help: string,
+  labelNames: readonly string[],
+  read: () => readonly (readonly [labels: Labels, histogram: HistogramValues])[],
+): void {
+  const bucket = `${name}_bucket`;
+  register(registry, { name, help, type: "histogram", labelNames }, () =>
+    read().flatMap(([sharedLabels, { bounds, counts, sum, count }]) => {
+      let cumulative = 0;
+      const buckets = bounds.map((bound, at): Line => {
+        cumulative += counts[at] ?? 0;
+        return {
+          metricName: bucket,
+          labels: { le: String(bound) },
+          sharedLabels,
+          value: cumulative,
+        };
+      });
+      return [
+        ...buckets,
+        { metricName: bucket, labels: { le: "+Inf" }, sharedLabels, value: count },
+        { metricName: `${name}_sum`, sharedLabels, value: sum },
+        { metricName: `${name}_count`, sharedLabels, value: count },
+      ];
+    }),
+  );
+}
