@@ -9,7 +9,7 @@ import type { KeptLease } from "./lease.ts";
 import { anySignal, causeOf, NAME, releaseQuietly, TTL_SECONDS } from "./lock.ts";
 import { op } from "./op.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
-import { awaitPredecessors, type QueueEntry, enqueue } from "./queue.ts";
+import { awaitPredecessors, enqueue, Holder, type QueueEntry } from "./queue.ts";
 import type { CallOptions } from "./time.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
 
@@ -23,50 +23,30 @@ const ELECTION_OPTIONS = exactly<ElectionOptions & SharedOptions>({
   ...SHARED_FIELDS,
 });
 
-export class Leadership implements AsyncDisposable {
+export class Leadership extends Holder {
   readonly #client: CoordinationClient;
-  readonly #lease: KeptLease;
-  readonly #entry: QueueEntry;
+  readonly #leaseId: bigint;
 
   constructor(client: CoordinationClient, lease: KeptLease, entry: QueueEntry) {
+    super(lease, entry);
     this.#client = client;
-    this.#lease = lease;
-    this.#entry = entry;
-  }
-
-  /** Exists as long as the leadership lasts. */
-  get key(): string {
-    return this.#entry.key;
-  }
-
-  /** Greater than the revision of every earlier leader. */
-  get revision(): number {
-    return this.#entry.revision;
-  }
-
-  /** Aborted when another client may be the leader. */
-  get lost(): AbortSignal {
-    return this.#lease.lost;
+    this.#leaseId = lease.id;
   }
 
   /** Changes the leader's value. */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
-    const { key, revision } = this.#entry;
+    const { key, revision } = this;
     const result = await this.#client.kv
       .txn()
       .if(compare.createRevision(key, "=", revision))
-      .do(op.put(key, value, { lease: this.#lease.id }))
+      .do(op.put(key, value, { lease: this.#leaseId }))
       .commit(options);
     if (!result.succeeded) throw new ClientError("aborted", API_ERRORS.electionNotLeader.text);
   }
 
   /** Ends the leadership, so that the next candidate leads. */
   async resign(): Promise<void> {
-    await this.#lease.revoke();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.resign();
+    await this[Symbol.asyncDispose]();
   }
 }
 

@@ -6,7 +6,7 @@ import { SHARED_FIELDS, type SharedOptions } from "./calls.ts";
 import { type Rule, SECONDS, check, exactly, nullable, rule } from "./check.ts";
 import { ClientError } from "./error.ts";
 import type { KeptLease } from "./lease.ts";
-import { assertHeld, awaitPredecessors, type QueueEntry, enqueue } from "./queue.ts";
+import { assertHeld, awaitPredecessors, enqueue, Holder } from "./queue.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
 
 export interface LockOptions {
@@ -34,36 +34,9 @@ const LOCK_OPTIONS = exactly<LockOptions & SharedOptions>({
 });
 
 /** A lock that is held. */
-export class Lock implements AsyncDisposable {
-  readonly #lease: KeptLease;
-  readonly #entry: QueueEntry;
-
-  constructor(lease: KeptLease, entry: QueueEntry) {
-    this.#lease = lease;
-    this.#entry = entry;
-  }
-
-  /** Exists as long as the lock is held. A transaction can check that. */
-  get key(): string {
-    return this.#entry.key;
-  }
-
-  /** Greater than the revision of every earlier holder. */
-  get revision(): number {
-    return this.#entry.revision;
-  }
-
-  /** Aborted when another client may hold the lock. Stop using the protected resource then. */
-  get lost(): AbortSignal {
-    return this.#lease.lost;
-  }
-
+export class Lock extends Holder {
   async unlock(): Promise<void> {
-    await this.#lease.revoke();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.unlock();
+    await this[Symbol.asyncDispose]();
   }
 }
 

@@ -6,6 +6,7 @@ import { API_ERRORS } from "../api/api-errors.ts";
 import { type Bytes, toText } from "./bytes.ts";
 import { compare } from "./compare.ts";
 import { ClientError } from "./error.ts";
+import type { KeptLease } from "./lease.ts";
 import { op } from "./op.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
 
@@ -16,6 +17,36 @@ export interface QueueEntry {
   readonly key: string;
   /** The create revision of the key. It defines the order, and increases from one holder to the next. */
   readonly revision: number;
+}
+
+/** The first place in a queue: a lock that is held, or a leadership. */
+export class Holder implements AsyncDisposable {
+  readonly #lease: KeptLease;
+  readonly #entry: QueueEntry;
+
+  constructor(lease: KeptLease, entry: QueueEntry) {
+    this.#lease = lease;
+    this.#entry = entry;
+  }
+
+  /** Exists as long as the lock or the leadership is held. A transaction can check that. */
+  get key(): string {
+    return this.#entry.key;
+  }
+
+  /** Greater than the revision of every earlier holder. */
+  get revision(): number {
+    return this.#entry.revision;
+  }
+
+  /** Aborted when another client may have taken over. Stop using the protected resource then. */
+  get lost(): AbortSignal {
+    return this.#lease.lost;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#lease.revoke();
+  }
 }
 
 /** Adds a key with this value, or finds the one that the lease already has. */
