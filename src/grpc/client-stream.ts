@@ -23,6 +23,7 @@ import {
   WINDOW_MAX,
   expectLength,
   readUint32,
+  unpaddedEnd,
 } from "./frame.ts";
 import { FrameReader, type FrameSink } from "./frame-reader.ts";
 import { HeaderBlockReader, type HeaderBlockSink } from "./header-block.ts";
@@ -277,14 +278,9 @@ export class ClientStream
 
   #onData(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
     expectOurs(streamId);
-    let at = from;
-    let stop = end;
-    if ((flags & Flag.padded) !== 0) {
-      stop -= at < stop ? (bytes[at] as number) : 0;
-      at++;
-      if (at > stop)
-        throw new ConnectionError(ErrorCode.protocolError, "padding longer than its frame");
-    }
+    const isPadded = (flags & Flag.padded) !== 0;
+    const at = isPadded ? from + 1 : from;
+    const stop = isPadded ? unpaddedEnd(bytes, from, end) : end;
     this.#countReceived(end - from);
     this.onData(bytes, at, stop);
     if ((flags & Flag.endStream) !== 0) this.onRemoteEnd();

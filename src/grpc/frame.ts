@@ -92,6 +92,19 @@ export function expectLength(length: number, expected: number): void {
     );
 }
 
+/** Where the payload of a padded DATA or HEADERS frame ends. It begins at `from + 1`, after the length of the padding. */
+export function unpaddedEnd(bytes: Uint8Array, from: number, end: number): number {
+  if (from >= end)
+    throw new ConnectionError(
+      ErrorCode.frameSizeError,
+      "a padded frame without its padding length",
+    );
+  const stop = end - (bytes[from] as number);
+  if (stop <= from)
+    throw new ConnectionError(ErrorCode.protocolError, "padding longer than its frame");
+  return stop;
+}
+
 /** Reads an unsigned 32-bit number, big-endian, without a check of the length. */
 export function readUint32(bytes: Uint8Array, at: number): number {
   return (

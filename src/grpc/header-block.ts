@@ -1,4 +1,4 @@
-import { ConnectionError, ErrorCode, Flag, readUint32 } from "./frame.ts";
+import { ConnectionError, ErrorCode, Flag, readUint32, unpaddedEnd } from "./frame.ts";
 
 /** Called with each complete header block, which is valid until the call returns. */
 export interface HeaderBlockSink {
@@ -41,17 +41,9 @@ export class HeaderBlockReader {
   }
 
   onHeaders(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
-    let at = from;
-    let stop = end;
-    if ((flags & Flag.padded) !== 0) {
-      if (at >= stop)
-        throw new ConnectionError(
-          ErrorCode.frameSizeError,
-          "a padded frame without its padding length",
-        );
-      stop -= bytes[at] as number;
-      at++;
-    }
+    const isPadded = (flags & Flag.padded) !== 0;
+    let at = isPadded ? from + 1 : from;
+    const stop = isPadded ? unpaddedEnd(bytes, from, end) : end;
     this.selfDependent = false;
     if ((flags & Flag.priority) !== 0) {
       if (stop - at >= 5) this.selfDependent = (readUint32(bytes, at) & 0x7fff_ffff) === streamId;

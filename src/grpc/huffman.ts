@@ -22,7 +22,8 @@ const EOS = 256;
 /** States are the inner nodes of the code's tree: one fewer than its leaves. */
 const STATES = LENGTHS.length - 1;
 
-const codes: Uint32Array = canonicalCodes();
+/** The code of each symbol, in its last `lengthOf(symbol)` bits. */
+export const codes: Uint32Array = canonicalCodes();
 const FAIL = -1;
 /** `steps[state << 4 | half byte]` is `next state << 16 | symbol + 1` (0: no symbol), or FAIL for EOS. */
 const steps: Int32Array = new Int32Array(STATES * 16);
@@ -45,7 +46,7 @@ function canonicalCodes(): Uint32Array {
   return out;
 }
 
-function lengthOf(symbol: number): number {
+export function lengthOf(symbol: number): number {
   return LENGTHS[symbol] as number;
 }
 
@@ -116,19 +117,4 @@ export function decodeHuffman(bytes: Uint8Array, from: number, end: number): str
 
 function corrupt(): ConnectionError {
   return new ConnectionError(ErrorCode.compressionError, "an invalid Huffman code");
-}
-
-/** Encodes a latin1 text. Only tests use this: the server sends plain literals. */
-export function encodeHuffman(text: string): Uint8Array {
-  const out: number[] = [];
-  let pending = 0n;
-  let bits = 0;
-  for (const character of Buffer.from(text, "latin1")) {
-    pending = (pending << BigInt(lengthOf(character))) | BigInt(codes[character] as number);
-    bits += lengthOf(character);
-    for (; bits >= 8; bits -= 8) out.push(Number((pending >> BigInt(bits - 8)) & 0xffn));
-    pending &= (1n << BigInt(bits)) - 1n;
-  }
-  if (bits > 0) out.push(Number((pending << BigInt(8 - bits)) | ((1n << BigInt(8 - bits)) - 1n)));
-  return Uint8Array.from(out);
 }

@@ -13,6 +13,7 @@ import {
   Flag,
   STREAM_ID_MAX,
   WINDOW_MAX,
+  unpaddedEnd,
 } from "./frame.ts";
 import { HeaderBlockReader, type HeaderBlockSink } from "./header-block.ts";
 import { encodeFields, HpackDecoder } from "./hpack.ts";
@@ -271,19 +272,9 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   onData(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
     this.intake.onData(end - from, this.#heldBytes);
-    let at = from;
-    let stop = end;
-    if ((flags & Flag.padded) !== 0) {
-      if (at >= stop)
-        throw new ConnectionError(
-          ErrorCode.frameSizeError,
-          "a padded frame without its padding length",
-        );
-      stop -= bytes[at] as number;
-      at++;
-      if (at > stop)
-        throw new ConnectionError(ErrorCode.protocolError, "padding longer than its frame");
-    }
+    const isPadded = (flags & Flag.padded) !== 0;
+    const at = isPadded ? from + 1 : from;
+    const stop = isPadded ? unpaddedEnd(bytes, from, end) : end;
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
       this.#onLateData(streamId);

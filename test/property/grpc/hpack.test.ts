@@ -2,13 +2,21 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { encodeFields, HpackDecoder } from "../../../src/grpc/hpack.ts";
-import { decodeHuffman, encodeHuffman } from "../../../src/grpc/huffman.ts";
+import { codes, decodeHuffman, lengthOf } from "../../../src/grpc/huffman.ts";
 import { FrameReader } from "../../../src/grpc/frame-reader.ts";
 import { MessageReader } from "../../../src/grpc/message-reader.ts";
 import { ConnectionError, writeFrameHeader } from "../../../src/grpc/frame.ts";
 
 const bytes = fc.uint8Array({ maxLength: 200 });
 const latin1 = bytes.map((some) => Buffer.from(some).toString("latin1"));
+
+/** The server needs no encoder: it sends plain literals. */
+function encodeHuffman(text: string): Uint8Array {
+  const bits = [...Buffer.from(text, "latin1")]
+    .map((symbol) => (codes[symbol] as number).toString(2).padStart(lengthOf(symbol), "0"))
+    .join("");
+  return Uint8Array.from(bits.match(/.{1,8}/g) ?? [], (byte) => parseInt(byte.padEnd(8, "1"), 2));
+}
 
 describe("Huffman", () => {
   it("decodes what it has encoded", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { encodeFields, HpackDecoder } from "../../../../src/grpc/hpack.ts";
 import { DynamicTable } from "../../../../src/grpc/hpack-table.ts";
-import { decodeHuffman, encodeHuffman } from "../../../../src/grpc/huffman.ts";
+import { decodeHuffman } from "../../../../src/grpc/huffman.ts";
 
 function decode(decoder: HpackDecoder, hex: string): [string, string][] {
   const bytes = Buffer.from(hex.replaceAll(" ", ""), "hex");
@@ -127,7 +127,7 @@ describe("DynamicTable", () => {
 
 describe("Huffman", () => {
   it("rejects padding with zeros or of eight bits and more, and EOS", () => {
-    assert.equal(decodeHuffman(encodeHuffman("a"), 0, 1), "a");
+    assert.equal(decodeHuffman(Buffer.from([0x1f]), 0, 1), "a");
     for (const bytes of [[0x18], [0x1f, 0xff], [0xff, 0xff, 0xff, 0xff]]) {
       assert.throws(() => decodeHuffman(Buffer.from(bytes), 0, bytes.length), { code: 9 });
     }
