@@ -2,8 +2,8 @@
 import type { Registry } from "prom-client";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
-import { dropGatherBuffers } from "../src/grpc/message-reader.ts";
-import { dropFreeSegments } from "../src/grpc/output.ts";
+import { dropGatherBuffers } from "../src/grpc/receive/message-reader.ts";
+import { dropFreeSegments } from "../src/grpc/send/output.ts";
 import type { HttpHandler, Limits } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import type { Clock } from "../src/base/ports.ts";

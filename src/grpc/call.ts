@@ -1,12 +1,12 @@
 /** One gRPC call on one HTTP/2 stream. Services see it as `ServerCall`. */
 import type { PeerCertificate } from "node:tls";
-import { inflateGzip } from "./compression.ts";
+import { inflateGzip } from "./receive/compression.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
 import type { TurnEndListener, Engine } from "./engine.ts";
 import { ErrorCode, FRAME_HEADER_BYTES, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
-import { MessageReader, type MessageSink } from "./message-reader.ts";
-import { headersBlockWith, TRAILERS_OK_FRAME, statusBlock } from "./reply-blocks.ts";
-import { Encoding, type RequestHead } from "./request-head.ts";
+import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
+import { headersBlockWith, TRAILERS_OK_FRAME, statusBlock } from "./send/reply-blocks.ts";
+import { Encoding, type RequestHead } from "./receive/request-head.ts";
 import {
   Status,
   type MessageCounts,

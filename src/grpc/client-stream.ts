@@ -3,7 +3,7 @@
  * in one write.
  */
 import type { Socket } from "node:net";
-import { Backlog } from "./backlog.ts";
+import { Backlog } from "./send/backlog.ts";
 import {
   writeGoaway,
   writeGreeting,
@@ -11,7 +11,7 @@ import {
   writeReset,
   writeSettingsAck,
   writeWindowUpdate,
-} from "./control-frames.ts";
+} from "./send/control-frames.ts";
 import {
   CLIENT_PREFACE,
   ConnectionError,
@@ -25,8 +25,8 @@ import {
   readUint32,
   unpaddedEnd,
 } from "./frame.ts";
-import { FrameReader, type FrameSink } from "./frame-reader.ts";
-import { HeaderBlockReader, type HeaderBlockSink } from "./header-block.ts";
+import { FrameReader, type FrameSink } from "./receive/frame-reader.ts";
+import { HeaderBlockReader, type HeaderBlockSink } from "./receive/header-block.ts";
 import { encodeFields, HpackDecoder } from "./hpack.ts";
 import {
   CONNECTION_WINDOW_BYTES,
@@ -35,9 +35,9 @@ import {
   SOCKET_QUEUE_BYTES,
   STREAM_WINDOW_BYTES,
 } from "./limits.ts";
-import { readInPlace } from "./in-place.ts";
-import { MessageReader, type MessageSink } from "./message-reader.ts";
-import { OutputBuffer } from "./output.ts";
+import { readInPlace } from "./receive/in-place.ts";
+import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
+import { OutputBuffer } from "./send/output.ts";
 import { PeerSettings } from "./peer-settings.ts";
 import { Stream, type StreamConsumer, type StreamHost } from "./stream.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { PeerCertificate } from "node:tls";
 import { Abuse, AbuseMeter, PingPolicy } from "./abuse.ts";
-import { writeGoaway, writeGreeting, writePing, writeSettingsAck } from "./control-frames.ts";
+import { writeGoaway, writeGreeting, writePing, writeSettingsAck } from "./send/control-frames.ts";
 import type { Engine } from "./engine.ts";
 import {
   CLIENT_PREFACE,
@@ -17,8 +17,8 @@ import {
   expectLength,
   readUint32,
 } from "./frame.ts";
-import { FrameReader, type FrameSink } from "./frame-reader.ts";
-import { ConnectionWriter, type ConnectionWriterOwner } from "./connection-writer.ts";
+import { FrameReader, type FrameSink } from "./receive/frame-reader.ts";
+import { ConnectionWriter, type ConnectionWriterOwner } from "./send/connection-writer.ts";
 import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
 import { PeerSettings } from "./peer-settings.ts";
 import type { Stream } from "./stream.ts";

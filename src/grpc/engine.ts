@@ -1,7 +1,7 @@
 /** What all connections of a server share: clock, deadlines, counters, and the flush at the end of each event-loop turn. */
 import { TurnClock } from "./clock.ts";
 import { DeadlineWheel } from "./deadlines.ts";
-import { Intake } from "./intake.ts";
+import { Intake } from "./receive/intake.ts";
 import type { CallObserver, HttpHandler, HttpStreams, Limits, Router } from "./service.ts";
 
 /** Read by the metrics. `connections`, `streams` and `heldBytes` are gauges, the rest are counters. */

@@ -2,7 +2,7 @@
 import type { PeerCertificate } from "node:tls";
 import { CONNECTION_FIELDS } from "./frame.ts";
 import { encodeFields } from "./hpack.ts";
-import type { RequestHead } from "./request-head.ts";
+import type { RequestHead } from "./receive/request-head.ts";
 import type {
   HttpHandler,
   HttpHead,

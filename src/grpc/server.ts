@@ -13,7 +13,7 @@ import { Crowding } from "./crowding.ts";
 import { type Counters, Engine, type EngineOptions } from "./engine.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
 import { Http1 } from "./http1.ts";
-import { readInPlace } from "./in-place.ts";
+import { readInPlace } from "./receive/in-place.ts";
 import { HTTP_METHODS } from "./node-http.ts";
 import { closeAfter, detectTls } from "./detect-tls.ts";
 import { addressOf, type ServerSocket } from "./peer.ts";

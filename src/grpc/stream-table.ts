@@ -4,7 +4,7 @@ import { NumberMap } from "../base/number-map.ts";
 import { Abuse, type AbuseMeter } from "./abuse.ts";
 import { Call, type CallHost, rejectCall } from "./call.ts";
 import { ClosedStreams, Closing } from "./closed-streams.ts";
-import { writeReset } from "./control-frames.ts";
+import { writeReset } from "./send/control-frames.ts";
 import type { Engine } from "./engine.ts";
 import {
   ConnectionError,
@@ -15,20 +15,20 @@ import {
   WINDOW_MAX,
   unpaddedEnd,
 } from "./frame.ts";
-import { HeaderBlockReader, type HeaderBlockSink } from "./header-block.ts";
+import { HeaderBlockReader, type HeaderBlockSink } from "./receive/header-block.ts";
 import { encodeFields, HpackDecoder } from "./hpack.ts";
 import { type ExchangeHost, HttpExchange } from "./http-exchange.ts";
 import { ASSEMBLY_BYTES_MAX, CONNECTION_STREAMS_MAX, SERVER_STREAMS_MAX } from "./limits.ts";
-import type { ConnectionWriter } from "./connection-writer.ts";
+import type { ConnectionWriter } from "./send/connection-writer.ts";
 import {
   buildHead,
   hasFaultyTrailers,
   isGrpcList,
   repeatsHead,
   type RequestHead,
-} from "./request-head.ts";
+} from "./receive/request-head.ts";
 import { Stream, type StreamConsumer } from "./stream.ts";
-import { ConnectionIntake } from "./connection-intake.ts";
+import { ConnectionIntake } from "./receive/connection-intake.ts";
 
 /** What the streams need from their connection. */
 export interface StreamTableHost {

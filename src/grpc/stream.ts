@@ -3,8 +3,8 @@
  * output; the rest waits here.
  */
 import { assertDefined } from "../base/assert.ts";
-import type { Backlog } from "./backlog.ts";
-import { ByteMarks } from "./byte-marks.ts";
+import type { Backlog } from "./send/backlog.ts";
+import { ByteMarks } from "./send/byte-marks.ts";
 import {
   ErrorCode,
   FRAME_HEADER_BYTES,
@@ -14,9 +14,9 @@ import {
   writeFrameHeader,
   writeUint32,
 } from "./frame.ts";
-import type { OutputBuffer } from "./output.ts";
-import { HEADERS_FRAME, TRAILERS_OK_FRAME } from "./reply-blocks.ts";
-import { SendQueue } from "./send-queue.ts";
+import type { OutputBuffer } from "./send/output.ts";
+import { HEADERS_FRAME, TRAILERS_OK_FRAME } from "./send/reply-blocks.ts";
+import { SendQueue } from "./send/send-queue.ts";
 
 /** The user of a stream: a gRPC call or an HTTP request. */
 export interface StreamConsumer {

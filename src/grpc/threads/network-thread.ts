@@ -9,7 +9,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { keepAlive, listenOn } from "../accept.ts";
 import { Crowding } from "../crowding.ts";
 import { closeAfter, detectTls } from "../detect-tls.ts";
-import { readInPlace } from "../in-place.ts";
+import { readInPlace } from "../receive/in-place.ts";
 import type { Limits } from "../service.ts";
 import { createTlsListener, HandshakeQueue, setCertificates } from "../tls.ts";
 import { RingReceiver, RingSender } from "./byte-ring.ts";

@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import { encodeFields, HpackDecoder } from "../../../src/grpc/hpack.ts";
 import { codes, decodeHuffman, lengthOf } from "../../../src/grpc/huffman.ts";
-import { FrameReader } from "../../../src/grpc/frame-reader.ts";
-import { MessageReader } from "../../../src/grpc/message-reader.ts";
+import { FrameReader } from "../../../src/grpc/receive/frame-reader.ts";
+import { MessageReader } from "../../../src/grpc/receive/message-reader.ts";
 import { ConnectionError, writeFrameHeader } from "../../../src/grpc/frame.ts";
 
 const bytes = fc.uint8Array({ maxLength: 200 });

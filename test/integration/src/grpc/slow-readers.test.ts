@@ -1,7 +1,7 @@
 /** Clients that do not read their replies: when they are disconnected, and how services notice. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "node:test";
-import { Backlog } from "../../../../src/grpc/backlog.ts";
+import { Backlog } from "../../../../src/grpc/send/backlog.ts";
 import { FrameType } from "../../../../src/grpc/frame.ts";
 import { BACKPRESSURE_BYTES } from "../../../../src/grpc/limits.ts";
 import type { Limits, ServerCall } from "../../../../src/grpc/service.ts";

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { PingPolicy } from "../../../../src/grpc/abuse.ts";
 import { Engine } from "../../../../src/grpc/engine.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
-import { ConnectionWriter } from "../../../../src/grpc/connection-writer.ts";
+import { ConnectionWriter } from "../../../../src/grpc/send/connection-writer.ts";
 import { Stream } from "../../../../src/grpc/stream.ts";
 import { until } from "../../../support/tools.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { OutputBuffer } from "../../../../src/grpc/output.ts";
+import { OutputBuffer } from "../../../../src/grpc/send/output.ts";
 import { Stream } from "../../../../src/grpc/stream.ts";
 
 /** A connection whose client takes `window` bytes. */

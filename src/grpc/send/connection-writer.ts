@@ -1,20 +1,20 @@
 /** The sending side of one connection. Output leaves at the end of the turn, or waits for flow control or the socket. */
-import type { PingPolicy } from "./abuse.ts";
+import type { PingPolicy } from "../abuse.ts";
 import { Backlog } from "./backlog.ts";
 import { ByteMarks } from "./byte-marks.ts";
 import { writePing } from "./control-frames.ts";
-import type { TurnEndListener, Engine, Flushable, DelayedFlush } from "./engine.ts";
+import type { TurnEndListener, Engine, Flushable, DelayedFlush } from "../engine.ts";
 import {
   ConnectionError,
   DEFAULT_WINDOW_BYTES,
   ErrorCode,
   FRAME_PAYLOAD_BYTES_MAX,
   WINDOW_MAX,
-} from "./frame.ts";
-import { EARLY_FLUSH_BYTES, QUEUE_LEEWAY, SOCKET_QUEUE_BYTES } from "./limits.ts";
+} from "../frame.ts";
+import { EARLY_FLUSH_BYTES, QUEUE_LEEWAY, SOCKET_QUEUE_BYTES } from "../limits.ts";
 import { OutputBuffer } from "./output.ts";
-import type { ServerSocket } from "./peer.ts";
-import type { Stream, StreamHost } from "./stream.ts";
+import type { ServerSocket } from "../peer.ts";
+import type { Stream, StreamHost } from "../stream.ts";
 
 export interface ConnectionWriterOwner {
   onFinished(stream: Stream, reset: ErrorCode | null): void;

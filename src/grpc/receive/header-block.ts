@@ -1,4 +1,4 @@
-import { ConnectionError, ErrorCode, Flag, readUint32, unpaddedEnd } from "./frame.ts";
+import { ConnectionError, ErrorCode, Flag, readUint32, unpaddedEnd } from "../frame.ts";
 
 /** Called with each complete header block, which is valid until the call returns. */
 export interface HeaderBlockSink {

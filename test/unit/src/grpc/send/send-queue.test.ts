@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
-import { SendQueue } from "../../../../src/grpc/send-queue.ts";
+import { MESSAGE_PREFIX_BYTES } from "../../../../../src/grpc/frame.ts";
+import { SendQueue } from "../../../../../src/grpc/send/send-queue.ts";
 
 function framed(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(MESSAGE_PREFIX_BYTES);

@@ -1,5 +1,5 @@
 /** Writes control frames into the output of a connection. */
-import { CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "./limits.ts";
+import { CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../limits.ts";
 import {
   DEFAULT_WINDOW_BYTES,
   type ErrorCode,
@@ -9,9 +9,9 @@ import {
   Setting,
   writeFrameHeader,
   writeUint32,
-} from "./frame.ts";
+} from "../frame.ts";
 import type { OutputBuffer } from "./output.ts";
-import type { Limits } from "./service.ts";
+import type { Limits } from "../service.ts";
 
 const UNLIMITED = 0xffff_ffff;
 

@@ -1,5 +1,5 @@
 /** Decides which connection may send its next large message while memory is short. */
-import { LARGE_MESSAGES_BYTES } from "./limits.ts";
+import { LARGE_MESSAGES_BYTES } from "../limits.ts";
 
 /** If the unfinished messages and headers of all connections need this share of their limit, windows become small. */
 const SHORT_SHARE = 1 / 4;

@@ -3,7 +3,7 @@
  * one frame is passed on without a copy. One that is split over frames is copied into a buffer that grows with the bytes that
  * have arrived, not with the length that the client claims, or into a spare buffer of an earlier message.
  */
-import { MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
+import { MESSAGE_PREFIX_BYTES, readUint32 } from "../frame.ts";
 
 const GATHER_BYTES_MIN = 4_096;
 /** Spare buffers have a power of two as size, from here to SPARE_BYTES_MAX. */

@@ -4,7 +4,7 @@ import {
   FRAME_HEADER_BYTES,
   FRAME_PAYLOAD_BYTES_MAX,
   readUint32,
-} from "./frame.ts";
+} from "../frame.ts";
 
 /** Called with each frame. The payload is `bytes[from, end)`, and valid until the call returns. */
 export interface FrameSink {

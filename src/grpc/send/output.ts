@@ -2,7 +2,7 @@
  * What a connection sends at the end of the turn. Frames are written into pooled segments, so that all replies of a turn are
  * one write and need no buffers of their own. Large parts are linked in between instead of being copied.
  */
-import type { ServerSocket } from "./peer.ts";
+import type { ServerSocket } from "../peer.ts";
 
 /** Holds a full frame, and usually all replies of a turn to one of many connections. */
 const SEGMENT_BYTES = 32_768;

@@ -1,5 +1,5 @@
 /** The bytes that a stream has accepted and cannot send yet. */
-import { MESSAGE_PREFIX_BYTES, writeUint32 } from "./frame.ts";
+import { MESSAGE_PREFIX_BYTES, writeUint32 } from "../frame.ts";
 
 /**
  * Large enough for malloc to return it to the system (`MALLOC` in node/main.ts), so that slow clients do not fragment the heap.

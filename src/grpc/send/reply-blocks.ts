@@ -1,7 +1,7 @@
 /** Header blocks of replies. They do not use the compression table, so that constants serve all connections. */
-import { FRAME_HEADER_BYTES, Flag, FrameType, writeFrameHeader } from "./frame.ts";
-import { encodeFields } from "./hpack.ts";
-import { Status } from "./service.ts";
+import { FRAME_HEADER_BYTES, Flag, FrameType, writeFrameHeader } from "../frame.ts";
+import { encodeFields } from "../hpack.ts";
+import { Status } from "../service.ts";
 import { encodeStatusText } from "./status-text.ts";
 
 const HEADERS = [

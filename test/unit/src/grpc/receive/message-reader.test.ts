@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Prng } from "../../../../src/base/prng.ts";
+import { Prng } from "../../../../../src/base/prng.ts";
 import {
   dropGatherBuffers,
   MessageReader,
   type MessageSink,
-} from "../../../../src/grpc/message-reader.ts";
+} from "../../../../../src/grpc/receive/message-reader.ts";
 
 const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 

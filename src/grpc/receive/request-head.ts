@@ -1,7 +1,7 @@
 /** The checked headers of a request (RFC 9113 section 8). All requests of a connection that repeat them share one object. */
-import { CONNECTION_FIELDS } from "./frame.ts";
-import type { Method, Router } from "./service.ts";
-import { Status } from "./service.ts";
+import { CONNECTION_FIELDS } from "../frame.ts";
+import type { Method, Router } from "../service.ts";
+import { Status } from "../service.ts";
 
 /** How the messages of a call are compressed. */
 export const Encoding = { identity: 0, gzip: 1, unknown: 2 } as const;

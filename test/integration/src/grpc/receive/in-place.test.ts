@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { readInPlace } from "../../../../src/grpc/in-place.ts";
-import { until } from "../../../support/tools.ts";
+import { readInPlace } from "../../../../../src/grpc/receive/in-place.ts";
+import { until } from "../../../../support/tools.ts";
 
 const SENT = Buffer.alloc(8 * 1024 * 1024);
 

@@ -1,5 +1,5 @@
 import { gunzipSync } from "node:zlib";
-import { codeOf } from "../base/errors.ts";
+import { codeOf } from "../../base/errors.ts";
 
 /** A decompressed message, or why there is none. */
 export type Inflated =

@@ -1,11 +1,11 @@
 /** More requests than fit into memory: clients with large ones wait, small ones pass, and no client blocks the others. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "node:test";
-import { FrameType, readUint32 } from "../../../../src/grpc/frame.ts";
-import { SMALL_WINDOW_BYTES } from "../../../../src/grpc/limits.ts";
-import type { Limits } from "../../../../src/grpc/service.ts";
-import { startEcho, type EchoServer } from "./support/echo-server.ts";
-import { frame, message, RawClient, requestBlock, unaryRequest } from "./support/raw-client.ts";
+import { FrameType, readUint32 } from "../../../../../src/grpc/frame.ts";
+import { SMALL_WINDOW_BYTES } from "../../../../../src/grpc/limits.ts";
+import type { Limits } from "../../../../../src/grpc/service.ts";
+import { startEcho, type EchoServer } from "../support/echo-server.ts";
+import { frame, message, RawClient, requestBlock, unaryRequest } from "../support/raw-client.ts";
 
 const SETTINGS_ACK = frame(FrameType.settings, 1, 0);
 const FRAME_BYTES = 16_384;

@@ -1,5 +1,5 @@
 /** Counts the bytes queued for one client, and makes services wait while there are too many. */
-import { BACKPRESSURE_BYTES } from "./limits.ts";
+import { BACKPRESSURE_BYTES } from "../limits.ts";
 
 /**
  * Each connection has one for unary replies and one for streams, so that a stream that the client does not read delays no

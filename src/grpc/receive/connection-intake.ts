@@ -4,18 +4,18 @@
  * at once, and a large message gets the rest of its window when it is its turn (`intake.ts`). So the client waits instead of
  * getting an error.
  */
-import type { NumberMap } from "../base/number-map.ts";
-import { writeInitialWindow, writeWindowUpdate } from "./control-frames.ts";
-import type { Engine } from "./engine.ts";
-import { ConnectionError, ErrorCode } from "./frame.ts";
+import type { NumberMap } from "../../base/number-map.ts";
+import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
+import type { Engine } from "../engine.ts";
+import { ConnectionError, ErrorCode } from "../frame.ts";
 import {
   CONNECTION_WINDOW_BYTES,
   LARGE_MESSAGES_BYTES,
   STREAM_WINDOW_BYTES,
   SMALL_WINDOW_BYTES,
-} from "./limits.ts";
-import type { ConnectionWriter } from "./connection-writer.ts";
-import type { Stream } from "./stream.ts";
+} from "../limits.ts";
+import type { ConnectionWriter } from "../send/connection-writer.ts";
+import type { Stream } from "../stream.ts";
 
 /** Bytes received between two checks of the memory in use. */
 const CHECK_BYTES = 262_144;
