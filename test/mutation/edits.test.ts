@@ -1,15 +1,15 @@
 /**
- * `npm run test:slow` checks that tests notice each deliberate bug. This test checks that each bug still finds the text that it
- * replaces.
+ * Each deliberate bug still finds the text that it replaces. This takes a second, so `npm run test:full` runs it too; the other
+ * files of this folder are slow.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { MUTANTS } from "../mutation/operator-mutants.ts";
+import { ROOT } from "../conventions/scan.ts";
 import { MUTANTS as MEMBER_MUTANTS } from "../simulation/service/mutants.ts";
 import { MUTANTS as SWEEP_MUTANTS } from "../sweep/mutants.ts";
-import { ROOT } from "./scan.ts";
+import { MUTANTS } from "./operator-mutants.ts";
 
 describe("the deliberate bugs of test/mutation", () => {
   it("replace text that exists", () => {
