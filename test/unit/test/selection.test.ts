@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { dirname, relative } from "node:path";
+import { it } from "node:test";
+import { testsFor } from "../../selection.ts";
+
+const IMPORTS: Readonly<Record<string, readonly string[]>> = {
+  "src/a/leaf.ts": [],
+  "src/a/trunk.ts": ["src/a/leaf.ts"],
+  "src/a/lonely.ts": [],
+  "src/ab/user.ts": ["src/a/trunk.ts"],
+  "test/property/a/indirect.test.ts": ["src/ab/user.ts"],
+  "test/unit/src/a/unrelated.test.ts": [],
+  "test/unit/src/ab/far.test.ts": ["src/ab/user.ts"],
+  "test/property/near.test.ts": ["src/a/trunk.ts"],
+  "test/process/leaf.test.ts": [],
+  "test/e2e/leaf.test.ts": ["src/a/leaf.ts"],
+};
+const FILES = Object.entries(IMPORTS).map(([path, imports]) => ({
+  path,
+  text: imports.map((each) => `import "./${relative(dirname(path), each)}";`).join("\n"),
+}));
+const LOADING = ["test/property/a/indirect.test.ts", "test/property/near.test.ts"];
+
+it("a source has its nearest tests, those of its folder that load it, and those named after it", () => {
+  assert.deepEqual(testsFor("src/a/leaf.ts", FILES), [...LOADING, "test/process/leaf.test.ts"]);
+  assert.deepEqual(testsFor("src/a", FILES), LOADING);
+});
+
+it("a folder of tests stands for itself", () => {
+  assert.deepEqual(testsFor("test/e2e", FILES), ["test/e2e/leaf.test.ts"]);
+});
+
+it("a file that no test loads, or that does not exist, has no tests", () => {
+  assert.deepEqual(testsFor("src/a/lonely.ts", FILES), []);
+  assert.deepEqual(testsFor("src/b/leaf.ts", FILES), []);
+});
