@@ -1,5 +1,6 @@
-# Generated from charts/quorate-operator by `npm run generate:install`.
+# Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name: replace it in both places, as docs/kubernetes.md shows.
+# Checksum of the templates: 5e7b8c363c61d732
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -37,10 +38,10 @@ automountServiceAccountToken: false
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
-  name: quoratebackups.quorate.io
   labels:
     app.kubernetes.io/component: crd
     app.kubernetes.io/name: quorate
+  name: quoratebackups.quorate.io
 spec:
   group: quorate.io
   names:
@@ -377,10 +378,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
-  name: quoratebackupschedules.quorate.io
   labels:
     app.kubernetes.io/component: crd
     app.kubernetes.io/name: quorate
+  name: quoratebackupschedules.quorate.io
 spec:
   group: quorate.io
   names:
@@ -795,10 +796,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
-  name: quoratebackupstores.quorate.io
   labels:
     app.kubernetes.io/component: crd
     app.kubernetes.io/name: quorate
+  name: quoratebackupstores.quorate.io
 spec:
   group: quorate.io
   names:
@@ -1162,10 +1163,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
-  name: quorateclusters.quorate.io
   labels:
     app.kubernetes.io/component: crd
     app.kubernetes.io/name: quorate
+  name: quorateclusters.quorate.io
 spec:
   group: quorate.io
   names:
@@ -3195,10 +3196,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
-  name: quoratetasks.quorate.io
   labels:
     app.kubernetes.io/component: crd
     app.kubernetes.io/name: quorate
+  name: quoratetasks.quorate.io
 spec:
   group: quorate.io
   names:
@@ -3679,10 +3680,10 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
-  name: quorateusers.quorate.io
   labels:
     app.kubernetes.io/component: crd
     app.kubernetes.io/name: quorate
+  name: quorateusers.quorate.io
 spec:
   group: quorate.io
   names:

@@ -12,31 +12,34 @@ import {
   VIEW_RULES,
 } from "./rbac.ts";
 
-const FILES = "charts/quorate-operator/files";
+export const CHART_FILES = "charts/quorate-operator/files";
 /** Folders below `manifests/` that are copied into the chart. */
 const COPIED: readonly string[] = ["crd", "monitoring"];
 
+/** The rules of each Role and ClusterRole, as templates/rbac.yaml reads them. */
+export const RULE_SETS: Readonly<
+  Record<"namespaced" | "cluster" | "own" | "view" | "edit", readonly PolicyRule[]>
+> = {
+  namespaced: NAMESPACED_RULES.map(toRule),
+  cluster: CLUSTER_RULES.map(toRule),
+  own: OWN_RULES.map(toRule),
+  view: VIEW_RULES.map(toRule),
+  edit: EDIT_RULES.map(toRule),
+};
+
 /** The text of each file, by its path from the repository's root. */
 export function chartFiles(root: string): Map<string, string> {
-  const files = new Map([[`${FILES}/rbac.yaml`, renderRules()]]);
+  const files = new Map([[`${CHART_FILES}/rbac.yaml`, renderRules()]]);
   for (const folder of COPIED) {
     const from = join(root, "manifests", folder);
     for (const name of existsSync(from) ? readdirSync(from) : [])
-      files.set(`${FILES}/${folder}/${name}`, readFileSync(join(from, name), "utf8"));
+      files.set(`${CHART_FILES}/${folder}/${name}`, readFileSync(join(from, name), "utf8"));
   }
   return files;
 }
 
-/** The rules of each Role and ClusterRole, as templates/rbac.yaml reads them. */
 function renderRules(): string {
-  const sets = {
-    namespaced: NAMESPACED_RULES.map(toRule),
-    cluster: CLUSTER_RULES.map(toRule),
-    own: OWN_RULES.map(toRule),
-    view: VIEW_RULES.map(toRule),
-    edit: EDIT_RULES.map(toRule),
-  };
-  const body = stringify(sets, { aliasDuplicateObjects: false, lineWidth: 0 });
+  const body = stringify(RULE_SETS, { aliasDuplicateObjects: false, lineWidth: 0 });
   return `# Generated from operator/deploy/rbac.ts by \`npm run generate\`. Do not edit.\n${body}`;
 }
 

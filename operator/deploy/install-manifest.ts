@@ -1,7 +1,10 @@
 /** Turns helm's output into a manifest for `kubectl apply`: without hooks and helm's labels. */
+import { createHash } from "node:crypto";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseAllDocuments, stringify } from "yaml";
+import { parse, parseAllDocuments, stringify } from "yaml";
 import { DEFAULT_REPOSITORY } from "../controllers/config.ts";
+import { RULE_SETS } from "./chart-files.ts";
 
 /** Path from the repository's root. */
 export const INSTALL_PATH = "manifests/install.yaml";
@@ -10,12 +13,22 @@ export const CHART_PATH = "charts/quorate-operator";
 const HELM_ONLY: ReadonlySet<string> = new Set(["app.kubernetes.io/managed-by", "helm.sh/chart"]);
 /** A line of the install manifest and of the chart's values. */
 const UNPUBLISHED = /^ *# No image is published under the default name.*\n/gm;
-const HEAD = `# Generated from charts/quorate-operator by \`npm run generate:install\`.
+const HEAD = `# Generated from charts/quorate-operator by \`npm run generate\`.
 # No image is published under the default name: replace it in both places, as docs/kubernetes.md shows.
 `;
+const CRD = "CustomResourceDefinition";
+/** What templates/rbac.yaml gives each role with the default values. test/conformance/chart.test.ts compares it with helm. */
+const ROLES: Readonly<Record<string, readonly object[]>> = {
+  "quorate-operator": [...RULE_SETS.namespaced, ...RULE_SETS.cluster],
+  "quorate-operator-leader": RULE_SETS.own,
+  "quorate-operator-view": RULE_SETS.view,
+  "quorate-operator-edit": RULE_SETS.edit,
+};
 
 interface Rendered {
+  readonly kind: string;
   readonly metadata: {
+    readonly name: string;
     readonly annotations?: Readonly<Record<string, string>>;
     readonly labels?: Readonly<Record<string, string>>;
   };
@@ -28,15 +41,53 @@ export function templateArguments(root: string): string[] {
 }
 
 /** Adds the namespace, which enforces the Pod Security profile `restricted`, and drops helm's hooks. */
-export function installManifest(rendered: string): string {
-  const objects = parseAllDocuments(rendered)
-    .map((document) => document.toJS() as Rendered | null)
-    .filter((object) => object !== null)
-    .filter(({ metadata }) => metadata.annotations?.["helm.sh/hook"] === undefined);
-  const documents = [namespace(), ...objects.map(withoutHelm)].map((object) =>
-    stringify(object, { aliasDuplicateObjects: false, lineWidth: 0 }),
+export function installManifest(root: string, rendered: string): string {
+  const objects = objectsOf(rendered).filter(
+    ({ metadata }) => metadata.annotations?.["helm.sh/hook"] === undefined,
   );
-  return HEAD + documents.join("---\n");
+  return format(root, [namespace(), ...objects.map(withoutHelm)]);
+}
+
+/**
+ * The committed manifest with today's definitions and permissions, which the templates only copy. Null if it takes helm, because
+ * the templates, their values or the set of definitions have changed.
+ */
+export function refreshedManifest(root: string): string | null {
+  const read = (path: string): string => readFileSync(join(root, path), "utf8");
+  const committed = read(INSTALL_PATH);
+  if (!committed.includes(checksumLine(root))) return null;
+  const objects = objectsOf(committed).map((object) => {
+    const { kind, metadata } = object;
+    if (kind.endsWith("Role")) return { ...object, rules: ROLES[metadata.name] };
+    if (kind !== CRD) return object;
+    const [plural] = metadata.name.split(".");
+    return parse(read(`${CHART_PATH}/files/crd/${plural}.yaml`)) as Rendered;
+  });
+  return format(root, objects);
+}
+
+function objectsOf(text: string): Rendered[] {
+  return parseAllDocuments(text)
+    .map((document) => document.toJS() as Rendered | null)
+    .filter((object) => object !== null);
+}
+
+function format(root: string, objects: readonly Rendered[]): string {
+  const documents = objects.map((object) => {
+    // helm sorts the keys of what it copies.
+    const sortMapEntries = object.kind === CRD;
+    return stringify(object, { aliasDuplicateObjects: false, lineWidth: 0, sortMapEntries });
+  });
+  return HEAD + checksumLine(root) + documents.join("---\n");
+}
+
+/** Covers the handwritten files of the chart, and the names of the definitions. */
+function checksumLine(root: string): string {
+  const cwd = join(root, CHART_PATH);
+  const hash = createHash("sha256").update(globSync("files/crd/*", { cwd }).toSorted().join());
+  for (const path of globSync(["*.yaml", "templates/*.{yaml,tpl}"], { cwd }).toSorted())
+    hash.update(readFileSync(join(cwd, path)));
+  return `# Checksum of the templates: ${hash.digest("hex").slice(0, 16)}\n`;
 }
 
 /** The install manifest or the chart's values, for the image in another repository. */
@@ -44,7 +95,7 @@ export function withRepository(text: string, repository: string): string {
   return text.replaceAll(UNPUBLISHED, "").replaceAll(DEFAULT_REPOSITORY, repository);
 }
 
-function namespace(): object {
+function namespace(): Rendered & { apiVersion: string } {
   return {
     apiVersion: "v1",
     kind: "Namespace",
@@ -55,7 +106,7 @@ function namespace(): object {
   };
 }
 
-function withoutHelm(object: Rendered): object {
+function withoutHelm(object: Rendered): Rendered {
   const { annotations, labels, ...metadata } = object.metadata;
   const kept = (map: Readonly<Record<string, string>> = {}): [string, string][] =>
     Object.entries(map).filter(([key]) => !HELM_ONLY.has(key) && !key.startsWith("helm.sh/"));

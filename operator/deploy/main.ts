@@ -1,11 +1,35 @@
-/** `npm run generate`: writes the chart's copies of other files, and the reference. Tests check that both are up to date. */
-import { mkdirSync, writeFileSync } from "node:fs";
+/**
+ * `npm run generate`: writes the chart's copies of other files, the reference and the install manifest. Tests check that they are
+ * up to date. helm renders the manifest only if the templates have changed, or with `--helm` (`npm run generate:install`).
+ */
+import { spawnSync } from "node:child_process";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { chartFiles } from "./chart-files.ts";
+import { CHART_FILES, chartFiles } from "./chart-files.ts";
+import {
+  INSTALL_PATH,
+  installManifest,
+  refreshedManifest,
+  templateArguments,
+} from "./install-manifest.ts";
 import { REFERENCE, renderReference } from "./reference.ts";
 
 const root = join(import.meta.dirname, "../..");
-for (const [path, text] of [...chartFiles(root), [REFERENCE, renderReference()] as const]) {
+const files = chartFiles(root).set(REFERENCE, renderReference());
+rmSync(join(root, CHART_FILES), { recursive: true, force: true });
+for (const [path, text] of files) {
   mkdirSync(dirname(join(root, path)), { recursive: true });
   writeFileSync(join(root, path), text);
+}
+const refreshed = process.argv.includes("--helm") ? null : refreshedManifest(root);
+writeFileSync(join(root, INSTALL_PATH), refreshed ?? installManifest(root, renderChart()));
+
+function renderChart(): string {
+  const { status, stdout, stderr, error } = spawnSync("helm", templateArguments(root), {
+    encoding: "utf8",
+  });
+  if (status === 0) return stdout;
+  const reason = error === undefined ? stderr : `it takes helm on PATH (${error.message})`;
+  console.error(`cannot render the chart to ${INSTALL_PATH}: ${reason}`);
+  return process.exit(1);
 }

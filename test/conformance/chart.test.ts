@@ -226,8 +226,8 @@ describe("the chart", () => {
 });
 
 describe("manifests/install.yaml", () => {
-  it("is the output of `npm run generate:install`", async () => {
+  it("is what helm renders", async () => {
     const { stdout } = await helm(...templateArguments(ROOT));
-    assert.equal(readFileSync(join(ROOT, INSTALL_PATH), "utf8"), installManifest(stdout));
+    assert.equal(readFileSync(join(ROOT, INSTALL_PATH), "utf8"), installManifest(ROOT, stdout));
   });
 });

@@ -1,6 +1,6 @@
 /**
  * `npm run generate` writes the pages of docs/reference that list what the member's code defines. They are committed, and
- * `test/integration/node/dev/reference.test.ts` compares them with the code.
+ * `test/unit/node/dev/reference.test.ts` compares them with the code.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";

@@ -3,6 +3,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { chartFiles } from "../../../../operator/deploy/chart-files.ts";
+import { INSTALL_PATH, refreshedManifest } from "../../../../operator/deploy/install-manifest.ts";
 import { ROOT } from "../../../conventions/scan.ts";
 
 describe("the chart's files", () => {
@@ -28,4 +29,9 @@ describe("the chart's files", () => {
       .map((entry) => join(entry.parentPath, entry.name).slice(ROOT.length));
     assert.deepEqual(found.toSorted(), [...made.keys()].toSorted());
   });
+});
+
+it(`${INSTALL_PATH} is up to date`, () => {
+  const isCurrent = readFileSync(join(ROOT, INSTALL_PATH), "utf8") === refreshedManifest(ROOT);
+  assert.ok(isCurrent, "run npm run generate");
 });
