@@ -2,19 +2,6 @@
 import type { Client } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
-import type {
-  FollowBeginResponse,
-  FollowPromoteResponse,
-  FollowStatusResponse,
-  FollowSwitchRequest,
-  FollowSwitchResponse,
-} from "../../src/api/gen/follow.ts";
-import type { MemberPromoteResponse } from "../../src/api/gen/cluster.ts";
-import type {
-  LeaseLeasesResponse,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
-} from "../../src/api/gen/lease.ts";
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import type { DescribeResponse, LeaseRenewResponse } from "../../src/api/gen/peer.ts";
 import { API_ERRORS } from "../../src/api/api-errors.ts";
@@ -28,10 +15,6 @@ import { makeHandshake } from "./handshake.ts";
 import type { Route } from "./link.ts";
 
 const DEADLINE_MS = 5_000;
-/** Before a switch, the leader may have to hash the data of both clusters. */
-const SWITCH_MS_MAX = 1_200_000;
-/** The leader connects to the other cluster first. */
-const BEGIN_MS_MAX = 30_000;
 /** Renewals in one call. */
 const RENEWALS_MAX = 1_000;
 
@@ -99,56 +82,18 @@ export class PeerCalls {
     const ended = new Promise<void>((resolve) => setImmediate(resolve));
     const answer = ended.then(() => {
       if (this.#renewals?.ids === ids) this.#renewals = null;
-      return this.#ask(leader, Peer.leaseRenew, { ids });
+      return this.ask(leader, Peer.leaseRenew, { ids });
     });
     return { leader, ids, answer };
   }
 
-  leaseTimeToLive(
-    leader: MemberId,
-    request: LeaseTimeToLiveRequest,
-  ): Promise<LeaseTimeToLiveResponse> {
-    return this.#ask(leader, Peer.leaseTimeToLive, request);
-  }
-
-  leaseLeases(leader: MemberId): Promise<LeaseLeasesResponse> {
-    return this.#ask(leader, Peer.leaseLeases, {});
-  }
-
-  promote(leader: MemberId, id: bigint): Promise<MemberPromoteResponse> {
-    return this.#ask(leader, Peer.memberPromote, { id });
-  }
-
-  followStatus(leader: MemberId): Promise<FollowStatusResponse> {
-    return this.#ask(leader, Peer.followStatus, {});
-  }
-
-  async followSwitch(
-    leader: MemberId,
-    request: FollowSwitchRequest,
-  ): Promise<FollowSwitchResponse> {
-    return await askPeer(this.clientOf(leader), Peer.followSwitch, request, SWITCH_MS_MAX);
-  }
-
-  async followBegin(leader: MemberId): Promise<FollowBeginResponse> {
-    return await askPeer(this.clientOf(leader), Peer.followBegin, {}, BEGIN_MS_MAX);
-  }
-
-  async followCatchUp(leader: MemberId): Promise<void> {
-    await this.#ask(leader, Peer.followCatchUp, {});
-  }
-
-  followPromote(leader: MemberId): Promise<FollowPromoteResponse> {
-    return this.#ask(leader, Peer.followPromote, {});
-  }
-
   describe(peer: MemberId): Promise<DescribeResponse> {
-    return this.#ask(peer, Peer.describe, {});
+    return this.ask(peer, Peer.describe, {});
   }
 
   /** The peer's hash of its history at `revision`. */
-  async hashKv(peer: MemberId, revision: number, deadlineMs: number): Promise<HashKVResponse> {
-    return await askPeer(this.clientOf(peer), Peer.hashKv, { revision }, deadlineMs);
+  hashKv(peer: MemberId, revision: number, deadlineMs: number): Promise<HashKVResponse> {
+    return this.ask(peer, Peer.hashKv, { revision }, deadlineMs);
   }
 
   /** Reports to `peer` that its data differ from those of the majority. Returns whether it rebuilds itself. */
@@ -159,7 +104,7 @@ export class PeerCalls {
     condemned: readonly MemberId[],
   ): Promise<boolean> {
     const handshake = makeHandshake(self, peer);
-    const { rebuilds } = await this.#ask(peer, Peer.condemn, {
+    const { rebuilds } = await this.ask(peer, Peer.condemn, {
       handshake,
       reason,
       condemned: [...condemned],
@@ -197,12 +142,13 @@ export class PeerCalls {
     this.update([]);
   }
 
-  async #ask<Request, Response>(
+  async ask<Request, Response>(
     peer: MemberId,
     method: MethodSpec<Request, Response>,
     request: Request,
+    deadlineMs: number = DEADLINE_MS,
   ): Promise<Response> {
-    return await askPeer(this.clientOf(peer), method, request, DEADLINE_MS);
+    return await askPeer(this.clientOf(peer), method, request, deadlineMs);
   }
 }
 

@@ -9,29 +9,20 @@ import {
   decodeAuthUserAddRequest,
   decodeAuthUserChangePasswordRequest,
   decodeAuthUserGetRequest,
-  encodeAuthDisableResponse,
-  encodeAuthEnableResponse,
   encodeAuthenticateResponse,
   encodeAuthRoleAddResponse,
-  encodeAuthRoleDeleteResponse,
   encodeAuthRoleGetResponse,
-  encodeAuthRoleGrantPermissionResponse,
   encodeAuthRoleListResponse,
-  encodeAuthRoleRevokePermissionResponse,
   encodeAuthStatusResponse,
   encodeAuthUserAddRequest,
   encodeAuthUserAddResponse,
   encodeAuthUserChangePasswordRequest,
   encodeAuthUserChangePasswordResponse,
-  encodeAuthUserDeleteResponse,
   encodeAuthUserGetResponse,
-  encodeAuthUserGrantRoleResponse,
   encodeAuthUserListResponse,
-  encodeAuthUserRevokeRoleResponse,
 } from "../../src/api/gen/auth-service.ts";
 import { encodeTokenGrant } from "../../src/api/gen/command.ts";
 import type { ResponseHeader } from "../../src/api/gen/header.ts";
-import { Auth } from "../../src/api/gen/methods.ts";
 import { digestOf, newTokenPrefix } from "../../src/auth/token.ts";
 import { hasNoPassword } from "../../src/auth/users.ts";
 import { KEY_BYTES_MAX } from "../../src/bbolt/format.ts";
@@ -48,47 +39,12 @@ import {
   proposeInternal,
   type Answer,
 } from "../consensus/propose.ts";
-import type { Unary } from "./authorize.ts";
-import { headerOf } from "./headers.ts";
+import type { Unary } from "./row.ts";
+import { answerWithHeader, headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { outdated, type Principal } from "./principal.ts";
 
-type EncodeHeaderOnly = (response: { readonly header: ResponseHeader }) => Uint8Array;
-
-/** A handler that proposes the request unchanged. */
-function proposing(field: CommandField, encode: EncodeHeaderOnly): Unary {
-  const answer = answerWithHeader(encode);
-  return (context, call, message, principal) =>
-    proposeCall(context, call, field, message, answer, principal);
-}
-
-function answerWithHeader(encode: EncodeHeaderOnly): Answer {
-  return (context, call, reply) =>
-    call.reply(encode({ header: headerOf(context, reply.revision) }));
-}
-
-const authEnable: Unary = proposing(CommandField.authEnable, encodeAuthEnableResponse);
-const authDisable: Unary = proposing(CommandField.authDisable, encodeAuthDisableResponse);
-const userDelete: Unary = proposing(CommandField.authUserDelete, encodeAuthUserDeleteResponse);
-const userGrantRole: Unary = proposing(
-  CommandField.authUserGrantRole,
-  encodeAuthUserGrantRoleResponse,
-);
-const userRevokeRole: Unary = proposing(
-  CommandField.authUserRevokeRole,
-  encodeAuthUserRevokeRoleResponse,
-);
-const proposeRole: Unary = proposing(CommandField.authRoleAdd, encodeAuthRoleAddResponse);
-const roleDelete: Unary = proposing(CommandField.authRoleDelete, encodeAuthRoleDeleteResponse);
-const roleGrantPermission: Unary = proposing(
-  CommandField.authRoleGrantPermission,
-  encodeAuthRoleGrantPermissionResponse,
-);
-const roleRevokePermission: Unary = proposing(
-  CommandField.authRoleRevokePermission,
-  encodeAuthRoleRevokePermissionResponse,
-);
-
+const answerRoleAdd: Answer = answerWithHeader(encodeAuthRoleAddResponse);
 const answerUserAdd: Answer = answerWithHeader(encodeAuthUserAddResponse);
 const answerPassword: Answer = answerWithHeader(encodeAuthUserChangePasswordResponse);
 
@@ -102,22 +58,12 @@ function isTooLong(name: string): boolean {
   return Buffer.byteLength(name) > KEY_BYTES_MAX;
 }
 
-function roleAdd(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const roleAdd: Unary = (context, call, message, principal) => {
   if (isTooLong(decodeAuthRoleAddRequest(message).name)) fail(call, NAME_TOO_LONG);
-  else proposeRole(context, call, message, principal);
-}
+  else proposeCall(context, call, CommandField.authRoleAdd, message, answerRoleAdd, principal);
+};
 
-function userAdd(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const userAdd: Unary = (context, call, message, principal) => {
   const { name, password, options, hashedPassword } = decodeAuthUserAddRequest(message);
   const given = { name, options };
   const propose = (hash: string): void => {
@@ -127,15 +73,10 @@ function userAdd(
   if (isTooLong(name)) fail(call, NAME_TOO_LONG);
   else if (options?.noPassword === true) propose("");
   else hashThen(context, call, { password, hashedPassword, hashEmpty: true }, propose);
-}
+};
 
 /** With an empty password and no hash, no password works for the user from then on. */
-function userChangePassword(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const userChangePassword: Unary = (context, call, message, principal) => {
   const { name, password, hashedPassword } = decodeAuthUserChangePasswordRequest(message);
   hashThen(context, call, { password, hashedPassword, hashEmpty: false }, (hash) => {
     const request = authUserChangePasswordRequest({ name, hashedPassword: hash });
@@ -149,7 +90,7 @@ function userChangePassword(
       principal,
     );
   });
-}
+};
 
 interface GivenPassword {
   readonly password: string;
@@ -178,57 +119,37 @@ function hashThen(
   }
 }
 
-function userGet(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const userGet: Unary = (context, call, message, principal) => {
   const { name } = decodeAuthUserGetRequest(message);
   readAuth(context, call, principal, (header) => {
     const user = context.machine.auth.users.get(name);
     if (user === null) return API_ERRORS.userNotFound;
     return encodeAuthUserGetResponse({ header, roles: user.roles });
   });
-}
+};
 
-function userList(
-  context: MemberContext,
-  call: ServerCall,
-  _: Uint8Array,
-  principal: Principal | null,
-): void {
+export const userList: Unary = (context, call, _, principal) => {
   readAuth(context, call, principal, (header) =>
     encodeAuthUserListResponse({ header, users: context.machine.auth.users.names() }),
   );
-}
+};
 
-function roleGet(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const roleGet: Unary = (context, call, message, principal) => {
   const { role } = decodeAuthRoleGetRequest(message);
   readAuth(context, call, principal, (header) => {
     const perm = context.machine.auth.permissionsOf(role);
     return perm === null ? API_ERRORS.roleNotFound : encodeAuthRoleGetResponse({ header, perm });
   });
-}
+};
 
-function roleList(
-  context: MemberContext,
-  call: ServerCall,
-  _: Uint8Array,
-  principal: Principal | null,
-): void {
+export const roleList: Unary = (context, call, _, principal) => {
   readAuth(context, call, principal, (header) =>
     encodeAuthRoleListResponse({ header, roles: context.machine.auth.roles.names() }),
   );
-}
+};
 
 /** Needs no permission: clients call it to find out whether they need a password. */
-function authStatus(context: MemberContext, call: ServerCall): void {
+export function authStatus(context: MemberContext, call: ServerCall): void {
   linearize(context).then(
     () => {
       const { enabled, revision: authRevision } = context.machine.auth;
@@ -259,7 +180,7 @@ function readAuth(
 /** A password is checked again if users or roles have changed meanwhile. */
 const AUTHENTICATE_ATTEMPTS = 10;
 
-function authenticate(context: MemberContext, call: ServerCall, message: Uint8Array): void {
+export function authenticate(context: MemberContext, call: ServerCall, message: Uint8Array): void {
   const { name, password } = decodeAuthenticateRequest(message);
   login(context, name, password).then(
     ({ token, reply }) => {
@@ -327,24 +248,3 @@ async function grantToken(
   if (reply.kind !== "error" || reply.error === API_ERRORS.authOldRevision) return null;
   throw toError(reply.error);
 }
-
-/** By method path. */
-export const AUTH_HANDLERS: ReadonlyMap<string, Unary> = new Map<string, Unary>([
-  [Auth.authEnable.path, authEnable],
-  [Auth.authDisable.path, authDisable],
-  [Auth.authStatus.path, authStatus],
-  [Auth.authenticate.path, authenticate],
-  [Auth.userAdd.path, userAdd],
-  [Auth.userGet.path, userGet],
-  [Auth.userList.path, userList],
-  [Auth.userDelete.path, userDelete],
-  [Auth.userChangePassword.path, userChangePassword],
-  [Auth.userGrantRole.path, userGrantRole],
-  [Auth.userRevokeRole.path, userRevokeRole],
-  [Auth.roleAdd.path, roleAdd],
-  [Auth.roleGet.path, roleGet],
-  [Auth.roleList.path, roleList],
-  [Auth.roleDelete.path, roleDelete],
-  [Auth.roleGrantPermission.path, roleGrantPermission],
-  [Auth.roleRevokePermission.path, roleRevokePermission],
-]);

@@ -3,17 +3,16 @@ import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeMemberAddRequest,
   decodeMemberListRequest,
-  decodeMemberPromoteRequest,
   decodeMemberRemoveRequest,
   decodeMemberUpdateRequest,
   encodeMemberAddResponse,
   encodeMemberListResponse,
-  encodeMemberPromoteResponse,
   encodeMemberRemoveResponse,
   encodeMemberUpdateResponse,
 } from "../../src/api/gen/cluster.ts";
 import type { Member as ApiMember } from "../../src/api/gen/cluster.ts";
 import { MembershipChangeKind, storedMember } from "../../src/api/gen/command.ts";
+import { Peer } from "../../src/api/gen/methods.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -24,8 +23,8 @@ import { fail, failWith, linearize } from "../consensus/propose.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { changeMembers, strictReconfigError, validateUpToDate } from "./member-change.ts";
-import { outdated, type Principal } from "./principal.ts";
-import { runOnLeader } from "./run-on-leader.ts";
+import { outdated } from "./principal.ts";
+import type { LeaderCall, Unary } from "./row.ts";
 
 /** A learner can be promoted once it has this share of the leader's log. */
 const READY_SHARE = 0.9;
@@ -34,12 +33,7 @@ const NOT_READY = API_ERRORS.learnerNotReady.text;
 /** As in etcd, the headers of this service have no revision. */
 const NO_REVISION = 0;
 
-export function memberList(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const memberList: Unary = (context, call, message, principal) => {
   const { linearizable } = decodeMemberListRequest(message);
   const answer = (): void => {
     const error = outdated(context, principal);
@@ -49,7 +43,7 @@ export function memberList(
   };
   if (!linearizable) answer();
   else linearize(context).then(answer, (error: unknown) => failWith(call, error));
-}
+};
 
 export function memberAdd(context: MemberContext, call: ServerCall, message: Uint8Array): void {
   const { peerUrls: given, isLearner } = decodeMemberAddRequest(message);
@@ -109,30 +103,18 @@ export function memberUpdate(context: MemberContext, call: ServerCall, message: 
   );
 }
 
-export function memberPromote(context: MemberContext, call: ServerCall, message: Uint8Array): void {
-  const { id } = decodeMemberPromoteRequest(message);
-  runOnLeader(
-    context,
-    "write",
-    async () => {
-      await promoteAsLeader(context, id);
-      return apiMembers(context);
-    },
-    // The leader's list: this member may not have applied the promotion yet.
-    async (leader) => (await context.peers.promote(leader, id)).members,
-  ).then(
-    (members) =>
-      call.reply(encodeMemberPromoteResponse({ header: headerOf(context, NO_REVISION), members })),
-    (error: unknown) => failWith(call, error),
-  );
-}
-
-/** Runs on the leader: no other member knows how much of the log the learner has. */
-export async function promoteAsLeader(context: MemberContext, id: bigint): Promise<void> {
-  const change = { kind: MembershipChangeKind.promote, member: storedMember({ id }) };
-  await changeMembers(context, change, () => promotionError(context, id));
-  context.stats.learnerPromotions++;
-}
+/** Only the leader knows how much of the log the learner has. The list is the leader's too, since other members may lag. */
+export const memberPromote: LeaderCall<typeof Peer.memberPromote> = {
+  via: Peer.memberPromote,
+  kind: "write",
+  async run(context, { id }) {
+    const change = { kind: MembershipChangeKind.promote, member: storedMember({ id }) };
+    await changeMembers(context, change, () => promotionError(context, id));
+    context.stats.learnerPromotions++;
+    return { header: null, members: apiMembers(context) };
+  },
+  finish: (context, { members }) => ({ header: headerOf(context, NO_REVISION), members }),
+};
 
 function promotionError(context: MemberContext, id: bigint): ApiError | null {
   const member = context.machine.members.get(id);

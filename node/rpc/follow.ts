@@ -1,111 +1,66 @@
 /** The Follow service. The leader answers, since it reads the followed cluster. */
-import {
-  decodeFollowSwitchRequest,
-  encodeFollowBeginResponse,
-  encodeFollowPromoteResponse,
-  encodeFollowRoleResponse,
-  encodeFollowStatusResponse,
-  encodeFollowSwitchResponse,
-} from "../../src/api/gen/follow.ts";
-import type {
-  FollowBeginResponse,
-  FollowPromoteResponse,
-  FollowStatusResponse,
-  FollowSwitchRequest,
-  FollowSwitchResponse,
-} from "../../src/api/gen/follow.ts";
+import { encodeFollowRoleResponse } from "../../src/api/gen/follow.ts";
+import { Peer } from "../../src/api/gen/methods.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { failWith, linearize } from "../consensus/propose.ts";
 import { roleOf } from "../follow/role.ts";
 import { headerOf } from "./headers.ts";
-import { runOnLeader } from "./run-on-leader.ts";
+import type { LeaderCall } from "./row.ts";
 
 const FREEZE_MS = 10_000;
 const FREEZE_MS_MAX = 600_000;
 
-export function status(context: MemberContext, call: ServerCall): void {
-  runOnLeader(
-    context,
-    "read",
-    () => statusAsLeader(context),
-    (leader) => context.peers.followStatus(leader),
-  ).then(
-    (response) => call.reply(encodeFollowStatusResponse(response)),
-    (error: unknown) => failWith(call, error),
-  );
-}
-
 /** Begins after everything that was committed before the call, such as the end of a switch. */
-export async function statusAsLeader(context: MemberContext): Promise<FollowStatusResponse> {
-  await linearize(context);
-  const response = { ...(await context.sourceReader.status()), ...context.successor.report() };
-  const { alarms, store } = context.machine;
-  return { ...response, isFrozen: alarms.isFrozen, header: headerOf(context, store.revision) };
-}
+export const status: LeaderCall<typeof Peer.followStatus> = {
+  via: Peer.followStatus,
+  kind: "read",
+  async run(context) {
+    await linearize(context);
+    const response = { ...(await context.sourceReader.status()), ...context.successor.report() };
+    const { alarms, store } = context.machine;
+    return { ...response, isFrozen: alarms.isFrozen, header: headerOf(context, store.revision) };
+  },
+};
 
-export function switchOver(context: MemberContext, call: ServerCall, message: Uint8Array): void {
-  const request = decodeFollowSwitchRequest(message);
-  runOnLeader(
-    context,
-    "write",
-    () => switchAsLeader(context, request),
-    (leader) => context.peers.followSwitch(leader, request),
-  ).then(
-    (response) => call.reply(encodeFollowSwitchResponse(response)),
-    (error: unknown) => failWith(call, error),
-  );
-}
+export const switchOver: LeaderCall<typeof Peer.followSwitch> = {
+  via: Peer.followSwitch,
+  kind: "write",
+  // Before a switch, the leader may have to hash the data of both clusters.
+  deadlineMs: 1_200_000,
+  async run(context, { maxFreezeMs }) {
+    if (maxFreezeMs < 0 || maxFreezeMs > FREEZE_MS_MAX) {
+      throw new QuorateError(
+        "invalidArgument",
+        `quorate: the source may be frozen for up to ${FREEZE_MS_MAX} ms, not for ${maxFreezeMs}`,
+      );
+    }
+    const response = await context.sourceReader.switch(maxFreezeMs === 0 ? FREEZE_MS : maxFreezeMs);
+    return { ...response, header: headerOf(context, context.machine.store.revision) };
+  },
+};
 
-export async function switchAsLeader(
-  context: MemberContext,
-  { maxFreezeMs }: FollowSwitchRequest,
-): Promise<FollowSwitchResponse> {
-  if (maxFreezeMs < 0 || maxFreezeMs > FREEZE_MS_MAX) {
-    throw new QuorateError(
-      "invalidArgument",
-      `quorate: the source may be frozen for up to ${FREEZE_MS_MAX} ms, not for ${maxFreezeMs}`,
-    );
-  }
-  const response = await context.sourceReader.switch(maxFreezeMs === 0 ? FREEZE_MS : maxFreezeMs);
-  return { ...response, header: headerOf(context, context.machine.store.revision) };
-}
+export const promote: LeaderCall<typeof Peer.followPromote> = {
+  via: Peer.followPromote,
+  kind: "write",
+  async run(context) {
+    const response = await context.sourceReader.promote();
+    return { ...response, header: headerOf(context, context.machine.store.revision) };
+  },
+};
 
-export function promote(context: MemberContext, call: ServerCall): void {
-  runOnLeader(
-    context,
-    "write",
-    () => promoteAsLeader(context),
-    (leader) => context.peers.followPromote(leader),
-  ).then(
-    (response) => call.reply(encodeFollowPromoteResponse(response)),
-    (error: unknown) => failWith(call, error),
-  );
-}
-
-export async function promoteAsLeader(context: MemberContext): Promise<FollowPromoteResponse> {
-  const response = await context.sourceReader.promote();
-  return { ...response, header: headerOf(context, context.machine.store.revision) };
-}
-
-export function begin(context: MemberContext, call: ServerCall): void {
-  runOnLeader(
-    context,
-    "write",
-    () => beginAsLeader(context),
-    (leader) => context.peers.followBegin(leader),
-  ).then(
-    (response) => call.reply(encodeFollowBeginResponse(response)),
-    (error: unknown) => failWith(call, error),
-  );
-}
-
-export async function beginAsLeader(context: MemberContext): Promise<FollowBeginResponse> {
-  await context.sourceReader.begin();
-  const { following, store } = context.machine;
-  return { header: headerOf(context, store.revision), follow: following.record };
-}
+export const begin: LeaderCall<typeof Peer.followBegin> = {
+  via: Peer.followBegin,
+  kind: "write",
+  // The leader connects to the other cluster first.
+  deadlineMs: 30_000,
+  async run(context) {
+    await context.sourceReader.begin();
+    const { following, store } = context.machine;
+    return { header: headerOf(context, store.revision), follow: following.record };
+  },
+};
 
 export function role(context: MemberContext, call: ServerCall): void {
   linearize(context).then(

@@ -6,17 +6,28 @@
  */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
+import { Peer } from "../../src/api/gen/methods.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { FreshnessControl, MemberContext } from "../consensus/member-context.ts";
 import { fail, failWith, linearize } from "../consensus/propose.ts";
 import { SharedAnswers } from "../follow/shared-answers.ts";
-import { runOnLeader } from "./run-on-leader.ts";
+import type { LeaderCall } from "./row.ts";
+import { askLeader } from "./run-on-leader.ts";
 
 /** A switch that is given up sooner leaves the watches open, and slow watchers have this long to get the last changes. */
 const WATCH_GRACE_MS = 3_000;
 /** Errors of `confirm` that say that no further change will arrive. */
 const FINAL_ERRORS: readonly ApiError[] = [FOLLOW_ERRORS.sourceFrozen, FOLLOW_ERRORS.diverged];
+
+export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
+  via: Peer.followCatchUp,
+  kind: "write", // an error tells at once that the other cluster does not answer
+  async run(context) {
+    await context.sourceReader.catchUp();
+    return {};
+  },
+};
 
 export class Freshness implements FreshnessControl {
   readonly #context: MemberContext;
@@ -31,14 +42,9 @@ export class Freshness implements FreshnessControl {
 
   constructor(context: MemberContext) {
     this.#context = context;
-    this.#answers = new SharedAnswers(() =>
-      runOnLeader(
-        context,
-        "write", // an error tells at once that the other cluster does not answer
-        () => context.sourceReader.catchUp(),
-        (leader) => context.peers.followCatchUp(leader),
-      ),
-    );
+    this.#answers = new SharedAnswers(async () => {
+      await askLeader(context, catchUp, {});
+    });
   }
 
   get ageMs(): number | null {

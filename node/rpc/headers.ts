@@ -1,5 +1,6 @@
 import type { ResponseHeader } from "../../src/api/gen/header.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
+import type { Answer } from "../consensus/propose.ts";
 
 /** The header of a response, for codecs that take it as a message. */
 export function headerOf(context: MemberContext, revision: number): ResponseHeader {
@@ -9,4 +10,12 @@ export function headerOf(context: MemberContext, revision: number): ResponseHead
     revision,
     raftTerm: context.header(revision).raftTerm,
   };
+}
+
+/** For a response that has nothing but the header. */
+export function answerWithHeader(
+  encode: (response: { readonly header: ResponseHeader }) => Uint8Array,
+): Answer {
+  return (context, call, reply) =>
+    call.reply(encode({ header: headerOf(context, reply.revision) }));
 }

@@ -24,17 +24,13 @@ import { whenFresh, whenNewEnough } from "./freshness.ts";
 import type { Principal } from "./principal.ts";
 import { readOnlyTxn } from "./read-txn.ts";
 import { replyOp } from "./txn-response.ts";
-import { headerOf } from "./headers.ts";
+import type { Unary } from "./row.ts";
+import { answerWithHeader } from "./headers.ts";
 
 /** What a put is estimated to add to the database besides key and value, as in etcd. */
 const PUT_OVERHEAD_BYTES = 256;
 
-export function range(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const range: Unary = (context, call, message, principal) => {
   const request = decodeRangeRequest(message);
   const error = checkRange(request) ?? corruptError(context);
   if (error !== null) {
@@ -49,40 +45,25 @@ export function range(
     whenFresh(context, call, (isFresh) =>
       context.loop.linearize(new RangeCall(context, call, query, principal, isFresh)),
     );
-}
+};
 
-export function put(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const put: Unary = (context, call, message, principal) => {
   const request = decodePutRequest(message);
   const error =
     checkPut(request) ??
     context.spaceError(PUT_OVERHEAD_BYTES + request.key.length + request.value.length);
   if (error !== null) fail(call, error);
   else proposeWrite(context, call, { kind: "put", value: request }, message, principal);
-}
+};
 
-export function deleteRange(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const deleteRange: Unary = (context, call, message, principal) => {
   const request = decodeDeleteRangeRequest(message);
   const error = checkDeleteRange(request);
   if (error !== null) fail(call, error);
   else proposeWrite(context, call, { kind: "deleteRange", value: request }, message, principal);
-}
+};
 
-export function txn(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const txn: Unary = (context, call, message, principal) => {
   const request = decodeTxnRequest(message);
   const invalid = checkTxn(request, context.config.maxTxnOps) ?? corruptError(context);
   if (invalid !== null) {
@@ -97,14 +78,9 @@ export function txn(
   const error = bytes > 0 ? context.spaceError(bytes) : null;
   if (error !== null) fail(call, error);
   else proposeWrite(context, call, { kind: "txn", value: request }, message, principal);
-}
+};
 
-export function compact(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const compact: Unary = (context, call, message, principal) => {
   const { physical } = decodeCompactionRequest(message);
   proposeCall(
     context,
@@ -114,7 +90,7 @@ export function compact(
     physical ? answerPhysicalCompaction : answerCompaction,
     principal,
   );
-}
+};
 
 function proposeWrite(
   context: MemberContext,
@@ -163,9 +139,7 @@ function answerOp(context: MemberContext, call: ServerCall, reply: Reply): void 
   replyOp(context, call, reply.op, reply.revision, () => reply.pin?.release());
 }
 
-function answerCompaction(context: MemberContext, call: ServerCall, reply: Reply): void {
-  call.reply(encodeCompactionResponse({ header: headerOf(context, reply.revision) }));
-}
+const answerCompaction = answerWithHeader(encodeCompactionResponse);
 
 function answerPhysicalCompaction(context: MemberContext, call: ServerCall, reply: Reply): void {
   if (reply.kind !== "compaction") return;

@@ -6,19 +6,17 @@ import {
   decodeLeaseGrantRequest,
   decodeLeaseKeepAliveRequest,
   decodeLeaseRevokeRequest,
-  decodeLeaseTimeToLiveRequest,
   encodeLeaseGrantRequest,
   encodeLeaseGrantResponse,
   encodeLeaseKeepAliveResponse,
-  encodeLeaseLeasesResponse,
   encodeLeaseRevokeResponse,
-  encodeLeaseTimeToLiveResponse,
 } from "../../src/api/gen/lease.ts";
 import type {
   LeaseLeasesResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "../../src/api/gen/lease.ts";
+import { Peer } from "../../src/api/gen/methods.ts";
 import { checkLeaseGrant } from "../../src/api/validate.ts";
 import { fromKey } from "../../src/base/bytes.ts";
 import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
@@ -26,20 +24,16 @@ import { grantedTtl, LEASE_TTL_MAX, NO_LEASE } from "../../src/lease/lessor.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { fail, failWith, linearize, proposeCall, toQuorateError } from "../consensus/propose.ts";
-import { headerOf } from "./headers.ts";
+import { answerWithHeader, headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, lostIdentity, outdated, renewed, type Principal } from "./principal.ts";
+import type { LeaderCall, Unary } from "./row.ts";
 import { runOnLeader } from "./run-on-leader.ts";
 
 /** What a lease is estimated to add to the database, as in etcd. */
 const LEASE_BYTES = 64;
 
-export function grant(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const grant: Unary = (context, call, message, principal) => {
   const request = decodeLeaseGrantRequest(message);
   const error = checkLeaseGrant(request, LEASE_TTL_MAX) ?? context.spaceError(LEASE_BYTES);
   if (error !== null) {
@@ -56,7 +50,7 @@ export function grant(
     answerGrant,
     principal,
   );
-}
+};
 
 function freshLease(context: MemberContext): bigint {
   for (;;) {
@@ -72,19 +66,12 @@ function answerGrant(context: MemberContext, call: ServerCall, reply: Reply): vo
   call.reply(encodeLeaseGrantResponse({ header, id, ttl, error: "" }));
 }
 
-export function revoke(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const revoke: Unary = (context, call, message, principal) => {
   decodeLeaseRevokeRequest(message);
   proposeCall(context, call, CommandField.leaseRevoke, message, answerRevoke, principal);
-}
+};
 
-function answerRevoke(context: MemberContext, call: ServerCall, reply: Reply): void {
-  call.reply(encodeLeaseRevokeResponse({ header: headerOf(context, reply.revision) }));
-}
+const answerRevoke = answerWithHeader(encodeLeaseRevokeResponse);
 
 export function openKeepAlive(context: MemberContext, call: ServerCall): StreamReceiver {
   return new KeepAliveCall(context, call);
@@ -203,38 +190,47 @@ async function renewedTtl(
   );
 }
 
-export function timeToLive(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
-  const request = decodeLeaseTimeToLiveRequest(message);
-  runOnLeader(
-    context,
-    "read",
-    () => timeToLiveAsLeader(context, request),
-    (leader) => context.peers.leaseTimeToLive(leader, request),
-  )
-    .then(async (response) => {
-      // The permission must be checked against users and leases that are as new as the leader's answer.
-      if (context.machine.auth.enabled && !context.isLeader()) await linearize(context);
-      const error = outdated(context, principal) ?? keysError(context, principal, response);
-      if (error !== null) fail(call, error);
-      else {
-        const header = headerOf(context, revisionOf(context, response));
-        call.reply(encodeLeaseTimeToLiveResponse({ ...response, header }));
-      }
-    })
-    .catch((error: unknown) => failWith(call, error));
-}
+export const timeToLive: LeaderCall<typeof Peer.leaseTimeToLive> = {
+  via: Peer.leaseTimeToLive,
+  kind: "read",
+  run: timeToLiveAsLeader,
+  finish: finishUnless(keysError),
+};
 
-/** The higher of this member's revision and that of the leader's answer. */
-function revisionOf(
-  context: MemberContext,
-  { header }: Pick<LeaseLeasesResponse, "header">,
-): number {
-  return Math.max(context.machine.store.revision, header?.revision ?? 0);
+export const leases: LeaderCall<typeof Peer.leaseLeases> = {
+  via: Peer.leaseLeases,
+  kind: "read",
+  async run(context) {
+    await linearize(context);
+    const { lessor, store } = context.machine;
+    return {
+      header: headerOf(context, store.revision),
+      leases: lessor.list().map((id) => ({ id })),
+    };
+  },
+  finish: finishUnless(leasesError),
+};
+
+/** Rejects with the error of `check`. The header gets the higher of this member's revision and the leader's. */
+function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
+  check: (
+    context: MemberContext,
+    principal: Principal | null,
+    response: Response,
+  ) => ApiError | null,
+) {
+  return async (
+    context: MemberContext,
+    response: Response,
+    principal: Principal | null,
+  ): Promise<Response> => {
+    // The permission must be checked against users and leases that are as new as the leader's answer.
+    if (context.machine.auth.enabled && !context.isLeader()) await linearize(context);
+    const error = outdated(context, principal) ?? check(context, principal, response);
+    if (error !== null) throw toQuorateError(error);
+    const revision = Math.max(context.machine.store.revision, response.header?.revision ?? 0);
+    return { ...response, header: headerOf(context, revision) };
+  };
 }
 
 /** An error if the user may not read one of the lease's keys. */
@@ -254,7 +250,7 @@ function keysError(
   return null;
 }
 
-export async function timeToLiveAsLeader(
+async function timeToLiveAsLeader(
   context: MemberContext,
   request: LeaseTimeToLiveRequest,
 ): Promise<LeaseTimeToLiveResponse> {
@@ -270,32 +266,6 @@ export async function timeToLiveAsLeader(
   return { header, id: request.id, ttl: time.ttl, grantedTtl: time.grantedTtl, keys };
 }
 
-export function leases(
-  context: MemberContext,
-  call: ServerCall,
-  _: Uint8Array,
-  principal: Principal | null,
-): void {
-  runOnLeader(
-    context,
-    "read",
-    () => leasesAsLeader(context),
-    (leader) => context.peers.leaseLeases(leader),
-  )
-    .then(async (response) => {
-      const { enabled } = context.machine.auth;
-      if (enabled && !context.isLeader()) await linearize(context);
-      const error = outdated(context, principal) ?? leasesError(context, principal, response);
-      if (error !== null) {
-        fail(call, error);
-        return;
-      }
-      const header = headerOf(context, revisionOf(context, response));
-      call.reply(encodeLeaseLeasesResponse({ leases: response.leases, header }));
-    })
-    .catch((error: unknown) => failWith(call, error));
-}
-
 /** As in etcd, the list needs the permission to read all keys of all leases in it. */
 function leasesError(
   { machine }: MemberContext,
@@ -308,11 +278,4 @@ function leasesError(
     if (error !== null) return error;
   }
   return null;
-}
-
-export async function leasesAsLeader(context: MemberContext): Promise<LeaseLeasesResponse> {
-  await linearize(context);
-  const { lessor, store } = context.machine;
-  const header = headerOf(context, store.revision);
-  return { header, leases: lessor.list().map((id) => ({ id })) };
 }

@@ -25,7 +25,8 @@ import { ETCD_VERSION } from "../runtime/version.ts";
 import { fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { outdated, type Principal } from "./principal.ts";
+import { outdated } from "./principal.ts";
+import type { Unary } from "./row.ts";
 
 /** etcd's `dbSizeQuota` if there is no quota. */
 const NO_QUOTA = -1;
@@ -64,12 +65,7 @@ export function status(context: MemberContext, call: ServerCall): void {
   );
 }
 
-export function alarm(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const alarm: Unary = (context, call, message, principal) => {
   const { action, alarm: type, memberId } = decodeAlarmRequest(message);
   // The store has one byte for the type. Another type would overwrite an alarm there, but not in memory.
   if (action === AlarmAction.activate && (type & 0xff) !== type) {
@@ -87,7 +83,7 @@ export function alarm(
     return;
   }
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, principal);
-}
+};
 
 function answerAlarm(context: MemberContext, call: ServerCall, reply: Reply): void {
   if (reply.kind !== "alarm") return;
@@ -96,12 +92,7 @@ function answerAlarm(context: MemberContext, call: ServerCall, reply: Reply): vo
   );
 }
 
-export function hashKv(
-  context: MemberContext,
-  call: ServerCall,
-  message: Uint8Array,
-  principal: Principal | null,
-): void {
+export const hashKv: Unary = (context, call, message, principal) => {
   const hash = (request: Uint8Array): void =>
     hashKvChecked(context, call, request, () => outdated(context, principal));
   if (decodeHashKVRequest(message).revision <= context.machine.store.revision) {
@@ -114,7 +105,7 @@ export function hashKv(
     .catch(() => {})
     .then(() => hash(kept))
     .catch((error: unknown) => failWith(call, error));
-}
+};
 
 /** Answers with the hash, unless `check` returns an error once the hash is ready. */
 export function hashKvChecked(

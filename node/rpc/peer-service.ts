@@ -1,35 +1,16 @@
 /** The service for other members, on the peer port. */
-import {
-  encodeLeaseLeasesResponse,
-  encodeLeaseTimeToLiveResponse,
-  decodeLeaseTimeToLiveRequest,
-} from "../../src/api/gen/lease.ts";
-import type { LeaseLeasesResponse, LeaseTimeToLiveResponse } from "../../src/api/gen/lease.ts";
-import {
-  decodeMemberPromoteRequest,
-  encodeMemberPromoteResponse,
-} from "../../src/api/gen/cluster.ts";
-import type { MemberPromoteResponse } from "../../src/api/gen/cluster.ts";
-import {
-  decodeFollowSwitchRequest,
-  encodeFollowBeginResponse,
-  encodeFollowPromoteResponse,
-  encodeFollowStatusResponse,
-  encodeFollowSwitchResponse,
-} from "../../src/api/gen/follow.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
-import {
-  decodeCondemnRequest,
-  decodeLeaseRenewRequest,
-  decodePeerMessages,
-  encodeCondemnResponse,
-  encodeDescribeResponse,
-  encodeFollowCatchUpResponse,
-  encodeLeaseRenewResponse,
-  encodePeerMessages,
+import { decodePeerMessages, encodePeerMessages } from "../../src/api/gen/peer.ts";
+import type {
+  CondemnRequest,
+  CondemnResponse,
+  DescribeResponse,
+  Handshake,
+  LeaseRenewRequest,
+  LeaseRenewResponse,
 } from "../../src/api/gen/peer.ts";
-import type { CondemnResponse, Handshake, LeaseRenewResponse } from "../../src/api/gen/peer.ts";
-import { API_ERRORS } from "../../src/api/api-errors.ts";
+import type { MethodSpec } from "../../src/api/method.ts";
+import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import { DecodeError } from "../../src/api/reader.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -44,16 +25,13 @@ import type { MemberId } from "../../src/raft/types.ts";
 import type { Admission } from "../integrity/admission.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
-import { fail, failWith } from "../consensus/propose.ts";
-import { apiMembers, promoteAsLeader } from "./cluster.ts";
+import { failWith } from "../consensus/propose.ts";
+import { apiMembers, memberPromote } from "./cluster.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import {
-  beginAsLeader,
-  promoteAsLeader as endFollowing,
-  statusAsLeader,
-  switchAsLeader,
-} from "./follow.ts";
-import { leasesAsLeader, timeToLiveAsLeader } from "./lease.ts";
+import * as follow from "./follow.ts";
+import { catchUp } from "./freshness.ts";
+import * as lease from "./lease.ts";
+import type { LeaderRpc } from "./row.ts";
 import { cancelHash, hashKvChecked } from "./maintenance.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
@@ -77,81 +55,66 @@ export function buildPeerRouter(
   received: ReceivedBytes,
 ): Router {
   const load: RebuildLoad = { streams: 0 };
-  return new Map<string, Method>([
-    [
-      Peer.stream.path,
-      { kind: "bidiStream", open: (call) => new PeerStream(context, call, received) },
-    ],
-    [Peer.snapshot.path, { kind: "bidiStream", open: (call) => snapshots.open(call) }],
-    [
-      Peer.rebuild.path,
-      { kind: "bidiStream", open: (call) => new RebuildStream(context, call, load) },
-    ],
-    [Peer.leaseRenew.path, unary(encodeLeaseRenewResponse, (message) => renew(context, message))],
-    [
-      Peer.leaseTimeToLive.path,
-      unary(encodeLeaseTimeToLiveResponse, (message) => timeToLive(context, message)),
-    ],
-    [Peer.leaseLeases.path, unary(encodeLeaseLeasesResponse, () => leases(context))],
-    [
-      Peer.hashKv.path,
-      {
-        kind: "unary",
-        handle: (call, message) => hashKvChecked(context, call, message, () => null),
-        onCancel: cancelHash,
-      },
-    ],
-    [
-      Peer.condemn.path,
-      unary(encodeCondemnResponse, async (message) => markDivergent(context, integrity, message)),
-    ],
-    [
-      Peer.memberPromote.path,
-      unary(encodeMemberPromoteResponse, (message) => promote(context, message)),
-    ],
-    ...followMethods(context),
-    [
-      Peer.describe.path,
-      { kind: "unary", handle: (call) => describe(context, call), onCancel: null },
-    ],
-  ]);
+  const leader = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
+    unary<Request, Response>((request) => {
+      if (!context.isLeader()) throw toError(API_ERRORS.notLeader);
+      return run(context, request);
+    });
+  const rows: { [Name in keyof typeof Peer]: PeerRow<(typeof Peer)[Name]> } = {
+    stream: stream((call) => new PeerStream(context, call, received)),
+    snapshot: stream((call) => snapshots.open(call)),
+    rebuild: stream((call) => new RebuildStream(context, call, load)),
+    leaseRenew: unary((request) => renew(context, request)),
+    leaseTimeToLive: leader(lease.timeToLive),
+    leaseLeases: leader(lease.leases),
+    memberPromote: leader(memberPromote),
+    moveLeader: () => null, // clients have to call the leader itself
+    followStatus: leader(follow.status),
+    followSwitch: leader(follow.switchOver),
+    followPromote: leader(follow.promote),
+    followBegin: leader(follow.begin),
+    followCatchUp: leader(catchUp),
+    hashKv: () => ({
+      kind: "unary",
+      handle: (call, message) => hashKvChecked(context, call, message, () => null),
+      onCancel: cancelHash,
+    }),
+    describe: unary(() => describe(context)),
+    condemn: unary((request) => markDivergent(context, integrity, request)),
+  };
+  const router = new Map<string, Method>();
+  for (const [name, spec] of Object.entries(Peer)) {
+    const method = rows[name as keyof typeof Peer](spec as never);
+    if (method !== null) router.set(spec.path, method);
+  }
+  return router;
 }
 
-function followMethods(context: MemberContext): (readonly [string, Method])[] {
-  const asLeader = async <T>(run: () => Promise<T>): Promise<T> => {
-    assertLeader(context);
-    return await run();
+/** Returns null for a method that is not served. */
+type PeerRow<Spec> = (spec: Spec) => Method | null;
+
+function stream(open: (call: ServerCall) => StreamReceiver): PeerRow<{ kind: "bidiStream" }> {
+  return ({ kind }) => ({ kind, open });
+}
+
+/** The response is encoded only when it is sent, since all encoders share one output buffer. */
+function unary<Request, Response>(
+  handle: (request: Request) => Response | Promise<Response>,
+): PeerRow<MethodSpec<Request, Response, "unary">> {
+  return ({ kind, decodeRequest, encodeResponse }) => {
+    const answer = async (message: Uint8Array): Promise<Response> =>
+      await handle(decodeRequest(copyBytes(message)));
+    return {
+      kind,
+      handle: (call, message) => {
+        answer(message).then(
+          (response) => call.reply(encodeResponse(response)),
+          (error: unknown) => failWith(call, error),
+        );
+      },
+      onCancel: null,
+    };
   };
-  return [
-    [
-      Peer.followStatus.path,
-      unary(encodeFollowStatusResponse, () => asLeader(() => statusAsLeader(context))),
-    ],
-    [
-      Peer.followSwitch.path,
-      unary(encodeFollowSwitchResponse, (message) => {
-        const request = decodeFollowSwitchRequest(message);
-        return asLeader(() => switchAsLeader(context, request));
-      }),
-    ],
-    [
-      Peer.followPromote.path,
-      unary(encodeFollowPromoteResponse, () => asLeader(() => endFollowing(context))),
-    ],
-    [
-      Peer.followCatchUp.path,
-      unary(encodeFollowCatchUpResponse, () =>
-        asLeader(async () => {
-          await context.sourceReader.catchUp();
-          return {};
-        }),
-      ),
-    ],
-    [
-      Peer.followBegin.path,
-      unary(encodeFollowBeginResponse, () => asLeader(() => beginAsLeader(context))),
-    ],
-  ];
 }
 
 /** Receives a peer's Raft messages, after a handshake. */
@@ -228,34 +191,10 @@ class PeerStream implements StreamReceiver {
   }
 }
 
-/**
- * A unary method that answers when `handle` resolves. The response is encoded only then, since all encoders share one output
- * buffer.
- */
-function unary<Response>(
-  encode: (response: Response) => Uint8Array,
-  handle: (message: Uint8Array) => Promise<Response>,
-): Method {
-  return {
-    kind: "unary",
-    handle: (call, message) => {
-      handle(message).then(
-        (response) => call.reply(encode(response)),
-        (error: unknown) => failWith(call, error),
-      );
-    },
-    onCancel: null,
-  };
-}
-
-function assertLeader(context: MemberContext): void {
-  if (!context.isLeader()) {
-    throw new QuorateError(API_ERRORS.notLeader.code, API_ERRORS.notLeader.text);
-  }
-}
-
-async function renew(context: MemberContext, message: Uint8Array): Promise<LeaseRenewResponse> {
-  const { ids } = decodeLeaseRenewRequest(message);
+async function renew(
+  context: MemberContext,
+  { ids }: LeaseRenewRequest,
+): Promise<LeaseRenewResponse> {
   const renewals = await Promise.all(ids.map(async (id) => context.leases.renew(id)));
   const ttls = renewals.map((renewal) => {
     if (renewal.kind === "renewed") return renewal.ttl;
@@ -264,37 +203,12 @@ async function renew(context: MemberContext, message: Uint8Array): Promise<Lease
   return { ttls };
 }
 
-async function timeToLive(
-  context: MemberContext,
-  message: Uint8Array,
-): Promise<LeaseTimeToLiveResponse> {
-  const request = decodeLeaseTimeToLiveRequest(message);
-  assertLeader(context);
-  return await timeToLiveAsLeader(context, request);
-}
-
-async function leases(context: MemberContext): Promise<LeaseLeasesResponse> {
-  assertLeader(context);
-  return await leasesAsLeader(context);
-}
-
-async function promote(
-  context: MemberContext,
-  message: Uint8Array,
-): Promise<MemberPromoteResponse> {
-  const { id } = decodeMemberPromoteRequest(message);
-  assertLeader(context);
-  await promoteAsLeader(context, id);
-  return { header: null, members: apiMembers(context) };
-}
-
 /** Handles another member's report of members with divergent data. */
 function markDivergent(
   context: MemberContext,
   integrity: Integrity,
-  message: Uint8Array,
+  { handshake, reason, condemned }: CondemnRequest,
 ): CondemnResponse {
-  const { handshake, reason, condemned } = decodeCondemnRequest(message);
   const error =
     handshake === null ? "the request has no handshake" : refusePeer(context, handshake);
   if (error !== "") throw new QuorateError("failedPrecondition", error);
@@ -302,24 +216,20 @@ function markDivergent(
   return { rebuilds };
 }
 
-function describe(context: MemberContext, call: ServerCall): void {
+function describe(context: MemberContext): DescribeResponse {
   const { identity, machine } = context;
-  if (machine.members.list().length === 0) {
-    fail(call, API_ERRORS.unhealthy); // this member is still joining the cluster
-    return;
-  }
-  call.reply(
-    encodeDescribeResponse({
-      clusterId: identity.clusterId,
-      memberId: identity.memberId,
-      incarnation: identity.incarnation,
-      members: apiMembers(context),
-      version: QUORATE_VERSION,
-      clusterVersion: clusterVersionOf(machine),
-      protocolMin: PROTOCOL_MIN,
-      protocolMax: PROTOCOL_MAX,
-      leader: context.leader(),
-      raftAppliedIndex: machine.appliedIndex,
-    }),
-  );
+  // With an empty list, this member is still joining the cluster.
+  if (machine.members.list().length === 0) throw toError(API_ERRORS.unhealthy);
+  return {
+    clusterId: identity.clusterId,
+    memberId: identity.memberId,
+    incarnation: identity.incarnation,
+    members: apiMembers(context),
+    version: QUORATE_VERSION,
+    clusterVersion: clusterVersionOf(machine),
+    protocolMin: PROTOCOL_MIN,
+    protocolMax: PROTOCOL_MAX,
+    leader: context.leader(),
+    raftAppliedIndex: machine.appliedIndex,
+  };
 }

@@ -7,7 +7,7 @@ import { encodeRangeStreamHead } from "../../src/api/fast-encoders.ts";
 import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
 import { checkRangeStream } from "../../src/api/validate.ts";
 import { copyBytes, type Key } from "../../src/base/bytes.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import { Status, type ServerCall } from "../../src/grpc/service.ts";
 import type { RangePage, RangeQuery, RevisionError } from "../../src/mvcc/range.ts";
 import type { RowFields } from "../../src/mvcc/row-fields.ts";
 import {
@@ -18,11 +18,11 @@ import {
   takeoverError,
   toQuorateError,
 } from "../consensus/propose.ts";
-import { guardUnary, needsGuard } from "./authorize.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import type { Principal } from "./principal.ts";
 import { failOutdated, failRevision, recordDuration, toQuery } from "./range.ts";
 import { type Batch, ReadAhead } from "./read-ahead.ts";
+import type { RequestStream } from "./row.ts";
 
 /** Rows of the first message, as in etcd. */
 const FIRST_ROWS = 10;
@@ -41,11 +41,10 @@ const WAITING_BYTES_MAX = 256 * 1024;
 /** What was read ahead is given up if the client has received nothing for this long. */
 const PAUSE_MS = 1_000;
 
-export class RangeStream implements StreamReceiver {
+export class RangeStream implements RequestStream {
   readonly #context: MemberContext;
   readonly #call: ServerCall;
   readonly #abort = new AbortController();
-  #begun = false;
   #reader: ReadAhead | null = null;
   /** This stream's share of `ResponseBudget.streamedBytes`. */
   #counted = 0;
@@ -55,38 +54,17 @@ export class RangeStream implements StreamReceiver {
     this.#call = call;
   }
 
-  onMessage(message: Uint8Array): void {
-    if (this.#begun) return;
-    this.#begun = true;
-    const run = (
-      _context: MemberContext,
-      _call: ServerCall,
-      request: Uint8Array,
-      principal: Principal | null,
-    ): void => this.#begin(request, principal);
-    if (needsGuard(this.#context, this.#call)) guardUnary(this.#context, this.#call, message, run);
-    else this.#begin(message, null);
-  }
-
-  onHalfClose(): void {
-    if (!this.#begun) this.#call.end(Status.internal, "the request is missing");
+  onRequest(message: Uint8Array, principal: Principal | null): void {
+    const request = decodeRangeRequest(message);
+    const error = checkRangeStream(request) ?? corruptError(this.#context);
+    if (error !== null) fail(this.#call, error);
+    else void this.#run(toQuery(request), request.serializable, principal);
   }
 
   onClose(): void {
     this.#abort.abort();
     this.#reader?.release();
     this.#count(0);
-  }
-
-  #begin(message: Uint8Array, principal: Principal | null): void {
-    try {
-      const request = decodeRangeRequest(message);
-      const error = checkRangeStream(request) ?? corruptError(this.#context);
-      if (error !== null) fail(this.#call, error);
-      else void this.#run(toQuery(request), request.serializable, principal);
-    } catch (error) {
-      failWith(this.#call, error);
-    }
   }
 
   /** Never rejects. */

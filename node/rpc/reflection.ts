@@ -22,13 +22,11 @@ import { Descriptors } from "./descriptors.ts";
 
 const V1 = ServerReflection.serverReflectionInfo;
 /** For older tools. The messages are encoded like those of v1. */
-const ALPHA: AnyMethod = {
+export const ALPHA: AnyMethod = {
   ...V1,
   service: "grpc.reflection.v1alpha.ServerReflection",
   path: "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 };
-
-export const REFLECTION_PATHS: readonly string[] = [V1.path, ALPHA.path];
 
 type Answer = ServerReflectionResponse["messageResponse"];
 

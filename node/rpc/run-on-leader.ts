@@ -1,9 +1,12 @@
 /** Runs on the leader what only the leader can do, from any member. Retries through elections, until the request timeout. */
-import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
+import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { requestTimeoutMs } from "../config/config.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
+import { failWith } from "../consensus/propose.ts";
+import type { LeaderRpc, Unary } from "./row.ts";
 
 const RETRY_MS = 50;
 
@@ -14,6 +17,29 @@ const NOT_EXECUTED: ReadonlySet<string> = new Set([
   API_ERRORS.notLeader.text,
   API_ERRORS.noLeader.text,
 ]);
+
+export function askLeader<Request, Response>(
+  context: MemberContext,
+  { via, kind, deadlineMs, run }: LeaderRpc<Request, Response>,
+  request: Request,
+): Promise<Response> {
+  return runOnLeader(
+    context,
+    kind,
+    () => run(context, request),
+    (leader) => context.peers.ask(leader, via, request, deadlineMs),
+  );
+}
+
+/** The handler of a client's call that the leader answers. */
+export function forwarding<Request, Response>(rpc: LeaderRpc<Request, Response>): Unary {
+  return (context, call, message, principal) => {
+    askLeader(context, rpc, rpc.via.decodeRequest(copyBytes(message)))
+      .then((response) => rpc.finish?.(context, response, principal) ?? response)
+      .then((response) => call.reply(rpc.via.encodeResponse(response)))
+      .catch((error: unknown) => failWith(call, error));
+  };
+}
 
 /**
  * Calls `local` if this member leads, otherwise `remote` with the leader's id. Retries while there is no leader. A read is also
@@ -33,8 +59,7 @@ export async function runOnLeader<Result>(
       const { code, message } = QuorateError.from(thrown);
       const canRetry = NOT_EXECUTED.has(message) || (kind === "read" && code === "unavailable");
       if (!canRetry || context.loop.reads.isStopped) throw thrown;
-      if (context.clock.now() >= deadline)
-        throw new QuorateError(API_ERRORS.timeout.code, API_ERRORS.timeout.text, thrown);
+      if (context.clock.now() >= deadline) throw toError(API_ERRORS.timeout, thrown);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }

@@ -1,13 +1,15 @@
 /** Descriptions of RPCs and messages, for code that handles any of them. */
 
+type MethodKind = "unary" | "serverStream" | "bidiStream";
+
 /** An RPC, with the encoders and decoders for servers and clients. */
-export interface MethodSpec<Request, Response> {
+export interface MethodSpec<Request, Response, Kind extends MethodKind = MethodKind> {
   /** `/package.Service/Method`. */
   readonly path: string;
   /** `package.Service`. */
   readonly service: string;
   readonly name: string;
-  readonly kind: "unary" | "serverStream" | "bidiStream";
+  readonly kind: Kind;
   /** Paths of the JSON gateway; empty if it does not serve the method. */
   readonly rest: readonly string[];
   /** Names of the messages in `gen/registry.ts`. */

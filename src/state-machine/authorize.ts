@@ -42,6 +42,56 @@ export type KeyRequest =
   /** Listing the keys of a lease needs read permission on them. */
   | { readonly kind: "leaseRead"; readonly id: bigint };
 
+/** What a request needs while authentication is on. */
+export interface Permission<Request> {
+  /** For docs/reference/permissions.md. */
+  readonly needs: string;
+  /** Any user, the role root, or a function that returns null if the request is permitted. */
+  readonly check:
+    | "user"
+    | "root"
+    | ((authorizer: Authorizer, info: AuthInfo, request: Request) => ApiError | null);
+}
+
+export const ANY_USER = { needs: "any user", check: "user" } as const;
+export const ROOT_ONLY = { needs: "role `root`", check: "root" } as const;
+
+export type CommandName = CommandKind["kind"];
+export type CommandValue<Name extends CommandName> = Extract<CommandKind, { kind: Name }>["value"];
+
+/** All other commands need the role root. This decides what an entry does, so a released check must never change. */
+const ENTRY_PERMISSIONS: { readonly [Name in CommandName]?: Permission<CommandValue<Name>> } = {
+  put: {
+    needs:
+      "`write` on the key, `read` too with `prev_kv`; with a lease, `write` on all keys attached to it",
+    check: (authorizer, info, value) => authorizer.checkKeys(info, { kind: "put", value }),
+  },
+  deleteRange: {
+    needs: "`write` on every key of the range, `read` too with `prev_kv`",
+    check: (authorizer, info, value) => authorizer.checkKeys(info, { kind: "deleteRange", value }),
+  },
+  txn: {
+    needs:
+      "`read` on every key compared, and what each operation needs by itself: those of both branches, and of nested transactions",
+    check: (authorizer, info, value) => authorizer.checkKeys(info, { kind: "txn", value }),
+  },
+  leaseGrant: ANY_USER,
+  leaseRevoke: {
+    needs: "`write` on all keys attached to the lease",
+    check: (authorizer, info, { id }) => authorizer.checkKeys(info, { kind: "leaseWrite", id }),
+  },
+  alarm: {
+    needs: "any user to list alarms, role `root` to raise or disarm them",
+    check: (authorizer, info, { action }) =>
+      action === AlarmAction.get ? authorizer.checkUser(info) : authorizer.checkRoot(info),
+  },
+};
+
+/** What a client needs to propose the command, and again when its entry is applied. Check it with the command's value. */
+export function entryPermission(name: CommandName): Permission<unknown> {
+  return (ENTRY_PERMISSIONS[name] ?? ROOT_ONLY) as Permission<unknown>;
+}
+
 const FIRST_KEY = Buffer.from([0]);
 
 /** All methods return null if the request is permitted. They may only be used while authentication is enabled. */
@@ -76,22 +126,16 @@ export class Authorizer {
     return this.#auth.users.get(info.user) === null ? API_ERRORS.permissionDenied : null;
   }
 
+  /** For requests that need this role, or the role root. */
+  checkRole(info: AuthInfo, role: string): ApiError | null {
+    return this.#auth.users.get(info.user)?.roles.includes(role) ? null : this.checkRoot(info);
+  }
+
   /** For the entry of a client's request, when it is applied. */
-  checkEntry(info: AuthInfo, kind: CommandKind): ApiError | null {
-    switch (kind.kind) {
-      case "put":
-      case "deleteRange":
-      case "txn":
-        return this.checkKeys(info, kind);
-      case "leaseRevoke":
-        return this.checkKeys(info, { kind: "leaseWrite", id: kind.value.id });
-      case "leaseGrant":
-        return this.checkUser(info);
-      case "alarm":
-        return kind.value.action === AlarmAction.get ? this.checkUser(info) : this.checkRoot(info);
-      default:
-        return this.checkRoot(info);
-    }
+  checkEntry(info: AuthInfo, { kind, value }: CommandKind): ApiError | null {
+    const { check } = entryPermission(kind);
+    if (typeof check === "function") return check(this, info, value);
+    return check === "user" ? this.checkUser(info) : this.checkRoot(info);
   }
 
   #allows(grants: Grants, request: KeyRequest): boolean {

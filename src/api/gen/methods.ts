@@ -29,23 +29,23 @@ import { encodeWatchRequest, decodeWatchRequest, encodeWatchResponse, decodeWatc
 import type { WatchRequest, WatchResponse } from "./watch.ts";
 
 export const Auth: {
-  readonly authEnable: MethodSpec<AuthEnableRequest, AuthEnableResponse>;
-  readonly authDisable: MethodSpec<AuthDisableRequest, AuthDisableResponse>;
-  readonly authStatus: MethodSpec<AuthStatusRequest, AuthStatusResponse>;
-  readonly authenticate: MethodSpec<AuthenticateRequest, AuthenticateResponse>;
-  readonly userAdd: MethodSpec<AuthUserAddRequest, AuthUserAddResponse>;
-  readonly userGet: MethodSpec<AuthUserGetRequest, AuthUserGetResponse>;
-  readonly userList: MethodSpec<AuthUserListRequest, AuthUserListResponse>;
-  readonly userDelete: MethodSpec<AuthUserDeleteRequest, AuthUserDeleteResponse>;
-  readonly userChangePassword: MethodSpec<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse>;
-  readonly userGrantRole: MethodSpec<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse>;
-  readonly userRevokeRole: MethodSpec<AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse>;
-  readonly roleAdd: MethodSpec<AuthRoleAddRequest, AuthRoleAddResponse>;
-  readonly roleGet: MethodSpec<AuthRoleGetRequest, AuthRoleGetResponse>;
-  readonly roleList: MethodSpec<AuthRoleListRequest, AuthRoleListResponse>;
-  readonly roleDelete: MethodSpec<AuthRoleDeleteRequest, AuthRoleDeleteResponse>;
-  readonly roleGrantPermission: MethodSpec<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse>;
-  readonly roleRevokePermission: MethodSpec<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse>;
+  readonly authEnable: MethodSpec<AuthEnableRequest, AuthEnableResponse, "unary">;
+  readonly authDisable: MethodSpec<AuthDisableRequest, AuthDisableResponse, "unary">;
+  readonly authStatus: MethodSpec<AuthStatusRequest, AuthStatusResponse, "unary">;
+  readonly authenticate: MethodSpec<AuthenticateRequest, AuthenticateResponse, "unary">;
+  readonly userAdd: MethodSpec<AuthUserAddRequest, AuthUserAddResponse, "unary">;
+  readonly userGet: MethodSpec<AuthUserGetRequest, AuthUserGetResponse, "unary">;
+  readonly userList: MethodSpec<AuthUserListRequest, AuthUserListResponse, "unary">;
+  readonly userDelete: MethodSpec<AuthUserDeleteRequest, AuthUserDeleteResponse, "unary">;
+  readonly userChangePassword: MethodSpec<AuthUserChangePasswordRequest, AuthUserChangePasswordResponse, "unary">;
+  readonly userGrantRole: MethodSpec<AuthUserGrantRoleRequest, AuthUserGrantRoleResponse, "unary">;
+  readonly userRevokeRole: MethodSpec<AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, "unary">;
+  readonly roleAdd: MethodSpec<AuthRoleAddRequest, AuthRoleAddResponse, "unary">;
+  readonly roleGet: MethodSpec<AuthRoleGetRequest, AuthRoleGetResponse, "unary">;
+  readonly roleList: MethodSpec<AuthRoleListRequest, AuthRoleListResponse, "unary">;
+  readonly roleDelete: MethodSpec<AuthRoleDeleteRequest, AuthRoleDeleteResponse, "unary">;
+  readonly roleGrantPermission: MethodSpec<AuthRoleGrantPermissionRequest, AuthRoleGrantPermissionResponse, "unary">;
+  readonly roleRevokePermission: MethodSpec<AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse, "unary">;
 } = {
   authEnable: {
     path: "/etcdserverpb.Auth/AuthEnable",
@@ -271,11 +271,11 @@ export const Auth: {
 };
 
 export const Cluster: {
-  readonly memberAdd: MethodSpec<MemberAddRequest, MemberAddResponse>;
-  readonly memberRemove: MethodSpec<MemberRemoveRequest, MemberRemoveResponse>;
-  readonly memberUpdate: MethodSpec<MemberUpdateRequest, MemberUpdateResponse>;
-  readonly memberList: MethodSpec<MemberListRequest, MemberListResponse>;
-  readonly memberPromote: MethodSpec<MemberPromoteRequest, MemberPromoteResponse>;
+  readonly memberAdd: MethodSpec<MemberAddRequest, MemberAddResponse, "unary">;
+  readonly memberRemove: MethodSpec<MemberRemoveRequest, MemberRemoveResponse, "unary">;
+  readonly memberUpdate: MethodSpec<MemberUpdateRequest, MemberUpdateResponse, "unary">;
+  readonly memberList: MethodSpec<MemberListRequest, MemberListResponse, "unary">;
+  readonly memberPromote: MethodSpec<MemberPromoteRequest, MemberPromoteResponse, "unary">;
 } = {
   memberAdd: {
     path: "/etcdserverpb.Cluster/MemberAdd",
@@ -345,11 +345,11 @@ export const Cluster: {
 };
 
 export const Election: {
-  readonly campaign: MethodSpec<CampaignRequest, CampaignResponse>;
-  readonly proclaim: MethodSpec<ProclaimRequest, ProclaimResponse>;
-  readonly leader: MethodSpec<LeaderRequest, LeaderResponse>;
-  readonly observe: MethodSpec<LeaderRequest, LeaderResponse>;
-  readonly resign: MethodSpec<ResignRequest, ResignResponse>;
+  readonly campaign: MethodSpec<CampaignRequest, CampaignResponse, "unary">;
+  readonly proclaim: MethodSpec<ProclaimRequest, ProclaimResponse, "unary">;
+  readonly leader: MethodSpec<LeaderRequest, LeaderResponse, "unary">;
+  readonly observe: MethodSpec<LeaderRequest, LeaderResponse, "serverStream">;
+  readonly resign: MethodSpec<ResignRequest, ResignResponse, "unary">;
 } = {
   campaign: {
     path: "/v3electionpb.Election/Campaign",
@@ -419,11 +419,11 @@ export const Election: {
 };
 
 export const Follow: {
-  readonly status: MethodSpec<FollowStatusRequest, FollowStatusResponse>;
-  readonly switch: MethodSpec<FollowSwitchRequest, FollowSwitchResponse>;
-  readonly promote: MethodSpec<FollowPromoteRequest, FollowPromoteResponse>;
-  readonly begin: MethodSpec<FollowBeginRequest, FollowBeginResponse>;
-  readonly role: MethodSpec<FollowRoleRequest, FollowRoleResponse>;
+  readonly status: MethodSpec<FollowStatusRequest, FollowStatusResponse, "unary">;
+  readonly switch: MethodSpec<FollowSwitchRequest, FollowSwitchResponse, "unary">;
+  readonly promote: MethodSpec<FollowPromoteRequest, FollowPromoteResponse, "unary">;
+  readonly begin: MethodSpec<FollowBeginRequest, FollowBeginResponse, "unary">;
+  readonly role: MethodSpec<FollowRoleRequest, FollowRoleResponse, "unary">;
 } = {
   status: {
     path: "/quorate.Follow/Status",
@@ -493,9 +493,9 @@ export const Follow: {
 };
 
 export const Health: {
-  readonly check: MethodSpec<HealthCheckRequest, HealthCheckResponse>;
-  readonly list: MethodSpec<HealthListRequest, HealthListResponse>;
-  readonly watch: MethodSpec<HealthCheckRequest, HealthCheckResponse>;
+  readonly check: MethodSpec<HealthCheckRequest, HealthCheckResponse, "unary">;
+  readonly list: MethodSpec<HealthListRequest, HealthListResponse, "unary">;
+  readonly watch: MethodSpec<HealthCheckRequest, HealthCheckResponse, "serverStream">;
 } = {
   check: {
     path: "/grpc.health.v1.Health/Check",
@@ -539,12 +539,12 @@ export const Health: {
 };
 
 export const KV: {
-  readonly range: MethodSpec<RangeRequest, RangeResponse>;
-  readonly put: MethodSpec<PutRequest, PutResponse>;
-  readonly deleteRange: MethodSpec<DeleteRangeRequest, DeleteRangeResponse>;
-  readonly txn: MethodSpec<TxnRequest, TxnResponse>;
-  readonly compact: MethodSpec<CompactionRequest, CompactionResponse>;
-  readonly rangeStream: MethodSpec<RangeRequest, RangeStreamResponse>;
+  readonly range: MethodSpec<RangeRequest, RangeResponse, "unary">;
+  readonly put: MethodSpec<PutRequest, PutResponse, "unary">;
+  readonly deleteRange: MethodSpec<DeleteRangeRequest, DeleteRangeResponse, "unary">;
+  readonly txn: MethodSpec<TxnRequest, TxnResponse, "unary">;
+  readonly compact: MethodSpec<CompactionRequest, CompactionResponse, "unary">;
+  readonly rangeStream: MethodSpec<RangeRequest, RangeStreamResponse, "serverStream">;
 } = {
   range: {
     path: "/etcdserverpb.KV/Range",
@@ -627,11 +627,11 @@ export const KV: {
 };
 
 export const Lease: {
-  readonly leaseGrant: MethodSpec<LeaseGrantRequest, LeaseGrantResponse>;
-  readonly leaseRevoke: MethodSpec<LeaseRevokeRequest, LeaseRevokeResponse>;
-  readonly leaseKeepAlive: MethodSpec<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  readonly leaseTimeToLive: MethodSpec<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>;
-  readonly leaseLeases: MethodSpec<LeaseLeasesRequest, LeaseLeasesResponse>;
+  readonly leaseGrant: MethodSpec<LeaseGrantRequest, LeaseGrantResponse, "unary">;
+  readonly leaseRevoke: MethodSpec<LeaseRevokeRequest, LeaseRevokeResponse, "unary">;
+  readonly leaseKeepAlive: MethodSpec<LeaseKeepAliveRequest, LeaseKeepAliveResponse, "bidiStream">;
+  readonly leaseTimeToLive: MethodSpec<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, "unary">;
+  readonly leaseLeases: MethodSpec<LeaseLeasesRequest, LeaseLeasesResponse, "unary">;
 } = {
   leaseGrant: {
     path: "/etcdserverpb.Lease/LeaseGrant",
@@ -701,8 +701,8 @@ export const Lease: {
 };
 
 export const Lock: {
-  readonly lock: MethodSpec<LockRequest, LockResponse>;
-  readonly unlock: MethodSpec<UnlockRequest, UnlockResponse>;
+  readonly lock: MethodSpec<LockRequest, LockResponse, "unary">;
+  readonly unlock: MethodSpec<UnlockRequest, UnlockResponse, "unary">;
 } = {
   lock: {
     path: "/v3lockpb.Lock/Lock",
@@ -733,7 +733,7 @@ export const Lock: {
 };
 
 export const Log: {
-  readonly read: MethodSpec<LogRequest, LogResponse>;
+  readonly read: MethodSpec<LogRequest, LogResponse, "bidiStream">;
 } = {
   read: {
     path: "/quorate.Log/Read",
@@ -751,14 +751,14 @@ export const Log: {
 };
 
 export const Maintenance: {
-  readonly alarm: MethodSpec<AlarmRequest, AlarmResponse>;
-  readonly status: MethodSpec<StatusRequest, StatusResponse>;
-  readonly defragment: MethodSpec<DefragmentRequest, DefragmentResponse>;
-  readonly hash: MethodSpec<HashRequest, HashResponse>;
-  readonly hashKv: MethodSpec<HashKVRequest, HashKVResponse>;
-  readonly snapshot: MethodSpec<SnapshotRequest, SnapshotResponse>;
-  readonly moveLeader: MethodSpec<MoveLeaderRequest, MoveLeaderResponse>;
-  readonly downgrade: MethodSpec<DowngradeRequest, DowngradeResponse>;
+  readonly alarm: MethodSpec<AlarmRequest, AlarmResponse, "unary">;
+  readonly status: MethodSpec<StatusRequest, StatusResponse, "unary">;
+  readonly defragment: MethodSpec<DefragmentRequest, DefragmentResponse, "unary">;
+  readonly hash: MethodSpec<HashRequest, HashResponse, "unary">;
+  readonly hashKv: MethodSpec<HashKVRequest, HashKVResponse, "unary">;
+  readonly snapshot: MethodSpec<SnapshotRequest, SnapshotResponse, "serverStream">;
+  readonly moveLeader: MethodSpec<MoveLeaderRequest, MoveLeaderResponse, "unary">;
+  readonly downgrade: MethodSpec<DowngradeRequest, DowngradeResponse, "unary">;
 } = {
   alarm: {
     path: "/etcdserverpb.Maintenance/Alarm",
@@ -867,22 +867,22 @@ export const Maintenance: {
 };
 
 export const Peer: {
-  readonly stream: MethodSpec<PeerMessages, PeerMessages>;
-  readonly snapshot: MethodSpec<SnapshotChunk, SnapshotReply>;
-  readonly leaseRenew: MethodSpec<LeaseRenewRequest, LeaseRenewResponse>;
-  readonly leaseTimeToLive: MethodSpec<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>;
-  readonly leaseLeases: MethodSpec<LeaseLeasesRequest, LeaseLeasesResponse>;
-  readonly memberPromote: MethodSpec<MemberPromoteRequest, MemberPromoteResponse>;
-  readonly moveLeader: MethodSpec<MoveLeaderRequest, MoveLeaderResponse>;
-  readonly followStatus: MethodSpec<FollowStatusRequest, FollowStatusResponse>;
-  readonly followSwitch: MethodSpec<FollowSwitchRequest, FollowSwitchResponse>;
-  readonly followPromote: MethodSpec<FollowPromoteRequest, FollowPromoteResponse>;
-  readonly followBegin: MethodSpec<FollowBeginRequest, FollowBeginResponse>;
-  readonly followCatchUp: MethodSpec<FollowCatchUpRequest, FollowCatchUpResponse>;
-  readonly hashKv: MethodSpec<HashKVRequest, HashKVResponse>;
-  readonly describe: MethodSpec<DescribeRequest, DescribeResponse>;
-  readonly rebuild: MethodSpec<RebuildRequest, SnapshotChunk>;
-  readonly condemn: MethodSpec<CondemnRequest, CondemnResponse>;
+  readonly stream: MethodSpec<PeerMessages, PeerMessages, "bidiStream">;
+  readonly snapshot: MethodSpec<SnapshotChunk, SnapshotReply, "bidiStream">;
+  readonly leaseRenew: MethodSpec<LeaseRenewRequest, LeaseRenewResponse, "unary">;
+  readonly leaseTimeToLive: MethodSpec<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, "unary">;
+  readonly leaseLeases: MethodSpec<LeaseLeasesRequest, LeaseLeasesResponse, "unary">;
+  readonly memberPromote: MethodSpec<MemberPromoteRequest, MemberPromoteResponse, "unary">;
+  readonly moveLeader: MethodSpec<MoveLeaderRequest, MoveLeaderResponse, "unary">;
+  readonly followStatus: MethodSpec<FollowStatusRequest, FollowStatusResponse, "unary">;
+  readonly followSwitch: MethodSpec<FollowSwitchRequest, FollowSwitchResponse, "unary">;
+  readonly followPromote: MethodSpec<FollowPromoteRequest, FollowPromoteResponse, "unary">;
+  readonly followBegin: MethodSpec<FollowBeginRequest, FollowBeginResponse, "unary">;
+  readonly followCatchUp: MethodSpec<FollowCatchUpRequest, FollowCatchUpResponse, "unary">;
+  readonly hashKv: MethodSpec<HashKVRequest, HashKVResponse, "unary">;
+  readonly describe: MethodSpec<DescribeRequest, DescribeResponse, "unary">;
+  readonly rebuild: MethodSpec<RebuildRequest, SnapshotChunk, "bidiStream">;
+  readonly condemn: MethodSpec<CondemnRequest, CondemnResponse, "unary">;
 } = {
   stream: {
     path: "/quorate.Peer/Stream",
@@ -1095,7 +1095,7 @@ export const Peer: {
 };
 
 export const ServerReflection: {
-  readonly serverReflectionInfo: MethodSpec<ServerReflectionRequest, ServerReflectionResponse>;
+  readonly serverReflectionInfo: MethodSpec<ServerReflectionRequest, ServerReflectionResponse, "bidiStream">;
 } = {
   serverReflectionInfo: {
     path: "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
@@ -1113,7 +1113,7 @@ export const ServerReflection: {
 };
 
 export const Watch: {
-  readonly watch: MethodSpec<WatchRequest, WatchResponse>;
+  readonly watch: MethodSpec<WatchRequest, WatchResponse, "bidiStream">;
 } = {
   watch: {
     path: "/etcdserverpb.Watch/Watch",
@@ -1130,18 +1130,20 @@ export const Watch: {
   },
 };
 
-export const METHODS: readonly AnyMethod[] = [
-  ...Object.values<AnyMethod>(Auth),
-  ...Object.values<AnyMethod>(Cluster),
-  ...Object.values<AnyMethod>(Election),
-  ...Object.values<AnyMethod>(Follow),
-  ...Object.values<AnyMethod>(Health),
-  ...Object.values<AnyMethod>(KV),
-  ...Object.values<AnyMethod>(Lease),
-  ...Object.values<AnyMethod>(Lock),
-  ...Object.values<AnyMethod>(Log),
-  ...Object.values<AnyMethod>(Maintenance),
-  ...Object.values<AnyMethod>(Peer),
-  ...Object.values<AnyMethod>(ServerReflection),
-  ...Object.values<AnyMethod>(Watch),
-];
+export const SERVICES: {
+  readonly Auth: typeof Auth;
+  readonly Cluster: typeof Cluster;
+  readonly Election: typeof Election;
+  readonly Follow: typeof Follow;
+  readonly Health: typeof Health;
+  readonly KV: typeof KV;
+  readonly Lease: typeof Lease;
+  readonly Lock: typeof Lock;
+  readonly Log: typeof Log;
+  readonly Maintenance: typeof Maintenance;
+  readonly Peer: typeof Peer;
+  readonly ServerReflection: typeof ServerReflection;
+  readonly Watch: typeof Watch;
+} = { Auth, Cluster, Election, Follow, Health, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Watch };
+
+export const METHODS: readonly AnyMethod[] = Object.values(SERVICES).flatMap((methods) => Object.values<AnyMethod>(methods));

@@ -72,7 +72,7 @@ export function emitMethods(schema: Schema): string {
         "};",
         "",
       );
-      all.push(`  ...Object.values<AnyMethod>(${name}),`);
+      all.push(name);
     }
   }
   const imports = [...names].toSorted(([a], [b]) => (a < b ? -1 : 1));
@@ -83,9 +83,11 @@ export function emitMethods(schema: Schema): string {
     ...imports.flatMap(([file, used]) => emitMethodImport(file, [...used].toSorted())),
     "",
     ...services,
-    "export const METHODS: readonly AnyMethod[] = [",
-    ...all,
-    "];",
+    "export const SERVICES: {",
+    ...all.map((name) => `  readonly ${name}: typeof ${name};`),
+    `} = { ${all.join(", ")} };`,
+    "",
+    "export const METHODS: readonly AnyMethod[] = Object.values(SERVICES).flatMap((methods) => Object.values<AnyMethod>(methods));",
     "",
   ].join("\n");
 }
@@ -129,7 +131,10 @@ function emitMethod(
     `    decodeResponse: decode${response},`,
     "  },",
   ].join("\n");
-  return { type: `  readonly ${camel(rpc.name)}: MethodSpec<${request}, ${response}>;`, value };
+  return {
+    type: `  readonly ${camel(rpc.name)}: MethodSpec<${request}, ${response}, "${kind}">;`,
+    value,
+  };
 }
 
 export function emitRegistry(schema: Schema): string {

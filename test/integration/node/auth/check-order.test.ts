@@ -35,6 +35,13 @@ describe("while authentication is on", () => {
     }
   });
 
+  it("RangeStream rejects a request that cannot be decoded, and reports no error of the member", async () => {
+    const { promise, resolve } = Promise.withResolvers<string>();
+    const listener = { onMessage() {}, onEnd: (_: number, text: string) => resolve(text) };
+    member.local.openStream(ANONYMOUS, KV.rangeStream.path, listener).write(Buffer.of(0x0a, 9));
+    assert.match(await promise, /error unmarshalling request/);
+  });
+
   it("AuthStatus needs no user, but fails with an invalid token", async () => {
     const status = await member.ask(ANONYMOUS, Auth.authStatus, {});
     assert.equal(status.enabled, true);

@@ -1,13 +1,14 @@
 /** Streams and calls that are open while users, roles or permissions change. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
-import type { Unary } from "../../../../node/rpc/authorize.ts";
+import type { Unary } from "../../../../node/rpc/row.ts";
 import * as cluster from "../../../../node/rpc/cluster.ts";
 import * as kv from "../../../../node/rpc/kv.ts";
 import * as lease from "../../../../node/rpc/lease.ts";
 import { LocalCalls, type Caller } from "../../../../node/rpc/local-call.ts";
 import * as maintenance from "../../../../node/rpc/maintenance.ts";
 import type { Principal } from "../../../../node/rpc/principal.ts";
+import { forwarding } from "../../../../node/rpc/run-on-leader.ts";
 import { encodeMemberListRequest } from "../../../../src/api/gen/cluster.ts";
 import {
   deleteRangeRequest,
@@ -298,8 +299,12 @@ describe("a call that was authenticated before users or roles changed", () => {
     call("delete", kv.deleteRange, encodeDeleteRangeRequest(deleteRangeRequest({ key }))),
     call("txn", kv.txn, encodeTxnRequest(txn)),
     call("members", cluster.memberList, encodeMemberListRequest({ linearizable: true })),
-    call("lease", lease.timeToLive, encodeLeaseTimeToLiveRequest({ id: 9n, keys: true })),
-    call("leases", lease.leases, encodeLeaseLeasesRequest({})),
+    call(
+      "lease",
+      forwarding(lease.timeToLive),
+      encodeLeaseTimeToLiveRequest({ id: 9n, keys: true }),
+    ),
+    call("leases", forwarding(lease.leases), encodeLeaseLeasesRequest({})),
     call("hash", maintenance.hashKv, encodeHashKVRequest({ revision: 0 })),
   ];
 

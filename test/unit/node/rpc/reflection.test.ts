@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { describe, it } from "node:test";
 import protobuf from "protobufjs";
-import { METHODS } from "../../../../src/api/gen/methods.ts";
+import { METHODS, ServerReflection } from "../../../../src/api/gen/methods.ts";
 import {
   decodeServerReflectionResponse,
   encodeServerReflectionRequest,
@@ -14,7 +14,9 @@ import { ENUM_NAMES, ENUMS, MESSAGES } from "../../../../src/api/gen/registry.ts
 import type { AnyMessage } from "../../../../src/api/method.ts";
 import { Status, type Method } from "../../../../src/grpc/service.ts";
 import { LocalCalls } from "../../../../node/rpc/local-call.ts";
-import { Reflection, REFLECTION_PATHS } from "../../../../node/rpc/reflection.ts";
+import { ALPHA, Reflection } from "../../../../node/rpc/reflection.ts";
+
+const V1 = ServerReflection.serverReflectionInfo;
 
 /** The descriptor definitions of protobufjs, to check Quorate's independently. */
 const descriptors = protobuf.loadSync(
@@ -56,7 +58,7 @@ function ask(
     ]),
   );
   const reflection = new Reflection(router);
-  for (const each of REFLECTION_PATHS) {
+  for (const each of [V1.path, ALPHA.path]) {
     router.set(each, { kind: "bidiStream", open: (call) => reflection.open(call) });
   }
   const local = new LocalCalls({
@@ -90,11 +92,11 @@ function filesOf(answer: ServerReflectionResponse | undefined): Described[] {
 
 /** All files that define the services. */
 function everything(): Map<string, Described> {
-  const [list] = ask(REFLECTION_PATHS[0] ?? "", { kind: "listServices", value: "" });
+  const [list] = ask(V1.path, { kind: "listServices", value: "" });
   assert.ok(list?.messageResponse?.kind === "listServicesResponse");
   const files = new Map<string, Described>();
   for (const { name } of list.messageResponse.value.service) {
-    const [answer] = ask(REFLECTION_PATHS[0] ?? "", { kind: "fileContainingSymbol", value: name });
+    const [answer] = ask(V1.path, { kind: "fileContainingSymbol", value: name });
     for (const file of filesOf(answer)) files.set(file.name, file);
   }
   return files;
@@ -102,7 +104,7 @@ function everything(): Map<string, Described> {
 
 describe("reflection", () => {
   it("lists all services, and itself under both names", () => {
-    for (const path of REFLECTION_PATHS) {
+    for (const path of [V1.path, ALPHA.path]) {
       const [answer] = ask(path, { kind: "listServices", value: "*" });
       assert.ok(answer?.messageResponse?.kind === "listServicesResponse");
       assert.deepEqual(
@@ -192,7 +194,7 @@ describe("reflection", () => {
 
   it("describes nested enums, including their zero values", () => {
     const [kv] = filesOf(
-      ask(REFLECTION_PATHS[0] ?? "", {
+      ask(V1.path, {
         kind: "fileContainingSymbol",
         value: "etcdserverpb.RangeRequest.SortOrder",
       })[0],
@@ -207,7 +209,7 @@ describe("reflection", () => {
   });
 
   it("sends a file followed by its dependencies", () => {
-    const [answer] = ask(REFLECTION_PATHS[1] ?? "", {
+    const [answer] = ask(ALPHA.path, {
       kind: "fileByFilename",
       value: "v3electionpb.proto",
     });
@@ -221,7 +223,7 @@ describe("reflection", () => {
 
   it("reports unknown names, and that there are no extensions", () => {
     const answers = ask(
-      REFLECTION_PATHS[0] ?? "",
+      V1.path,
       { kind: "fileByFilename", value: "nothing.proto" },
       { kind: "fileContainingSymbol", value: "quorate.Peer" },
       { kind: "fileContainingExtension", value: { containingType: "x", extensionNumber: 1 } },

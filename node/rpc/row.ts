@@ -1,0 +1,141 @@
+/** What a row of `rpcs.ts` can say about its RPC. The types follow from the schema. */
+import type { ApiError } from "../../src/api/api-errors.ts";
+import type { MethodSpec } from "../../src/api/method.ts";
+import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
+import type { CommandName, CommandValue, Permission } from "../../src/state-machine/authorize.ts";
+import type { MinorVersion } from "../consensus/cluster-version.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import type { HealthService } from "./health.ts";
+import type { LocalCalls } from "./local-call.ts";
+import type { Principal } from "./principal.ts";
+import type { Reflection } from "./reflection.ts";
+import type { SnapshotStreams } from "./snapshot.ts";
+
+/** Handles a request. `principal` is null while authentication is off, and for methods that need no authentication. */
+export type Unary = (
+  context: MemberContext,
+  call: ServerCall,
+  message: Uint8Array,
+  principal: Principal | null,
+) => void;
+
+/** Serves a stream that answers one request. */
+export interface RequestStream {
+  /** Called at most once, and only if the request is permitted. */
+  onRequest(message: Uint8Array, principal: Principal | null): void;
+  onClose(): void;
+}
+
+/** A request that only the leader can answer. Other members send it there with the RPC `via` of the service Peer. */
+export interface LeaderRpc<Request, Response> {
+  readonly via: MethodSpec<Request, Response>;
+  /** Only a read is repeated after a lost connection. */
+  readonly kind: "read" | "write";
+  /** How long another member waits for the leader, if the usual few seconds are too short. */
+  readonly deadlineMs?: number;
+  readonly run: (leader: MemberContext, request: Request) => Promise<Response>;
+  /** Checks or completes the leader's response, on the member that the client has called. */
+  readonly finish?: (
+    context: MemberContext,
+    response: Response,
+    principal: Principal | null,
+  ) => Response | Promise<Response>;
+}
+
+/** The `LeaderRpc` with the messages of a method. */
+export type LeaderCall<Spec> =
+  Spec extends MethodSpec<infer Request, infer Response> ? LeaderRpc<Request, Response> : never;
+
+/** What the methods of one listener share. */
+export interface ListenerParts {
+  readonly health: HealthService;
+  readonly local: LocalCalls;
+  readonly reflection: Reflection;
+  readonly snapshots: SnapshotStreams;
+}
+
+/** A permission that the router does not check: with `token`, a token that is sent must be valid; with `none`, it is ignored. */
+export interface Unchecked {
+  readonly needs: string;
+  readonly check: "none" | "token";
+}
+
+export type Access<Request> = Permission<Request> | Unchecked;
+
+/** Who may call, and when. */
+export interface Admission<Request> {
+  /** Without it, a learner rejects the call. */
+  readonly learner?: "served";
+  /** Until all members implement this version, none serves the call: a client could otherwise lose it by reconnecting. */
+  readonly since?: MinorVersion;
+  /** Runs before the permission is checked, as in etcd: an invalid request gets the same error from every user. */
+  readonly validate?: (request: Request, context: MemberContext) => ApiError | null;
+  /** Whether the request is permitted without a user. */
+  readonly needsNoUser?: (request: Request) => boolean;
+}
+
+interface Guarded<Request> extends Admission<Request> {
+  readonly access: Access<Request>;
+}
+
+interface Handler {
+  readonly handle: Unary;
+  readonly onCancel?: (call: ServerCall) => void;
+}
+
+/** The command that the RPC proposes decides which permission it needs, and whether a standby rejects it. */
+interface Proposing<Request> extends Admission<Request> {
+  readonly proposes: unknown extends Request ? CommandName : CommandOf<Request>;
+}
+
+type UnaryRow<Request, Response> =
+  | (Guarded<Request> & Handler)
+  | (Proposing<Request> & Handler)
+  // Without a handler, the request is proposed unchanged.
+  | (keyof Response extends "header" ? Proposing<Request> : never)
+  // Any member takes the call, and the leader answers it.
+  | (Guarded<Request> & { readonly onLeader: LeaderRpc<Request, Response> })
+  // Calls other RPCs on behalf of the client.
+  | (Guarded<Request> & {
+      readonly compose: (local: LocalCalls, call: ServerCall, message: Uint8Array) => void;
+    })
+  // Served to anyone, in any state of the member.
+  | { readonly always: (parts: ListenerParts, call: ServerCall, message: Uint8Array) => void };
+
+type StreamRow<Request> =
+  // Checked before any message, and again when users or roles change. So the check cannot depend on a request.
+  | (Pick<Admission<Request>, "learner" | "since"> & {
+      readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
+      readonly open: (
+        context: MemberContext,
+        call: ServerCall,
+        parts: ListenerParts,
+      ) => StreamReceiver;
+    })
+  // The first message is checked like a unary request.
+  | (Guarded<Request> & {
+      readonly answer: (context: MemberContext, call: ServerCall) => RequestStream;
+    })
+  | { readonly alwaysOpen: (parts: ListenerParts, call: ServerCall) => StreamReceiver };
+
+export type AnyRow = OneOf<UnaryRow<unknown, { header: unknown }> | StreamRow<unknown>>;
+
+export type Row<Spec> =
+  Spec extends MethodSpec<infer Request, infer Response, infer Kind>
+    ? OneOf<Kind extends "unary" ? UnaryRow<Request, Response> : StreamRow<Request>>
+    : never;
+
+/** The commands that carry such a request. */
+type CommandOf<Request> = {
+  [Name in CommandName]: CommandValue<Name> extends Request
+    ? Request extends CommandValue<Name>
+      ? Name
+      : never
+    : never;
+}[CommandName];
+
+/** A union whose members cannot be mixed. */
+type OneOf<Union, All = Union> = Union extends unknown
+  ? Union & { readonly [Key in Exclude<KeysOf<All>, keyof Union>]?: never }
+  : never;
+type KeysOf<Union> = Union extends unknown ? keyof Union : never;

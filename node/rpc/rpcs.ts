@@ -1,0 +1,224 @@
+/**
+ * One row for each RPC that clients can call. The router, and with it the JSON gateway and reflection, and the reference of
+ * permissions derive from it. `row.ts` explains the fields; `peer-service.ts` has the RPCs between members.
+ */
+import { API_ERRORS } from "../../src/api/api-errors.ts";
+import type { RangeRequest } from "../../src/api/gen/kv.ts";
+import { SERVICES } from "../../src/api/gen/methods.ts";
+import type { MethodSpec } from "../../src/api/method.ts";
+import {
+  checkDeleteRange,
+  checkPut,
+  checkRange,
+  checkRangeStream,
+  checkTxn,
+} from "../../src/api/validate.ts";
+import { assertDefined } from "../../src/base/assert.ts";
+import {
+  ANY_USER,
+  entryPermission,
+  isEmptyTxn,
+  type Permission,
+  ROOT_ONLY,
+} from "../../src/state-machine/authorize.ts";
+import { parsePeerUrls } from "../peer/dialer.ts";
+import * as auth from "./auth.ts";
+import * as cluster from "./cluster.ts";
+import { downgrade } from "./downgrade.ts";
+import * as election from "./election.ts";
+import * as follow from "./follow.ts";
+import * as kv from "./kv.ts";
+import * as lease from "./lease.ts";
+import * as lock from "./lock.ts";
+import { openLog } from "./log.ts";
+import * as maintenance from "./maintenance.ts";
+import { openObserve } from "./observe.ts";
+import { cancelRange } from "./range.ts";
+import { RangeStream } from "./range-stream.ts";
+import type { Access, AnyRow, Row, Unchecked } from "./row.ts";
+import { hash } from "./snapshot.ts";
+import { openWatch } from "./watch.ts";
+
+const PUBLIC: Unchecked = { needs: "nothing", check: "none" };
+
+/** The service checks each message, or each RPC that it calls. */
+function checkedLater(needs: string): Unchecked {
+  return { needs, check: "none" };
+}
+
+const READ_RANGE: Permission<RangeRequest> = {
+  needs: "`read` on every key of the range",
+  check: (authorizer, info, value) => authorizer.checkKeys(info, { kind: "range", value }),
+};
+const READ_ELECTION = checkedLater(
+  "`read` on the keys that begin with the election's name and `/`",
+);
+const LEADER_KEY = checkedLater("`readwrite` on the leader's key");
+
+type Services = Omit<typeof SERVICES, "Peer">;
+
+const RPCS: {
+  [Service in keyof Services]: { [Name in keyof Services[Service]]: Row<Services[Service][Name]> };
+} = {
+  Auth: {
+    authEnable: { proposes: "authEnable" },
+    authDisable: { proposes: "authDisable" },
+    authStatus: { access: { needs: "nothing", check: "token" }, handle: auth.authStatus },
+    authenticate: { access: PUBLIC, handle: auth.authenticate },
+    userAdd: { proposes: "authUserAdd", handle: auth.userAdd },
+    userGet: {
+      access: {
+        needs: "any user for itself, role `root` for others",
+        check: (authorizer, info, { name }) =>
+          name === info.user ? null : authorizer.checkRoot(info),
+      },
+      handle: auth.userGet,
+    },
+    userList: { access: ROOT_ONLY, handle: auth.userList },
+    userDelete: { proposes: "authUserDelete" },
+    userChangePassword: { proposes: "authUserChangePassword", handle: auth.userChangePassword },
+    userGrantRole: { proposes: "authUserGrantRole" },
+    userRevokeRole: { proposes: "authUserRevokeRole" },
+    roleAdd: { proposes: "authRoleAdd", handle: auth.roleAdd },
+    roleGet: {
+      access: {
+        needs: "any user for its own roles, role `root` for others",
+        check: (authorizer, info, { role }) => authorizer.checkRole(info, role),
+      },
+      handle: auth.roleGet,
+    },
+    roleList: { access: ROOT_ONLY, handle: auth.roleList },
+    roleDelete: { proposes: "authRoleDelete" },
+    roleGrantPermission: { proposes: "authRoleGrantPermission" },
+    roleRevokePermission: { proposes: "authRoleRevokePermission" },
+  },
+  Cluster: {
+    memberAdd: {
+      access: ROOT_ONLY,
+      validate: ({ peerUrls }) =>
+        parsePeerUrls(peerUrls) === null ? API_ERRORS.memberBadUrls : null,
+      handle: cluster.memberAdd,
+    },
+    memberRemove: { access: ROOT_ONLY, handle: cluster.memberRemove },
+    memberUpdate: { access: ROOT_ONLY, handle: cluster.memberUpdate },
+    memberList: { access: ANY_USER, handle: cluster.memberList },
+    memberPromote: { access: ROOT_ONLY, onLeader: cluster.memberPromote },
+  },
+  Election: {
+    campaign: {
+      access: checkedLater("`readwrite` on the keys that begin with the election's name and `/`"),
+      compose: election.campaign,
+    },
+    proclaim: { access: LEADER_KEY, compose: election.proclaim },
+    leader: { access: READ_ELECTION, compose: election.leader },
+    observe: { access: READ_ELECTION, open: (_, call, { local }) => openObserve(local, call) },
+    resign: { access: LEADER_KEY, compose: election.resign },
+  },
+  Follow: {
+    status: { access: ROOT_ONLY, onLeader: follow.status },
+    switch: { access: ROOT_ONLY, onLeader: follow.switchOver },
+    promote: { access: ROOT_ONLY, onLeader: follow.promote },
+    begin: { access: ROOT_ONLY, onLeader: follow.begin },
+    role: { access: PUBLIC, handle: follow.role },
+  },
+  Health: {
+    check: { always: ({ health }, call, message) => health.check(call, message) },
+    list: { always: ({ health }, call) => health.list(call) },
+    watch: { alwaysOpen: ({ health }, call) => health.openWatch(call) },
+  },
+  KV: {
+    range: {
+      access: READ_RANGE,
+      validate: checkRange,
+      learner: "served",
+      handle: kv.range,
+      onCancel: cancelRange,
+    },
+    put: { proposes: "put", validate: checkPut, handle: kv.put },
+    deleteRange: { proposes: "deleteRange", validate: checkDeleteRange, handle: kv.deleteRange },
+    txn: {
+      proposes: "txn",
+      validate: (request, { config }) => checkTxn(request, config.maxTxnOps),
+      needsNoUser: isEmptyTxn,
+      handle: kv.txn,
+    },
+    compact: { proposes: "compaction", handle: kv.compact },
+    rangeStream: {
+      access: READ_RANGE,
+      validate: checkRangeStream,
+      since: { major: 3, minor: 7 },
+      answer: (context, call) => new RangeStream(context, call),
+    },
+  },
+  Lease: {
+    leaseGrant: { proposes: "leaseGrant", handle: lease.grant },
+    leaseRevoke: { proposes: "leaseRevoke", handle: lease.revoke },
+    leaseKeepAlive: {
+      access: checkedLater(entryPermission("leaseRevoke").needs),
+      open: lease.openKeepAlive,
+    },
+    leaseTimeToLive: {
+      access: {
+        needs: "any user; with `keys`, `read` on all keys attached to the lease",
+        check: (authorizer, info, { id, keys }) =>
+          keys ? authorizer.checkKeys(info, { kind: "leaseRead", id }) : authorizer.checkUser(info),
+      },
+      onLeader: lease.timeToLive,
+    },
+    leaseLeases: {
+      // The keys are checked once the leader has listed the leases.
+      access: { needs: "`read` on all keys attached to any lease", check: "user" },
+      onLeader: lease.leases,
+    },
+  },
+  Lock: {
+    lock: {
+      access: checkedLater("`readwrite` on the keys that begin with the lock's name and `/`"),
+      compose: lock.lock,
+    },
+    unlock: { access: checkedLater("`write` on the lock's key"), compose: lock.unlock },
+  },
+  Log: {
+    read: { access: ROOT_ONLY, learner: "served", open: openLog },
+  },
+  Maintenance: {
+    alarm: { proposes: "alarm", handle: maintenance.alarm },
+    status: { access: ANY_USER, learner: "served", handle: maintenance.status },
+    defragment: { access: ROOT_ONLY, handle: maintenance.defragment },
+    hash: { access: ROOT_ONLY, handle: hash },
+    hashKv: { access: ROOT_ONLY, handle: maintenance.hashKv, onCancel: maintenance.cancelHash },
+    snapshot: {
+      access: ROOT_ONLY,
+      learner: "served",
+      open: (context, call, { snapshots }) => snapshots.open(context, call),
+    },
+    moveLeader: { access: ROOT_ONLY, handle: maintenance.moveLeader },
+    downgrade: { access: ROOT_ONLY, handle: downgrade },
+  },
+  ServerReflection: {
+    serverReflectionInfo: { alwaysOpen: ({ reflection }, call) => reflection.open(call) },
+  },
+  Watch: {
+    watch: { access: checkedLater("`read` on every key watched"), open: openWatch },
+  },
+};
+
+/** A row with its method, for code that handles any of them. */
+export interface Rpc {
+  readonly spec: MethodSpec<unknown, unknown>;
+  readonly row: AnyRow;
+}
+
+/** In the order of the schema. */
+export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(RPCS).flatMap(
+  ([service, rows]) =>
+    Object.entries(SERVICES[service as keyof Services]).map(
+      ([name, spec]) => ({ spec, row: rows[name] }) as Rpc,
+    ),
+);
+
+/** Not for methods that are always served. */
+export function accessOf({ row }: Rpc): Access<unknown> {
+  if (row.proposes !== undefined) return entryPermission(row.proposes);
+  return assertDefined(row.access, "a row names its command or its permission");
+}
