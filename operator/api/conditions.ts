@@ -1,42 +1,84 @@
 /** Conditions of the custom resources' status. Pure. */
-import type { Condition } from "./gen/types.ts";
+import type { Condition, QuorateBackupStatus } from "./gen/types.ts";
+import type { OperationType } from "./operations.ts";
+import type * as reasons from "./reasons.ts";
 
+/** These stand for whatever Kubernetes says about a Job or its pod. With `string`, a misspelled reason would compile. */
+export type KubernetesReason = "OOMKilled" | "Evicted" | "BackoffLimitExceeded";
+export type TransferReason = keyof typeof reasons.TRANSFER_REASONS | "NodeLost" | KubernetesReason;
+export type WaitReason =
+  | keyof typeof reasons.WAIT_REASONS
+  | keyof typeof reasons.STALLED_REASONS
+  | TransferReason;
+export type BackupReason =
+  | keyof typeof reasons.BACKUP_REASONS
+  | NonNullable<QuorateBackupStatus["phase"]>
+  | TransferReason;
+export type StoreReason = keyof typeof reasons.STORE_REASONS;
+export type UserReason = keyof typeof reasons.USER_REASONS;
+
+export type ClusterConditionType = keyof typeof reasons.CLUSTER_CONDITIONS;
+export type ClusterReason<Type extends ClusterConditionType = ClusterConditionType> =
+  Type extends unknown
+    ?
+        | keyof (typeof reasons.CLUSTER_CONDITIONS)[Type]["reasons"]
+        | (Type extends "Ready" | "Reconciling" | "Stalled" ? WaitReason | OperationType : never)
+    : never;
+
+/** Of any condition or event. */
+export type Reason =
+  | ClusterReason
+  | BackupReason
+  | StoreReason
+  | UserReason
+  | keyof typeof reasons.SCHEDULE_REASONS
+  | keyof typeof reasons.EVENT_REASONS;
+
+export type ConditionType = ClusterConditionType | "Complete" | "Failed";
 export type ConditionStatus = Condition["status"];
 
-/** The current value of a condition. `reason` is a word in CamelCase, `message` says what to do. */
-export interface Observation<T extends string = string> {
-  readonly type: T;
+/** The current value of a condition. `message` says what to do. */
+export interface Observation<Type = ConditionType, Why = Reason> {
+  readonly type: Type;
   readonly status: ConditionStatus;
-  readonly reason: string;
+  readonly reason: Why;
   readonly message: string;
   /** Only if it describes an earlier generation than the other conditions. */
   readonly observedGeneration?: number;
 }
 
-/**
- * Conditions of a QuorateCluster, all set by the first reconcile. Ready is the summary. Reconciling and Stalled follow kstatus:
- * while one of them is True, the object does not match its spec.
- */
-export const CLUSTER_CONDITIONS = [
-  "Ready",
-  "Available",
-  "Reconciling",
-  "Stalled",
-  "Degraded",
-  "Updated",
-  "BackupHealthy",
-  "TLSReady",
-  "TopologySatisfied",
-  "QuorumLost",
-  "MemoryPressure",
-] as const;
+export type ClusterCondition<Type extends ClusterConditionType> = Observation<
+  Type,
+  ClusterReason<Type>
+>;
 
-/** Conditions that a cluster has only while its spec asks for what they describe. */
-export const OPTIONAL_CONDITIONS = ["ArchiveReady", "Following"] as const;
+/** `holds`: null if that is unknown. */
+export function condition<Type extends ClusterConditionType>(
+  type: Type,
+  holds: boolean | null,
+  reason: ClusterReason<Type>,
+  message: string,
+): ClusterCondition<Type> {
+  return { type, status: statusOf(holds), reason, message };
+}
 
-export type ClusterConditionType =
-  | (typeof CLUSTER_CONDITIONS)[number]
-  | (typeof OPTIONAL_CONDITIONS)[number];
+/** Conditions that share their reason and message, as those of every resource but a cluster do. */
+export function conditionsFor(
+  reason: Reason,
+  message: string,
+  holding: Partial<Record<ConditionType, boolean | null>>,
+): Observation<string>[] {
+  return Object.entries(holding).map(([type, holds]) => ({
+    type,
+    status: statusOf(holds),
+    reason,
+    message,
+  }));
+}
+
+function statusOf(holds: boolean | null): ConditionStatus {
+  return holds === null ? "Unknown" : holds ? "True" : "False";
+}
 
 /** The reason of conditions while reconciles keep failing. They stay until a whole reconcile has succeeded. */
 export const RECONCILE_FAILED = "ReconcileFailed";
@@ -51,11 +93,11 @@ const REASON = /^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$/;
  */
 export function setConditions(
   previous: readonly Condition[] | undefined,
-  observations: readonly Observation[],
+  observations: readonly Observation<string>[],
   observedGeneration: number,
   now: string,
 ): Condition[] {
-  const before = new Map(previous?.map((condition) => [condition.type, condition]));
+  const before = new Map(previous?.map((each) => [each.type, each]));
   const current = observations.map((observation): Condition => {
     const { type, status, reason, message } = observation;
     if (!REASON.test(reason))
@@ -82,9 +124,10 @@ function truncate(message: string): string {
   return `${message.slice(0, MESSAGE_LENGTH_MAX - 1)}…`;
 }
 
+/** Its reason is typed, so that a comparison with a misspelled one does not compile. */
 export function findCondition(
   conditions: readonly Condition[] | undefined,
-  type: string,
-): Condition | null {
-  return conditions?.find((condition) => condition.type === type) ?? null;
+  type: ConditionType,
+): (Condition & Observation) | null {
+  return conditions?.find((each): each is Condition & Observation => each.type === type) ?? null;
 }

@@ -1,8 +1,7 @@
 /**
  * The reasons of conditions: what each means, and what the user can do about it. Programs compare reasons, so a released one
- * keeps its name. The reference table is generated from this list, and a test compares the list with the code.
+ * keeps its name. The reference is generated from these tables, and a reason that is in none of them does not compile.
  */
-import type { ClusterConditionType } from "./conditions.ts";
 
 export interface ReasonDoc {
   readonly means: string;
@@ -15,28 +14,6 @@ export type ReasonDocs = Readonly<Record<string, ReasonDoc>>;
 function info(means: string, remedy = ""): ReasonDoc {
   return { means, remedy };
 }
-
-/** What status True means. */
-export const CLUSTER_CONDITION_DOCS: Readonly<Record<ClusterConditionType, string>> = {
-  Ready:
-    "The cluster takes writes, all members are healthy, and the spec is carried out; or the cluster hibernates. While you put a rollout off, its observedGeneration is an earlier one.",
-  Available:
-    "A quorum of the voters answers: the cluster takes reads, and writes unless an alarm is raised.",
-  Reconciling:
-    "The operator is changing something, or waits until it can. Not while it is paused, or waits for an update window.",
-  Stalled: "The operator cannot go on by itself. The message says what to do.",
-  Degraded: "At least one member is not healthy.",
-  Updated: "Every pod runs the template that the spec asks for.",
-  BackupHealthy: "The newest backup is complete, and no schedule is overdue.",
-  TLSReady: "Every member serves clients over TLS with a valid certificate.",
-  TopologySatisfied: "No zone holds a majority of the voters.",
-  ArchiveReady:
-    "The cluster can go back to any moment up to the last minute. Only with `spec.archive`.",
-  Following:
-    "The cluster has what the one that it follows had a moment ago. Only with `spec.follow`; False once it takes writes.",
-  QuorumLost: "No majority has answered for five minutes, and no member knows a leader.",
-  MemoryPressure: "Members need more memory than they have, or soon will.",
-};
 
 const SNAPSHOT = "Name another snapshot, or correct the name.";
 const QUORUM = "Check the pods of the members that do not answer.";
@@ -78,7 +55,7 @@ const NOT_SERVED = info(
 );
 
 /** What the operator waits for: `Reconciling` and `Ready` have it, and `Stalled` once it takes too long or needs the user. */
-export const WAIT_REASONS: ReasonDocs = {
+export const WAIT_REASONS = {
   AwaitAlarms: info(
     "An alarm is raised, or the alarms cannot be read.",
     "With repair.mode Automatic the operator repairs the cause. Otherwise see the alarm in status.alarms.",
@@ -156,7 +133,7 @@ export const WAIT_REASONS: ReasonDocs = {
 };
 
 /** The operator stops here until the user acts. */
-export const STALLED_REASONS: ReasonDocs = {
+export const STALLED_REASONS = {
   RollFailed: info(
     "A member did not become healthy with the new template, so pods use the last good one.",
     "Correct the spec, or set the annotation quorate.io/retry-roll to a new value.",
@@ -228,162 +205,224 @@ export const STALLED_REASONS: ReasonDocs = {
   NoSource: info("The restore names no snapshot.", SNAPSHOT),
 };
 
-/** Reasons of the other conditions. */
-export const CLUSTER_REASONS: Readonly<Partial<Record<ClusterConditionType, ReasonDocs>>> = {
+interface ConditionRow {
+  /** What status True means. */
+  readonly means: string;
+  /** The field of the spec without which a cluster does not have the condition. */
+  readonly onlyWith?: string;
+  readonly reasons: ReasonDocs;
+}
+
+/**
+ * Ready is the summary. Reconciling and Stalled follow kstatus: while one of them is True, the object does not match its spec.
+ * These three also have the reasons of waits.
+ */
+export const CLUSTER_CONDITIONS = {
   Ready: {
-    AllMembers: info("Every member is healthy and matches the spec."),
-    NotBegun: NOT_BEGUN,
-    InProgress: info("A change has just begun."),
-    NoQuorum: info("Fewer voters than a quorum are healthy, so writes are refused.", QUORUM),
-    NodeDown: info(
-      "The node of a member does not report to Kubernetes.",
-      "If it does not come back, use one of the commands in the message.",
-    ),
-    StoppingPods: info("spec.replicas is 0, and pods are still stopping."),
-    Hibernating: info("spec.replicas is 0: all pods are stopped.", "Set spec.replicas to wake it."),
+    means:
+      "The cluster takes writes, all members are healthy, and the spec is carried out; or the cluster hibernates. While you put a rollout off, its observedGeneration is an earlier one.",
+    reasons: {
+      AllMembers: info("Every member is healthy and matches the spec."),
+      NotBegun: NOT_BEGUN,
+      InProgress: info("A change has just begun."),
+      NoQuorum: info("Fewer voters than a quorum are healthy, so writes are refused.", QUORUM),
+      NodeDown: info(
+        "The node of a member does not report to Kubernetes.",
+        "If it does not come back, use one of the commands in the message.",
+      ),
+      StoppingPods: info("spec.replicas is 0, and pods are still stopping."),
+      Hibernating: info(
+        "spec.replicas is 0: all pods are stopped.",
+        "Set spec.replicas to wake it.",
+      ),
+    },
   },
   Available: {
-    Quorum: info("Enough members are healthy."),
-    NotBegun: NOT_BEGUN,
-    NoQuorum: info("Fewer voters than a quorum are healthy.", QUORUM),
-    Frozen: FROZEN,
+    means:
+      "A quorum of the voters answers: the cluster takes reads, and writes unless an alarm is raised.",
+    reasons: {
+      Quorum: info("Enough members are healthy."),
+      NotBegun: NOT_BEGUN,
+      NoQuorum: info("Fewer voters than a quorum are healthy.", QUORUM),
+      Frozen: FROZEN,
+    },
   },
   Reconciling: {
-    InProgress: info("A change has just begun."),
-    Settled: info("Nothing is being changed."),
+    means:
+      "The operator is changing something, or waits until it can. Not while it is paused, or waits for an update window.",
+    reasons: {
+      InProgress: info("A change has just begun."),
+      Settled: info("Nothing is being changed."),
+    },
   },
-  Stalled: { None: NOTHING },
+  Stalled: {
+    means: "The operator cannot go on by itself. The message says what to do.",
+    reasons: { None: NOTHING },
+  },
   Degraded: {
-    None: NOTHING,
-    ClaimsDeleted: CLAIMS_DELETED,
-    MembersAbsent: info("Members are not healthy.", "The message says what is wrong with each."),
+    means: "At least one member is not healthy.",
+    reasons: {
+      None: NOTHING,
+      ClaimsDeleted: CLAIMS_DELETED,
+      MembersAbsent: info("Members are not healthy.", "The message says what is wrong with each."),
+    },
   },
   Updated: {
-    AllPods: info("Every pod runs the newest template."),
-    Outdated: info("Pods still run an older template. The message names them."),
-    RollFailed: info(
-      "The last rollout failed, and pods use the last good template.",
-      "See `Stalled`.",
-    ),
-    RevisionUnknown: info(
-      "The StatefulSet, or its controller, does not have the newest template yet.",
-    ),
+    means: "Every pod runs the template that the spec asks for.",
+    reasons: {
+      AllPods: info("Every pod runs the newest template."),
+      Outdated: info("Pods still run an older template. The message names them."),
+      RollFailed: info(
+        "The last rollout failed, and pods use the last good template.",
+        "See `Stalled`.",
+      ),
+      RevisionUnknown: info(
+        "The StatefulSet, or its controller, does not have the newest template yet.",
+      ),
+    },
   },
   BackupHealthy: {
-    Complete: info("The newest backup is complete and was verified."),
-    Unverified: info(
-      "The newest backup is complete, but was not verified.",
-      "For a file, set its verify to true. A VolumeSnapshot is never read back.",
-    ),
-    NoBackup: info("There is no backup yet.", "Create a QuorateBackupSchedule."),
-    Failed: info("The newest backup failed.", "The message says why."),
-    Overdue: info(
-      "A schedule has made no complete backup when it should have.",
-      "Look at the status of the schedule and its backups.",
-    ),
-  },
-  ArchiveReady: {
-    UpToDate: info("Every change is stored within seconds."),
-    Behind: info(
-      "The latest changes are not stored yet.",
-      "Look at the pod that the message names, or wait for the first full snapshot.",
-    ),
-    Gap: info(
-      "Some times cannot be restored: the archive was away for too long, or the cluster was restored or replaced. If the status is True, all later ones are stored.",
-    ),
-    StoreFails: info(
-      "The store takes no files, another cluster uses the folder, or the clocks disagree.",
-      "Correct what the message names.",
-    ),
-    NotProved: info(
-      "The archive was not restored as a proof for two periods, or the last proof failed.",
-      "Look at the Job NAME-archive-prove. If no node has enough ephemeral-storage, give jobTemplate a volume with the name work.",
-    ),
-    ForeignObject: FOREIGN,
-    Hibernating: info("spec.replicas is 0: nothing changes, and nothing is stored."),
-    NotBegun: info("The cluster is being created or recovered. Its archive begins afterwards."),
-    Restoring: info("The archive's pod is stopped, so that a restore can use its volume."),
-    Following: info("The cluster follows another one. Its archive begins when it takes writes."),
-  },
-  Following: {
-    UpToDate: info("Every change arrives within seconds."),
-    Seeding: info("The first member gets a snapshot of the other cluster."),
-    Behind: info("The data are more than a minute old, or their age is not known yet."),
-    SourceFails: info(
-      "The other cluster cannot be read, or was frozen by another one.",
-      "Correct what the message names.",
-    ),
-    TooFarBehind: info(
-      "The other cluster no longer has the changes that are needed next. There will be a new snapshot.",
-      "If it happens again and again, let the other cluster keep its history for longer.",
-    ),
-    Diverged: info(
-      "The data of both clusters differ.",
-      "Delete this cluster, and create it again.",
-    ),
-    Switching: info("This cluster is about to take over."),
-    Done: info("This cluster takes writes. spec.follow can stay for the way back."),
-    NoAnswer: info("No member tells how far it has followed.", UNHEALTHY),
-    Hibernating: info("spec.replicas is 0: nothing is followed."),
+    means: "The newest backup is complete, and no schedule is overdue.",
+    reasons: {
+      Complete: info("The newest backup is complete and was verified."),
+      Unverified: info(
+        "The newest backup is complete, but was not verified.",
+        "For a file, set its verify to true. A VolumeSnapshot is never read back.",
+      ),
+      NoBackup: info("There is no backup yet.", "Create a QuorateBackupSchedule."),
+      Failed: info("The newest backup failed.", "The message says why."),
+      Overdue: info(
+        "A schedule has made no complete backup when it should have.",
+        "Look at the status of the schedule and its backups.",
+      ),
+    },
   },
   TLSReady: {
-    Issued: info("Every certificate is valid."),
-    ReplacingAuthority: info(
-      "Two certificate authorities are trusted for now. The message says until when.",
-    ),
-    PlaintextAccepted: info(
-      "Clients without TLS are served too.",
-      "Move the clients, then remove unsafe.acceptPlaintext.",
-    ),
-    Issuing: info("Certificates are being issued."),
-    AwaitCertificate: NO_CERTIFICATE,
-    RefusedCertificate: info(
-      "A certificate that you supply cannot be used, and members keep their old one.",
-      "Correct the Secret that the message names.",
-    ),
-    Plaintext: info("unsafe.plaintext is true: there is no TLS."),
-    TurningTLSOn: info("The cluster moves to TLS.", "The message says when clients have to move."),
-    TurningTLSOff: info(
-      "The cluster moves away from TLS.",
-      "The message says when clients have to move.",
-    ),
-    AcceptingPlaintext: info("Members restart to accept clients without TLS too."),
-    RefusingPlaintext: info("Members restart to refuse clients without TLS."),
+    means: "Every member serves clients over TLS with a valid certificate.",
+    reasons: {
+      Issued: info("Every certificate is valid."),
+      ReplacingAuthority: info(
+        "Two certificate authorities are trusted for now. The message says until when.",
+      ),
+      PlaintextAccepted: info(
+        "Clients without TLS are served too.",
+        "Move the clients, then remove unsafe.acceptPlaintext.",
+      ),
+      Issuing: info("Certificates are being issued."),
+      AwaitCertificate: NO_CERTIFICATE,
+      RefusedCertificate: info(
+        "A certificate that you supply cannot be used, and members keep their old one.",
+        "Correct the Secret that the message names.",
+      ),
+      Plaintext: info("unsafe.plaintext is true: there is no TLS."),
+      TurningTLSOn: info(
+        "The cluster moves to TLS.",
+        "The message says when clients have to move.",
+      ),
+      TurningTLSOff: info(
+        "The cluster moves away from TLS.",
+        "The message says when clients have to move.",
+      ),
+      AcceptingPlaintext: info("Members restart to accept clients without TLS too."),
+      RefusingPlaintext: info("Members restart to refuse clients without TLS."),
+    },
   },
   TopologySatisfied: {
-    Spread: info("The voters are spread well enough."),
-    ZoneHoldsMajority: info(
-      "If this zone fails, the quorum is lost.",
-      "Add nodes in other zones, or set scheduling.zones to Required.",
-    ),
-    ZonesUnknown: info(
-      "No node has a zone label, or the operator may not read nodes.",
-      "Set rbac.clusterReads to true in the chart.",
-    ),
-  },
-  MemoryPressure: {
-    None: NOTHING,
-    OutOfMemory: OUT_OF_MEMORY,
-    KeysNearLimit: info(
-      "The keys take 80% or more of the memory that the container's limit leaves for them.",
-      "Raise the memory limit in spec.podTemplate, or delete keys and compact.",
-    ),
+    means: "No zone holds a majority of the voters.",
+    reasons: {
+      Spread: info("The voters are spread well enough."),
+      ZoneHoldsMajority: info(
+        "If this zone fails, the quorum is lost.",
+        "Add nodes in other zones, or set scheduling.zones to Required.",
+      ),
+      ZonesUnknown: info(
+        "No node has a zone label, or the operator may not read nodes.",
+        "Set rbac.clusterReads to true in the chart.",
+      ),
+    },
   },
   QuorumLost: {
-    None: NOTHING,
-    Transient: info(
-      "No quorum answers, but not for five minutes yet, or a missing pod may still come back.",
-      "Wait for the pods.",
-    ),
-    Suspected: info(
-      "All pods are there, and a majority has not answered for five minutes.",
-      "If the members are lost for good, create a QuorateTask recoverQuorum.",
-    ),
+    means: "No majority has answered for five minutes, and no member knows a leader.",
+    reasons: {
+      None: NOTHING,
+      Transient: info(
+        "No quorum answers, but not for five minutes yet, or a missing pod may still come back.",
+        "Wait for the pods.",
+      ),
+      Suspected: info(
+        "All pods are there, and a majority has not answered for five minutes.",
+        "If the members are lost for good, create a QuorateTask recoverQuorum.",
+      ),
+    },
   },
-};
+  MemoryPressure: {
+    means: "Members need more memory than they have, or soon will.",
+    reasons: {
+      None: NOTHING,
+      OutOfMemory: OUT_OF_MEMORY,
+      KeysNearLimit: info(
+        "The keys take 80% or more of the memory that the container's limit leaves for them.",
+        "Raise the memory limit in spec.podTemplate, or delete keys and compact.",
+      ),
+    },
+  },
+  ArchiveReady: {
+    means: "The cluster can go back to any moment up to the last minute.",
+    onlyWith: "spec.archive",
+    reasons: {
+      UpToDate: info("Every change is stored within seconds."),
+      Behind: info(
+        "The latest changes are not stored yet.",
+        "Look at the pod that the message names, or wait for the first full snapshot.",
+      ),
+      Gap: info(
+        "Some times cannot be restored: the archive was away for too long, or the cluster was restored or replaced. If the status is True, all later ones are stored.",
+      ),
+      StoreFails: info(
+        "The store takes no files, another cluster uses the folder, or the clocks disagree.",
+        "Correct what the message names.",
+      ),
+      NotProved: info(
+        "The archive was not restored as a proof for two periods, or the last proof failed.",
+        "Look at the Job NAME-archive-prove. If no node has enough ephemeral-storage, give jobTemplate a volume with the name work.",
+      ),
+      ForeignObject: FOREIGN,
+      Hibernating: info("spec.replicas is 0: nothing changes, and nothing is stored."),
+      NotBegun: info("The cluster is being created or recovered. Its archive begins afterwards."),
+      Restoring: info("The archive's pod is stopped, so that a restore can use its volume."),
+      Following: info("The cluster follows another one. Its archive begins when it takes writes."),
+    },
+  },
+  Following: {
+    means:
+      "The cluster has what the one that it follows had a moment ago. False once it takes writes.",
+    onlyWith: "spec.follow",
+    reasons: {
+      UpToDate: info("Every change arrives within seconds."),
+      Seeding: info("The first member gets a snapshot of the other cluster."),
+      Behind: info("The data are more than a minute old, or their age is not known yet."),
+      SourceFails: info(
+        "The other cluster cannot be read, or was frozen by another one.",
+        "Correct what the message names.",
+      ),
+      TooFarBehind: info(
+        "The other cluster no longer has the changes that are needed next. There will be a new snapshot.",
+        "If it happens again and again, let the other cluster keep its history for longer.",
+      ),
+      Diverged: info(
+        "The data of both clusters differ.",
+        "Delete this cluster, and create it again.",
+      ),
+      Switching: info("This cluster is about to take over."),
+      Done: info("This cluster takes writes. spec.follow can stay for the way back."),
+      NoAnswer: info("No member tells how far it has followed.", UNHEALTHY),
+      Hibernating: info("spec.replicas is 0: nothing is followed."),
+    },
+  },
+} satisfies Record<string, ConditionRow>;
 
 /** Why a Job failed that copies, checks, restores or deletes a snapshot. */
-export const TRANSFER_REASONS: ReasonDocs = {
+export const TRANSFER_REASONS = {
   ClusterUnavailable: info("No quorum answers, or no member has all acknowledged writes.", QUORUM),
   DeadlineExceeded: info(
     "The Job exceeded its deadline.",
@@ -405,7 +444,7 @@ export const TRANSFER_REASONS: ReasonDocs = {
 };
 
 /** Reasons of QuorateBackup, in addition to its phases and the reasons of transfers. */
-export const BACKUP_REASONS: ReasonDocs = {
+export const BACKUP_REASONS = {
   ClusterBusy: info("The cluster is being created, restored, recovered, stopped or started."),
   ClusterDeleted: info("The cluster is being deleted."),
   ClusterNotFound: info(
@@ -443,14 +482,14 @@ export const BACKUP_REASONS: ReasonDocs = {
   NotReady: info("The cluster or the store does not exist."),
 };
 
-export const SCHEDULE_REASONS: ReasonDocs = {
+export const SCHEDULE_REASONS = {
   Scheduled: info("The schedule works."),
   Suspended: info("spec.suspend is true.", "Set it to false."),
   LastBackupFailed: info("The newest backup failed.", "Its status says why."),
   InvalidSchedule: info("spec.schedule or spec.timeZone is invalid.", "Correct it."),
 };
 
-export const STORE_REASONS: ReasonDocs = {
+export const STORE_REASONS = {
   Reachable: info("The operator can read the bucket."),
   CredentialsNotSeen: info(
     "The credentials belong to a ServiceAccount that the operator cannot use.",
@@ -469,7 +508,7 @@ export const STORE_REASONS: ReasonDocs = {
   Failed: info("The store answers with an error.", "The message has the error."),
 };
 
-export const USER_REASONS: ReasonDocs = {
+export const USER_REASONS = {
   CanLogIn: info("The cluster knows the user, and its Secret is complete."),
   NotEnforced: info(
     "The user is there, but authentication is off: every client may do everything.",
@@ -491,32 +530,13 @@ export const USER_REASONS: ReasonDocs = {
   ),
 };
 
-/** Values of `status.operation.type`. While the operation makes progress, it is also the reason of `Ready`. */
-export const OPERATION_DOCS = {
-  Bootstrap: "The first member of a new cluster starts.",
-  AddMember: "A member joins as a learner and becomes a voter.",
-  RemoveMember: "The member with the highest number leaves, because spec.replicas is lower.",
-  ReplaceMember: "A member leaves with its disk, and an empty one takes its place.",
-  RecreatePod: "The pod of an unhealthy member is deleted, so that Kubernetes creates a new one.",
-  Roll: "Pods get a new template, one at a time. They restart, unless only CPU and memory change.",
-  GrowVolumes: "The StatefulSet is recreated for larger volumes; its pods go on running.",
-  Hibernate: "All pods stop, because spec.replicas is 0.",
-  Wake: "All pods start again.",
-  RepairSpace: "The alarm NOSPACE is repaired: compaction, then defragmentation.",
-  RepairCorruption: "The alarm CORRUPT is repaired: the data of all members are compared.",
-  Defragment: "A QuorateTask defragments members.",
-  MoveLeader: "A QuorateTask moves the leadership.",
-  Downgrade: "A QuorateTask allows the previous minor version.",
-  RecoverQuorum: "A QuorateTask continues with the data of one member.",
-  MovePeers: "Members get new peer URLs, on the way to TLS or away from it.",
-  RotateAuthority: "The certificate authority of the cluster is replaced.",
-  Restore: "A snapshot is restored.",
-} as const;
-
 /** Events have the reasons of conditions, and these. */
-export const EVENT_REASONS: ReasonDocs = {
+export const EVENT_REASONS = {
   TaskFailed: info("A QuorateTask failed.", "The message says why."),
   SpaceRepaired: info("The alarm NOSPACE has ended, and the cluster takes writes again."),
+  QuorumLost: info("The condition QuorumLost has become True.", "The message says what to do."),
+  MemberFenced: info("A member that you have fenced serves nothing. Its pod and volume stay."),
+  MemberUnfenced: info("A member that was fenced may serve again."),
   BackupCreated: info("A schedule created a backup."),
   BackupExpired: info("A schedule deleted a backup that its retention does not keep."),
   BackupReplaced: info("A schedule deleted an unfinished backup, because the next one is due."),

@@ -6,13 +6,17 @@ import type { ArchiveState } from "../cluster/model/backup-port.ts";
 import type { Read } from "../cluster/model/observed-state.ts";
 import type { ArchiveReport } from "./archive-report.ts";
 import { isStill } from "../cluster/status/still.ts";
+import type { ClusterReason } from "../api/conditions.ts";
 
 export interface ArchiveFacts {
   /** Milliseconds since 1970. */
   readonly now: number;
   readonly spec: DefaultedArchiveSpec;
   /** Why there can be no archive now, such as a missing store; null if nothing prevents it. */
-  readonly obstacle: { readonly reason: string; readonly message: string } | null;
+  readonly obstacle: {
+    readonly reason: ClusterReason<"ArchiveReady">;
+    readonly message: string;
+  } | null;
   /** Why there is nothing to archive now; null if there is. */
   readonly rest: "Hibernating" | "Following" | "NotBegun" | "Restoring" | null;
   readonly report: Read<ArchiveReport>;
@@ -55,7 +59,11 @@ const RESTS = {
   Restoring: "the archive's pod is stopped, so that the restore can use its volume",
 } as const;
 
-type Judgment = readonly [status: "True" | "False" | "Unknown", reason: string, message: string];
+type Judgment = readonly [
+  status: "True" | "False" | "Unknown",
+  reason: ClusterReason<"ArchiveReady">,
+  message: string,
+];
 
 function judge(facts: ArchiveFacts): Judgment {
   const { report, obstacle, rest } = facts;

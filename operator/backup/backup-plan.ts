@@ -24,15 +24,8 @@ import { FILE_FINALIZER } from "./names.ts";
 import { type JobOutcome, isFinished, jobOutcome } from "./outcome.ts";
 import { planRemoval } from "./removal-plan.ts";
 import type { BackupResult } from "../../src/backup/transfer/result.ts";
-
-/** Operations during which no member serves, or the data may be replaced. */
-const EXCLUSIVE: ReadonlySet<string> = new Set([
-  "Bootstrap",
-  "Restore",
-  "RecoverQuorum",
-  "Hibernate",
-  "Wake",
-]);
+import { hasTrait } from "../api/operations.ts";
+import type { BackupReason } from "../api/conditions.ts";
 
 export function planBackup(facts: ObservedBackup): BackupDecision {
   const { backup, job } = facts;
@@ -106,7 +99,10 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
 }
 
 /** Reason and message why the backup cannot begin; null if it can. */
-function blockerOf(facts: ObservedBackup, spec: DefaultedBackupSpec): [string, string] | null {
+function blockerOf(
+  facts: ObservedBackup,
+  spec: DefaultedBackupSpec,
+): [BackupReason, string] | null {
   const { cluster, store, claim } = facts;
   const { storeRef, pvc } = spec.destination;
   if (storeRef !== undefined && store === null)
@@ -120,15 +116,15 @@ function blockerOf(facts: ObservedBackup, spec: DefaultedBackupSpec): [string, s
 export function clusterBlocker(
   cluster: QuorateCluster | null,
   name: string,
-): [string, string] | null {
+): [BackupReason, string] | null {
   if (cluster === null) return ["ClusterNotFound", `there is no QuorateCluster ${name}`];
   if (cluster.metadata.deletionTimestamp !== undefined)
     return ["ClusterDeleted", `the QuorateCluster ${name} is being deleted`];
   if (cluster.spec.replicas === 0)
     return ["Hibernating", `the QuorateCluster ${name} is hibernating: spec.replicas is 0`];
-  const operation = cluster.status?.operation?.type ?? "";
-  return EXCLUSIVE.has(operation)
-    ? ["ClusterBusy", `the QuorateCluster ${name} is busy with the operation ${operation}`]
+  const operation = cluster.status?.operation;
+  return hasTrait(operation, "startsOrStops")
+    ? ["ClusterBusy", `the QuorateCluster ${name} is busy with the operation ${operation?.type}`]
     : null;
 }
 
@@ -197,12 +193,12 @@ function uriOf({ destination }: DefaultedBackupSpec, uri: string): string {
   return uri.replace(`file://${CLAIM_ROOT}/`, `pvc://${destination.pvc.claimName}/`);
 }
 
-function failed(facts: ObservedBackup, reason: string, message: string): BackupDecision {
+function failed(facts: ObservedBackup, reason: BackupReason, message: string): BackupDecision {
   const changes = { phase: "Failed" as const, message, completedAt: timeText(facts.now) };
   return { status: statusOf(facts, changes, reason), action: NONE, afterMs: null };
 }
 
-function waiting(facts: ObservedBackup, reason: string, message: string): BackupDecision {
+function waiting(facts: ObservedBackup, reason: BackupReason, message: string): BackupDecision {
   const status = statusOf(facts, { phase: "Pending", message }, reason);
   return { status, action: NONE, afterMs: LOOK_MS };
 }

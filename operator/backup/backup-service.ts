@@ -1,5 +1,5 @@
 /** Implements what the cluster controller needs of backups: verify and restore snapshots in Jobs, and report their state. */
-import type { Observation } from "../api/conditions.ts";
+import type { ClusterCondition } from "../api/conditions.ts";
 import { JOB, QUORATE_BACKUP_SCHEDULE } from "../kube/resources.ts";
 import type {
   DefaultedImageSpec,
@@ -89,7 +89,7 @@ export class BackupService implements BackupPort {
     cluster: ObjectRef,
     backups: readonly QuorateBackup[],
     now: number,
-  ): Promise<Observation<"BackupHealthy">> {
+  ): Promise<ClusterCondition<"BackupHealthy">> {
     const { items } = await this.#kube.list<QuorateBackupSchedule>(QUORATE_BACKUP_SCHEDULE, {
       namespace: cluster.namespace,
     });

@@ -1,9 +1,9 @@
 /** What the controllers of backups share. */
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
 import { QUORATE_BACKUP, apiVersion } from "../kube/resources.ts";
-import type { KubeApi, KubeObject, ObjectRef, Recorder, Resource } from "../kube/api.ts";
+import type { KubeApi, KubeObject, ObjectRef, Resource } from "../kube/api.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
-import type { BackupGauges } from "../controllers/context.ts";
+import { type BackupGauges, type Recorder } from "../controllers/context.ts";
 import type { AdminPool } from "../members/port.ts";
 import type { TransferImage } from "./jobs/job.ts";
 import { isSameJson } from "../base/json.ts";
@@ -63,8 +63,8 @@ export async function reportStatus(
 ): Promise<void> {
   if (!(await writeStatus(kube, QUORATE_BACKUP, backup, status))) return;
   const { phase, message = "", uri = "" } = status;
-  if (phase === backup.status?.phase) return;
+  if (phase === undefined || phase === backup.status?.phase) return;
   const isBad = phase === "Failed";
   const note = phase === "Complete" ? `stored ${uri}` : message;
-  recorder.event(backup, isBad ? "Warning" : "Normal", `${phase ?? ""}`, note);
+  recorder.event(backup, isBad ? "Warning" : "Normal", phase, note);
 }

@@ -18,6 +18,7 @@ import type { Claim } from "../cluster/model/kube-types.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { pathOf } from "./jobs/job.ts";
 import { folderOf, snapshotKey } from "../../src/backup/layout.ts";
+import type { WaitReason } from "../api/conditions.ts";
 import { bucketOf, storageOn } from "./observed-backup.ts";
 import { phaseOfData, storedUid } from "./record.ts";
 import { type VolumeSnapshot, NOT_SERVED, errorText, restoreBytes } from "./volume-snapshot.ts";
@@ -91,7 +92,7 @@ async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise
 }
 
 async function ofVolume(kube: KubeApi, ref: ObjectRef): Promise<FoundSnapshot> {
-  const missing = (reason: string, message: string): FoundSnapshot => ({
+  const missing = (reason: WaitReason, message: string): FoundSnapshot => ({
     kind: "missing",
     reason,
     message,

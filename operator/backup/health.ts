@@ -1,5 +1,5 @@
 /** The condition BackupHealthy: whether a cluster's backups are as recent as its schedules require. Pure. */
-import type { Observation } from "../api/conditions.ts";
+import type { ClusterCondition, ClusterReason } from "../api/conditions.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateBackupSchedule } from "../api/gen/types.ts";
 import { Schedule } from "./cron.ts";
@@ -13,7 +13,7 @@ export function backupHealth(
   backups: readonly QuorateBackup[],
   schedules: readonly QuorateBackupSchedule[],
   now: number,
-): Observation<"BackupHealthy"> {
+): ClusterCondition<"BackupHealthy"> {
   const overdue = schedules
     .map((schedule) => overdueOf(schedule, backups, now))
     .find((note) => note !== null);
@@ -45,9 +45,9 @@ export function backupHealth(
 
 function health(
   status: "True" | "False" | "Unknown",
-  reason: string,
+  reason: ClusterReason<"BackupHealthy">,
   message: string,
-): Observation<"BackupHealthy"> {
+): ClusterCondition<"BackupHealthy"> {
   return { type: "BackupHealthy", status, reason, message };
 }
 

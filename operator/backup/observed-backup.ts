@@ -1,7 +1,12 @@
 /** What a reconcile of a QuorateBackup observes and decides, and the status that follows. Pure. */
 import { timeText } from "../../src/base/time-text.ts";
 import { withStoreDefaults } from "../api/apply-defaults.ts";
-import { type Observation, RECONCILE_FAILED, setConditions } from "../api/conditions.ts";
+import {
+  RECONCILE_FAILED,
+  setConditions,
+  type BackupReason,
+  conditionsFor,
+} from "../api/conditions.ts";
 import type {
   DefaultedBackupSpec,
   QuorateBackup,
@@ -70,22 +75,16 @@ export const LOOK_MS = 30_000;
 export function statusOf(
   { backup, now }: Pick<ObservedBackup, "backup" | "now">,
   changes: QuorateBackupStatus & { readonly phase: NonNullable<QuorateBackupStatus["phase"]> },
-  reason: string = changes.phase,
+  reason: BackupReason = changes.phase,
 ): QuorateBackupStatus {
   const { phase, message = "" } = changes;
   const generation = backup.metadata.generation ?? 1;
-  const condition = (type: string, holds: boolean): Observation => ({
-    type,
-    status: holds ? "True" : "False",
-    reason,
-    message,
+  const observations = conditionsFor(reason, message, {
+    Complete: phase === "Complete",
+    Failed: phase === "Failed",
+    Reconciling: phase === "Pending" || phase === "Running" || phase === "Deleting",
+    Stalled: phase === "Failed",
   });
-  const observations = [
-    condition("Complete", phase === "Complete"),
-    condition("Failed", phase === "Failed"),
-    condition("Reconciling", phase === "Pending" || phase === "Running" || phase === "Deleting"),
-    condition("Stalled", phase === "Failed"),
-  ];
   // The status of a backup that has failed is not written again, so it cannot wait until a report of errors is withdrawn.
   const before = backup.status?.conditions?.filter(
     (each) => phase !== "Failed" || each.reason !== RECONCILE_FAILED,

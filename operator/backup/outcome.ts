@@ -8,6 +8,7 @@ import {
   type TransferResult,
   decodeResult,
 } from "../../src/backup/transfer/result.ts";
+import type { TransferReason, KubernetesReason } from "../api/conditions.ts";
 
 export type JobOutcome =
   /** `note`: what the Job waits for or how its last attempt failed; may be empty. */
@@ -15,7 +16,7 @@ export type JobOutcome =
   /** An attempt has failed, but another container keeps its pod. Delete the pod, and the Job tries again. */
   | { readonly kind: "held"; readonly pod: HeldPod; readonly note: string }
   | { readonly kind: "succeeded"; readonly result: TransferResult }
-  | { readonly kind: "failed"; readonly reason: string; readonly message: string }
+  | { readonly kind: "failed"; readonly reason: TransferReason; readonly message: string }
   /** The Job succeeded, but its pods and thereby its result are gone. Transfers are idempotent, so it can run again. */
   | { readonly kind: "lost" };
 
@@ -73,7 +74,11 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
     const { reason = "Failed", message = "" } = failed;
     // After the Job's deadline the last attempt only reports that it was interrupted.
     if (reason === "DeadlineExceeded" || failure === null)
-      return { kind: "failed", reason, message: withLast(message, failure?.message ?? "") };
+      return {
+        kind: "failed",
+        reason: reason as KubernetesReason,
+        message: withLast(message, failure?.message ?? ""),
+      };
     return { kind: "failed", ...failure };
   }
   const note = failure === null ? "" : `an attempt failed: ${failure.message}`;
@@ -126,14 +131,17 @@ function endedContainerOf(pod: JobPod): PodEnd | null {
 }
 
 function failureOf({ result, text, reason, exitCode }: PodEnd): {
-  readonly reason: string;
+  readonly reason: TransferReason;
   readonly message: string;
 } {
   if (result?.kind === "failure") return { reason: result.reason, message: result.message };
   const output = text.trim().slice(-1000);
   const message = `the transfer exited with code ${exitCode}${reason === "" ? "" : ` (${reason})`}${output === "" ? "" : `: ${output}`}`;
   return {
-    reason: /^[A-Z][A-Za-z]+$/.test(reason) && reason !== "Error" ? reason : "Failed",
+    reason:
+      /^[A-Z][A-Za-z]+$/.test(reason) && reason !== "Error"
+        ? (reason as KubernetesReason)
+        : "Failed",
     message,
   };
 }

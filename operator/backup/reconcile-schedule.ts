@@ -1,7 +1,7 @@
 /** Reconciles one QuorateBackupSchedule: creates the backup that is due, or deletes an expired one. */
 import { timeText } from "../../src/base/time-text.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
-import { type Observation, setConditions } from "../api/conditions.ts";
+import { setConditions, conditionsFor } from "../api/conditions.ts";
 import {
   QUORATE_BACKUP,
   QUORATE_BACKUP_SCHEDULE,
@@ -232,19 +232,13 @@ function statusOf(
   const failure = newest?.status?.phase === "Failed" ? newest : null;
   const message = messageOf(spec, action, failure);
   const reason = spec.suspend ? "Suspended" : failure === null ? "Scheduled" : "LastBackupFailed";
-  const condition = (type: string, holds: boolean): Observation => ({
-    type,
-    status: holds ? "True" : "False",
-    reason,
-    message,
-  });
   const hasFailed = reason === "LastBackupFailed";
-  const observations = [
-    condition("Ready", !hasFailed),
-    condition("Reconciling", false),
+  const observations = conditionsFor(reason, message, {
+    Ready: !hasFailed,
+    Reconciling: false,
     // Nothing happens before the next scheduled time, and then it may fail again.
-    condition("Stalled", hasFailed),
-  ];
+    Stalled: hasFailed,
+  });
   const lastAt = lastScheduledAt(schedule, backups, now);
   const lastSuccessTime = success?.status?.completedAt ?? before.lastSuccessTime;
   const lastRevision = success?.status?.revision ?? before.lastRevision;
@@ -301,17 +295,11 @@ function unusable(
 ): QuorateBackupScheduleStatus {
   const generation = metadata.generation ?? 1;
   const message = `spec.schedule or spec.timeZone is invalid: ${reason}`;
-  const condition = (type: string, holds: boolean): Observation => ({
-    type,
-    status: holds ? "True" : "False",
-    reason: "InvalidSchedule",
-    message,
+  const observations = conditionsFor("InvalidSchedule", message, {
+    Ready: false,
+    Reconciling: false,
+    Stalled: true,
   });
-  const observations = [
-    condition("Ready", false),
-    condition("Reconciling", false),
-    condition("Stalled", true),
-  ];
   const { nextScheduleTime: _, ...kept } = before;
   return {
     ...kept,

@@ -1,10 +1,10 @@
 /** Reconciles one QuorateBackupStore: checks whether the store can be reached with its credentials. */
 import { timeText } from "../../src/base/time-text.ts";
 import {
-  type ConditionStatus,
-  type Observation,
   findCondition,
   setConditions,
+  type StoreReason,
+  conditionsFor,
 } from "../api/conditions.ts";
 import type {
   GCSStoreSpec,
@@ -36,8 +36,8 @@ const LOOK_MS = 600_000;
 const LOOK_AGAIN_MS = 60_000;
 
 interface StoreCheck {
-  readonly status: ConditionStatus;
-  readonly reason: string;
+  readonly status: "True" | "False";
+  readonly reason: StoreReason;
   readonly message: string;
 }
 
@@ -152,7 +152,7 @@ function unseen(message: string): StoreCheck {
   return { status: "True", reason: "CredentialsNotSeen", message };
 }
 
-function bad(reason: string): (message: string) => StoreCheck {
+function bad(reason: StoreReason): (message: string) => StoreCheck {
   return (message) => ({ status: "False", reason, message });
 }
 
@@ -175,18 +175,12 @@ function statusOf(
   now: number,
 ): QuorateBackupStoreStatus {
   const generation = metadata.generation ?? 1;
-  const condition = (type: string, holds: ConditionStatus): Observation => ({
-    type,
-    status: holds,
-    reason,
-    message,
-  });
   // Stalled means that a user has to change something. An unreachable store may recover by itself.
   const needsUser = status === "False" && reason !== "Unreachable" && reason !== "Failed";
-  const observations = [
-    condition("Ready", status),
-    condition("Stalled", needsUser ? "True" : "False"),
-  ];
+  const observations = conditionsFor(reason, message, {
+    Ready: status === "True",
+    Stalled: needsUser,
+  });
   return {
     observedGeneration: generation,
     message: reason === "Reachable" ? "" : message,

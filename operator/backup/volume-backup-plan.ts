@@ -3,6 +3,7 @@ import { timeText } from "../../src/base/time-text.ts";
 import { withBackupDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateBackupStatus, QuorateCluster } from "../api/gen/types.ts";
 import type { Claim } from "../cluster/model/kube-types.ts";
+import type { BackupReason } from "../api/conditions.ts";
 import { clusterBlocker } from "./backup-plan.ts";
 import { statusOf } from "./observed-backup.ts";
 import {
@@ -159,7 +160,11 @@ function planEnd(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeD
   return { status, action: NONE, afterMs: null };
 }
 
-function waiting(facts: ObservedVolumeBackup, reason: string, message: string): VolumeDecision {
+function waiting(
+  facts: ObservedVolumeBackup,
+  reason: BackupReason,
+  message: string,
+): VolumeDecision {
   const { backup, now } = facts;
   const { activeDeadlineSeconds } = withBackupDefaults(backup.spec);
   const created = Date.parse(backup.metadata.creationTimestamp ?? "");
@@ -171,7 +176,7 @@ function waiting(facts: ObservedVolumeBackup, reason: string, message: string): 
 
 export function failed(
   facts: Pick<ObservedVolumeBackup, "backup" | "now">,
-  reason: string,
+  reason: BackupReason,
   message: string,
 ): VolumeDecision {
   const changes = { phase: "Failed" as const, message, completedAt: timeText(facts.now) };

@@ -2,8 +2,8 @@
 import { QUORATE_CLUSTER, apiVersion } from "../kube/resources.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { Observation } from "../api/conditions.ts";
-import type { BackupGauges, ClusterBackups } from "../controllers/context.ts";
-import type { ObjectRef, Recorder } from "../kube/api.ts";
+import type { BackupGauges, ClusterBackups, Recorder } from "../controllers/context.ts";
+import type { ObjectRef } from "../kube/api.ts";
 import type { Reconcile } from "../kube/controller.ts";
 import { act } from "./act/act.ts";
 import type { Action } from "./model/action.ts";

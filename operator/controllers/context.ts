@@ -1,8 +1,8 @@
 /** The definition of a controller, and what the operator passes to it. */
 import type { Logger, Random } from "../../src/base/ports.ts";
-import type { ConditionStatus } from "../api/conditions.ts";
+import type { ConditionStatus, Reason, ConditionType } from "../api/conditions.ts";
 import type { OperatorConfig } from "./config.ts";
-import type { KubeApi, ObjectRef, Recorder } from "../kube/api.ts";
+import type { KubeApi, ObjectRef, KubeObject } from "../kube/api.ts";
 import type { Reconcile, Source } from "../kube/controller.ts";
 import type { Time } from "../../src/process/time.ts";
 
@@ -29,6 +29,12 @@ export interface BackupGauges {
   schedule(ref: ObjectRef, backups: ScheduleBackups | null): void;
 }
 
+/** Records Kubernetes events. Never fails and never waits. */
+export interface Recorder {
+  /** `note` is a sentence. Repetitions within some minutes become a count in one event. */
+  event(about: KubeObject, type: "Normal" | "Warning", reason: Reason, note: string): void;
+}
+
 export interface OperatorContext {
   readonly api: KubeApi;
   readonly time: Time;
@@ -49,7 +55,7 @@ export interface BuiltController {
 }
 
 /** By type. Apart from Stalled, only the conditions that the object has are set. */
-export type FailureConditions = Readonly<Record<string, ConditionStatus>>;
+export type FailureConditions = Partial<Record<ConditionType, ConditionStatus>>;
 
 export interface ControllerDefinition {
   readonly name: string;

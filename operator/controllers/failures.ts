@@ -72,7 +72,7 @@ async function report(options: FailureOptions, ref: ObjectRef, thrown: unknown):
   if (before.some(({ type, status }) => type === "Failed" && status === "True")) return;
   const observations = Object.entries(conditions)
     .filter(([type]) => type === "Stalled" || before.some((each) => each.type === type))
-    .map(([type, status]) => ({ type, status, reason: RECONCILE_FAILED, message }));
+    .map(([type, status]) => ({ type, status, reason: RECONCILE_FAILED, message }) as const);
   const { generation = 1 } = object.metadata;
   const now = timeText(time.wall());
   await write(options, object, {

@@ -101,12 +101,6 @@ export interface KubeApi {
   serves(resource: Resource): Promise<boolean>;
 }
 
-/** Records Kubernetes events. Never fails and never waits. */
-export interface Recorder {
-  /** `reason` is a word in CamelCase, `note` a sentence. Repetitions within some minutes become a count in one event. */
-  event(about: KubeObject, type: "Normal" | "Warning", reason: string, note: string): void;
-}
-
 /** Calls that only the kubectl plugin and tests need. */
 export interface KubeExtras {
   /** Reads `spec.replicas` of the `scale` subresource. */

@@ -5,7 +5,7 @@
 import type { Logger } from "../../src/base/ports.ts";
 import { EVENT, apiVersion } from "./resources.ts";
 import type { Time } from "../../src/process/time.ts";
-import type { KubeApi, KubeObject, Recorder } from "./api.ts";
+import type { KubeApi, KubeObject } from "./api.ts";
 import { microTime } from "./election.ts";
 
 export interface EventsOptions {
@@ -48,7 +48,7 @@ interface Allowance {
   at: number;
 }
 
-export class Events implements Recorder {
+export class Events {
   readonly #options: EventsOptions;
   readonly #known = new Map<string, Series>();
   readonly #allowances = new Map<string, Allowance>();

@@ -1,8 +1,8 @@
 /** `status` and `members`: print what the operator wrote into the status of clusters. */
 import { fitText } from "../../src/base/terminal-text.ts";
 import type { Condition, MemberStatus, OperationStatus, QuorateCluster } from "../api/gen/types.ts";
-import { OPERATION_DOCS } from "../api/reasons.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
+import { findOperation } from "../api/operations.ts";
 import { archiveText } from "./archive.ts";
 import type { Arguments } from "./arguments.ts";
 import { type OperatorState, operatorOf } from "./operator-state.ts";
@@ -137,8 +137,7 @@ function operationText(
   const what = member === undefined ? type : `${type} ${member}`;
   const since = `for ${age(now - Date.parse(startedAt))}`;
   if (message !== undefined) return `${what} at ${step} ${since}: ${message}`;
-  const [, purpose = step] = Object.entries(OPERATION_DOCS).find(([name]) => name === type) ?? [];
-  return `${what} ${since}: ${purpose}`;
+  return `${what} ${since}: ${findOperation(type)?.means ?? step}`;
 }
 
 function versionText({ status }: QuorateCluster): string {

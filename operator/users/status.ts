@@ -1,21 +1,17 @@
 /** The status of a QuorateUser, and the events about it. */
 import { timeText } from "../../src/base/time-text.ts";
 import { QUORATE_USER } from "../kube/resources.ts";
-import {
-  type ConditionStatus,
-  type Observation,
-  findCondition,
-  setConditions,
-} from "../api/conditions.ts";
+import { findCondition, setConditions, type UserReason, conditionsFor } from "../api/conditions.ts";
 import type { QuorateUser, QuorateUserStatus } from "../api/gen/types.ts";
 import { writeStatus } from "../backup/controller.ts";
-import type { KubeApi, Recorder } from "../kube/api.ts";
+import type { KubeApi } from "../kube/api.ts";
+import type { Recorder } from "../controllers/context.ts";
 
 /** What a reconcile reached. */
 export interface Outcome {
   /** Whether an application can log in. */
   readonly status: "True" | "False";
-  readonly reason: string;
+  readonly reason: UserReason;
   readonly message: string;
   /** The operator cannot go on until a person changes something. */
   readonly needsUser: boolean;
@@ -28,11 +24,11 @@ export interface Outcome {
 const UNCHANGED = { status: "False", credentialID: null, certificateEnd: null } as const;
 
 /** The operator tries again by itself. */
-export function waiting(reason: string, message: string): Outcome {
+export function waiting(reason: UserReason, message: string): Outcome {
   return { ...UNCHANGED, reason, message, needsUser: false };
 }
 
-export function blocked(reason: string, message: string): Outcome {
+export function blocked(reason: UserReason, message: string): Outcome {
   return { ...UNCHANGED, reason, message, needsUser: true };
 }
 
@@ -45,15 +41,11 @@ export async function reportOutcome(
   const { status: before, metadata } = user;
   const { status: ready, reason, message, needsUser, certificateEnd } = outcome;
   const generation = metadata.generation ?? 1;
-  const condition = (type: string, holds: boolean): Observation => {
-    const status: ConditionStatus = holds ? "True" : "False";
-    return { type, status, reason, message };
-  };
-  const observations = [
-    condition("Ready", ready === "True"),
-    condition("Reconciling", ready === "False" && !needsUser),
-    condition("Stalled", needsUser),
-  ];
+  const observations = conditionsFor(reason, message, {
+    Ready: ready === "True",
+    Reconciling: ready === "False" && !needsUser,
+    Stalled: needsUser,
+  });
   const credentialID = outcome.credentialID ?? before?.credentialID;
   const ends = certificateEnd === null ? before?.certificateExpires : timeText(certificateEnd);
   const status: QuorateUserStatus = {

@@ -2,10 +2,8 @@
 import { KEY_DOCS } from "../labels.ts";
 import {
   BACKUP_REASONS,
-  CLUSTER_CONDITION_DOCS,
-  CLUSTER_REASONS,
+  CLUSTER_CONDITIONS,
   EVENT_REASONS,
-  OPERATION_DOCS,
   type ReasonDocs,
   SCHEDULE_REASONS,
   STALLED_REASONS,
@@ -16,6 +14,7 @@ import {
 } from "../reasons.ts";
 import { GROUP, VERSION } from "../../kube/resources.ts";
 import type { Node, ObjectNode, ResourceSchema } from "../schema/node.ts";
+import { OPERATIONS } from "../operations.ts";
 
 export function emitReference(resources: readonly ResourceSchema[]): string {
   return [
@@ -128,7 +127,7 @@ interface ReasonRow {
 }
 
 function clusterConditions(): string[] {
-  const own = Object.entries(CLUSTER_REASONS).flatMap(([type, reasons]) =>
+  const own = Object.entries(CLUSTER_CONDITIONS).flatMap(([type, { reasons }]) =>
     reasonRows(reasons, `\`${type}\``),
   );
   const rows = [
@@ -139,9 +138,10 @@ function clusterConditions(): string[] {
   return [
     "| condition | True means |",
     "| --- | --- |",
-    ...Object.entries(CLUSTER_CONDITION_DOCS).map(
-      ([type, means]) => `| \`${type}\` | ${escape(means)} |`,
-    ),
+    ...Object.entries(CLUSTER_CONDITIONS).map(([type, row]) => {
+      const only = "onlyWith" in row ? ` Only with \`${row.onlyWith}\`.` : "";
+      return `| \`${type}\` | ${escape(row.means)}${only} |`;
+    }),
     "",
     "`Ready`, `Reconciling` and `Stalled` follow kstatus, so tools that wait for a resource understand them. The column Status of",
     "`kubectl get qc` is the reason of `Ready`. A reason of `Reconciling` moves to `Stalled` when a step takes longer than ten minutes.",
@@ -154,7 +154,7 @@ function clusterConditions(): string[] {
     "",
     "| operation | |",
     "| --- | --- |",
-    ...Object.entries(OPERATION_DOCS).map(([type, means]) => `| \`${type}\` | ${escape(means)} |`),
+    ...Object.entries(OPERATIONS).map(([type, { means }]) => `| \`${type}\` | ${escape(means)} |`),
     "",
   ];
 }

@@ -1,5 +1,6 @@
 /** The status of QuorateCluster. The operator does not base decisions on it and can always rebuild it. */
 import type { BootPhase } from "../../../src/api/boot.ts";
+import { CLUSTER_CONDITIONS } from "../reasons.ts";
 import { boolean, choice, int32, int64, list, object, quantity, string, time } from "./node.ts";
 import type { ObjectNode } from "./node.ts";
 import { ARCHIVE_STATUS } from "./archive.ts";
@@ -9,6 +10,10 @@ import { conditions, observedGeneration } from "./shared.ts";
 const HEX = { maxLength: 16 } as const;
 const TEXT = { maxLength: 32768 } as const;
 const WORD = { maxLength: 253 } as const;
+
+const CONDITION_NAMES = Object.entries(CLUSTER_CONDITIONS).map(([type, row]) =>
+  "onlyWith" in row ? `${type} with ${row.onlyWith}` : type,
+);
 
 /** The phases that members report. The type makes the compiler find a missing one. */
 const REPORTED: Readonly<Record<BootPhase, true>> = {
@@ -108,8 +113,6 @@ export const CLUSTER_STATUS: ObjectNode = object(
     }),
     archive: ARCHIVE_STATUS,
     follow: FOLLOW_STATUS,
-    conditions: conditions(
-      "Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, ArchiveReady with spec.archive, and Following with spec.follow.",
-    ),
+    conditions: conditions(`${new Intl.ListFormat("en").format(CONDITION_NAMES)}.`),
   },
 );

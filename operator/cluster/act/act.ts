@@ -2,7 +2,6 @@
  * Carries out one action. Destructive ones first read the cluster, the journal and the StatefulSet again. If those have changed
  * since the plan was made, the action fails with a "conflict".
  */
-import { unreachable } from "../../../src/base/assert.ts";
 import type { Admin } from "../../members/port.ts";
 import {
   CONFIG_MAP,
@@ -15,15 +14,9 @@ import {
   apiVersion,
 } from "../../kube/resources.ts";
 import type { QuorateCluster, QuorateTask } from "../../api/gen/types.ts";
-import {
-  type KubeApi,
-  KubeError,
-  type KubeObject,
-  type ObjectRef,
-  type Preconditions,
-} from "../../kube/api.ts";
+import { type KubeApi, KubeError, type KubeObject } from "../../kube/api.ts";
 import { setFinalizer } from "../../kube/finalizer.ts";
-import type { Action, TaskProgress } from "../model/action.ts";
+import type { Actions } from "../model/action.ts";
 import { metadataOf } from "../objects/owned.ts";
 import { FINALIZER } from "../plan/deletion.ts";
 import { belongsTo } from "../model/drift.ts";
@@ -31,182 +24,155 @@ import type { ObservedState } from "../model/observed-state.ts";
 import type { Journal } from "../model/journal.ts";
 import { certificateSecret, createdCa, passwordSecret, rotatedCa } from "./issue-certificates.ts";
 import { JOURNAL_KEY, JOURNAL_REVISION, type Observer, readBootFiles } from "../observe/observe.ts";
-import type { BackupPort } from "../model/backup-port.ts";
 import { clusterNames } from "../model/names.ts";
 import { resizePatch } from "../model/pod-resources.ts";
-import { claimPatch } from "../model/volumes.ts";
+import { claimPatch, type ClaimChange } from "../model/volumes.ts";
 import type { ConfigMap, Secret, StatefulSet } from "../model/kube-types.ts";
-import { type RestoreAction, performRestore } from "./restore-jobs.ts";
+import { RESTORE_HANDLERS } from "./restore-jobs.ts";
 import { taskStatus } from "../model/task-status.ts";
 import { isSameAddress } from "../model/transport.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { savedAmong } from "../model/passwords.ts";
 import { rootPasswordIn, savedPasswords } from "../plan/root-password.ts";
-
-interface Actor {
-  readonly kube: KubeApi;
-  readonly admin: Admin;
-  readonly restores: BackupPort;
-  readonly observed: ObservedState;
-}
+import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 /** Rejects with any error of the action; the next reconcile decides again. */
-export async function act(
+export async function act<Kind extends keyof Actions>(
   { kube, restores }: Observer,
   admin: Admin,
   observed: ObservedState,
-  action: Action,
+  action: Actions[Kind] & { readonly kind: Kind },
 ): Promise<void> {
-  const actor: Actor = { kube, admin, observed, restores: restores(kube) };
-  switch (action.kind) {
-    case "wait":
-    case "settled":
-      return;
-    case "memberAdd":
-    case "memberMove":
-    case "memberPromote":
-    case "memberRemove":
-    case "moveLeader":
-    case "compact":
-    case "defragment":
-    case "disarm":
-    case "choosePassword":
-    case "enableAuth":
-    case "beginFollowing":
-      return await actOnMembers(actor, action);
-    case "deletePod":
-    case "deleteClaim":
-    case "orphanStatefulSet":
-    case "deleteStatefulSet":
-    case "deleteOwned":
-    case "deleteTask":
-      return await actDestructively(actor, action);
-    case "createClaim":
-    case "checkJob":
-    case "deleteCheckJob":
-    case "restoreJob":
-    case "deleteRestoreJob":
-    case "deleteHeldJob":
-      return await performRestore(kube, actor.restores, observed, action);
-    default:
-      return await actOnObjects(actor, action);
-  }
+  await HANDLERS[action.kind]({ kube, admin, observed, restores: restores(kube) }, action);
 }
 
-type MemberAction = Extract<
-  Action,
-  {
-    kind:
-      | "memberAdd"
-      | "memberMove"
-      | "memberPromote"
-      | "memberRemove"
-      | "moveLeader"
-      | "compact"
-      | "defragment"
-      | "disarm"
-      | "choosePassword"
-      | "enableAuth"
-      | "beginFollowing";
-  }
->;
+const HANDLERS: Handlers = {
+  wait: async () => {},
+  settled: async () => {},
 
-async function actOnMembers(actor: Actor, action: MemberAction): Promise<void> {
-  const { admin, observed } = actor;
-  switch (action.kind) {
-    case "memberAdd":
-      await assertUnchanged(actor);
-      await admin.addLearner(action.peerUrl);
-      return;
-    case "memberMove":
-      await assertUnchanged(actor);
-      return await admin.updatePeerUrl(action.id, action.peerUrl);
-    case "memberPromote":
-      // If the member refuses because the learner is behind, the next reconcile tries again.
-      await admin.promote(action.id);
-      return;
-    case "memberRemove":
-      await assertUnchanged(actor);
-      return await admin.remove(action.id);
-    case "moveLeader":
-      return await admin.moveLeader(action.from, action.targetId);
-    case "disarm":
-      return await admin.disarm(action.alarm);
-    case "beginFollowing":
-      return await admin.beginFollowing();
-    case "compact":
-      await admin.compact(action.revision);
-      return await writeJournal(actor, action.afterwards);
-    case "defragment":
-      await admin.defragment(action.member);
-      return await writeJournal(actor, action.afterwards);
-    case "choosePassword": {
-      const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
-      const meant = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
-      const chosen = (await admin.rootPasswordAmong(meant)) ?? meant[0];
-      const kept = saved.filter((each) => each === chosen || !meant.includes(each));
-      return await savePasswords(actor, kept);
+  journal: (actor, { document }) => writeJournal(actor, document),
+  bootFiles: writeBootFiles,
+  async apply(actor, { objects }) {
+    for (const { resource, object } of objects) {
+      await assertOwned(actor, resource, object);
+      await actor.kube.apply(
+        resource,
+        resource === STATEFUL_SET ? withPreconditions(actor.observed, object) : object,
+      );
     }
-    case "enableAuth": {
-      const { password } = rootPasswordIn(observed, rootSecretName(observed));
-      if (password === null) return;
-      await admin.enableAuth(password);
-      return await writeJournal(actor, action.afterwards);
-    }
-    default:
-      return unreachable(action);
-  }
+  },
+  async metadata({ kube, observed }, { changes }) {
+    for (const { resource, name, uid, change } of changes)
+      await kube.mergePatch(resource, refTo(observed, name), { metadata: { uid, ...change } });
+  },
+  labelPod: ({ kube, observed }, { name, uid, labels, annotations }) =>
+    kube.mergePatch(POD, refTo(observed, name), { metadata: { uid, labels, annotations } }),
+  resizePod: ({ kube, observed }, action) =>
+    kube.mergePatch(POD, refTo(observed, action.name), resizePatch(action), {
+      subresource: "resize",
+    }),
+  scale,
+  expandClaim: changeClaim,
+  modifyClaim: changeClaim,
+  taskStatus: writeTaskStatus,
+  finalizer: ({ kube, observed }, { present }) =>
+    setFinalizer(kube, QUORATE_CLUSTER, observed.cluster, FINALIZER, present),
+
+  createCa: ({ kube, observed }) => kube.create(SECRET, createdCa(observed).object),
+  async rotateCa({ kube, observed }, { stage }) {
+    const { object } = rotatedCa(observed, stage);
+    const live = await kube.get<Secret>(SECRET, refTo(observed, object.metadata.name));
+    const read = observed.secrets.get(object.metadata.name);
+    if (live === null || live.metadata.resourceVersion !== read?.metadata.resourceVersion)
+      throw conflict("the Secret of the CA");
+    object.metadata.resourceVersion = live.metadata.resourceVersion ?? "";
+    await kube.update(SECRET, object);
+  },
+  async issue(actor, { leaf }) {
+    const { resource, object } = certificateSecret(actor.observed, leaf);
+    await assertOwned(actor, resource, object);
+    await actor.kube.apply(resource, object);
+  },
+
+  savePasswords: (actor, { passwords }) => savePasswords(actor, passwords),
+  async choosePassword(actor) {
+    const { admin, observed } = actor;
+    const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
+    const meant = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
+    const chosen = (await admin.rootPasswordAmong(meant)) ?? meant[0];
+    const kept = saved.filter((each) => each === chosen || !meant.includes(each));
+    await savePasswords(actor, kept);
+  },
+  async enableAuth(actor, { afterwards }) {
+    const { password } = rootPasswordIn(actor.observed, rootSecretName(actor.observed));
+    if (password === null) return;
+    await actor.admin.enableAuth(password);
+    await writeJournal(actor, afterwards);
+  },
+
+  memberAdd: destructive(({ admin }, { peerUrl }) => admin.addLearner(peerUrl)),
+  memberMove: destructive(({ admin }, { id, peerUrl }) => admin.updatePeerUrl(id, peerUrl)),
+  // If the member refuses because the learner is behind, the next reconcile tries again.
+  memberPromote: ({ admin }, { id }) => admin.promote(id),
+  memberRemove: destructive(({ admin }, { id }) => admin.remove(id)),
+  moveLeader: ({ admin }, { from, targetId }) => admin.moveLeader(from, targetId),
+  disarm: ({ admin }, { alarm }) => admin.disarm(alarm),
+  beginFollowing: ({ admin }) => admin.beginFollowing(),
+  async compact(actor, { revision, afterwards }) {
+    await actor.admin.compact(revision);
+    await writeJournal(actor, afterwards);
+  },
+  async defragment(actor, { member, afterwards }) {
+    await actor.admin.defragment(member);
+    await writeJournal(actor, afterwards);
+  },
+
+  deletePod: destructive(async ({ kube, admin, observed }, action) => {
+    const { name, uid, resourceVersion, vacated } = action;
+    if (vacated !== undefined) await assertVacated(admin, vacated);
+    await kube.delete(POD, refTo(observed, name), {
+      preconditions: { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) },
+      ...(vacated === undefined ? {} : { gracePeriodSeconds: 0 }),
+    });
+  }),
+  deleteClaim: destructive(async ({ kube, admin, observed }, { name, uid, vacated }) => {
+    if (vacated !== null) await assertVacated(admin, vacated);
+    await kube.delete(PERSISTENT_VOLUME_CLAIM, refTo(observed, name), { preconditions: { uid } });
+  }),
+  orphanStatefulSet: destructive((actor, { uid }) => deleteStatefulSet(actor, uid, "Orphan")),
+  deleteStatefulSet: destructive((actor, { uid }) => deleteStatefulSet(actor, uid, "Foreground")),
+  deleteOwned: destructive(({ kube, observed }, { resource, name, uid }) =>
+    kube.delete(resource, refTo(observed, name), { preconditions: { uid } }),
+  ),
+  deleteTask: destructive(({ kube, observed }, { task, uid }) =>
+    kube.delete(QUORATE_TASK, refTo(observed, task), { preconditions: { uid } }),
+  ),
+
+  ...RESTORE_HANDLERS,
+};
+
+function destructive<One>(handle: Handler<One>): Handler<One> {
+  return async (actor, action) => {
+    await assertUnchanged(actor);
+    await handle(actor, action);
+  };
+}
+
+async function deleteStatefulSet(
+  { kube, observed }: Actor,
+  uid: string,
+  propagation: "Orphan" | "Foreground",
+): Promise<void> {
+  const ref = refTo(observed, observed.cluster.metadata.name);
+  await kube.delete(STATEFUL_SET, ref, { preconditions: { uid }, propagation });
+}
+
+async function changeClaim({ kube, observed }: Actor, change: ClaimChange): Promise<void> {
+  await kube.mergePatch(PERSISTENT_VOLUME_CLAIM, refTo(observed, change.name), claimPatch(change));
 }
 
 function rootSecretName({ journal }: ObservedState): string {
   return journal?.document.adopted.spec.auth?.rootSecretRef.name ?? "";
-}
-
-type DestructiveAction = Extract<
-  Action,
-  {
-    kind:
-      | "deletePod"
-      | "deleteClaim"
-      | "orphanStatefulSet"
-      | "deleteStatefulSet"
-      | "deleteOwned"
-      | "deleteTask";
-  }
->;
-
-async function actDestructively(actor: Actor, action: DestructiveAction): Promise<void> {
-  const { kube, admin, observed } = actor;
-  const preconditions = { uid: action.uid };
-  await assertUnchanged(actor);
-  switch (action.kind) {
-    case "deletePod":
-      if (action.vacated !== undefined) await assertVacated(admin, action.vacated);
-      await kube.delete(POD, refTo(observed, action.name), {
-        preconditions: { ...preconditions, ...versionCondition(action.resourceVersion) },
-        ...(action.vacated === undefined ? {} : { gracePeriodSeconds: 0 }),
-      });
-      return;
-    case "deleteClaim":
-      if (action.vacated !== null) await assertVacated(admin, action.vacated);
-      await kube.delete(PERSISTENT_VOLUME_CLAIM, refTo(observed, action.name), { preconditions });
-      return;
-    case "orphanStatefulSet":
-    case "deleteStatefulSet": {
-      const propagation = action.kind === "orphanStatefulSet" ? "Orphan" : "Foreground";
-      const ref = refTo(observed, observed.cluster.metadata.name);
-      await kube.delete(STATEFUL_SET, ref, { preconditions, propagation });
-      return;
-    }
-    case "deleteOwned":
-      await kube.delete(action.resource, refTo(observed, action.name), { preconditions });
-      return;
-    case "deleteTask":
-      await kube.delete(QUORATE_TASK, refTo(observed, action.task), { preconditions });
-      return;
-    default:
-      return unreachable(action);
-  }
 }
 
 /** operator-5: the list has no member at this URL, which would use the disk, or vote. Throws if the list cannot be read. */
@@ -245,81 +211,6 @@ function conflict(what: string): KubeError {
   return new KubeError("conflict", `${what} has changed since it was read`);
 }
 
-type ObjectAction = Exclude<
-  Action,
-  MemberAction | DestructiveAction | RestoreAction | { kind: "wait" | "settled" }
->;
-
-async function actOnObjects(actor: Actor, action: ObjectAction): Promise<void> {
-  const { kube, observed } = actor;
-  switch (action.kind) {
-    case "journal":
-      return await writeJournal(actor, action.document);
-    case "bootFiles":
-      return await writeBootFiles(actor);
-    case "apply":
-      for (const { resource, object } of action.objects) {
-        await assertOwned(actor, resource, object);
-        await kube.apply(
-          resource,
-          resource === STATEFUL_SET ? withPreconditions(observed, object) : object,
-        );
-      }
-      return;
-    case "createCa": {
-      await kube.create(SECRET, createdCa(observed).object);
-      return;
-    }
-    case "rotateCa": {
-      const { object } = rotatedCa(observed, action.stage);
-      const live = await kube.get<Secret>(SECRET, refTo(observed, object.metadata.name));
-      const read = observed.secrets.get(object.metadata.name);
-      if (live === null || live.metadata.resourceVersion !== read?.metadata.resourceVersion)
-        throw conflict("the Secret of the CA");
-      object.metadata.resourceVersion = live.metadata.resourceVersion ?? "";
-      await kube.update(SECRET, object);
-      return;
-    }
-    case "issue": {
-      const { resource, object } = certificateSecret(observed, action.leaf);
-      await assertOwned(actor, resource, object);
-      await kube.apply(resource, object);
-      return;
-    }
-    case "savePasswords":
-      return await savePasswords(actor, action.passwords);
-    case "labelPod": {
-      const { labels, annotations, uid } = action;
-      const patch = { metadata: { uid, labels, annotations } };
-      await kube.mergePatch(POD, refTo(observed, action.name), patch);
-      return;
-    }
-    case "metadata":
-      for (const { resource, name, uid, change } of action.changes)
-        await kube.mergePatch(resource, refTo(observed, name), { metadata: { uid, ...change } });
-      return;
-    case "resizePod":
-      await kube.mergePatch(POD, refTo(observed, action.name), resizePatch(action), {
-        subresource: "resize",
-      });
-      return;
-    case "scale":
-      return await scale(actor, action.replicas, action.resourceVersion);
-    case "expandClaim":
-    case "modifyClaim": {
-      const ref = refTo(observed, action.name);
-      await kube.mergePatch(PERSISTENT_VOLUME_CLAIM, ref, claimPatch(action));
-      return;
-    }
-    case "taskStatus":
-      return await writeTaskStatus(actor, action.task, action.changes);
-    case "finalizer":
-      return await setFinalizer(kube, QUORATE_CLUSTER, observed.cluster, FINALIZER, action.present);
-    default:
-      return unreachable(action);
-  }
-}
-
 async function savePasswords(actor: Actor, passwords: readonly string[]): Promise<void> {
   const { kube, observed } = actor;
   const { object } = passwordSecret(observed, passwords);
@@ -340,10 +231,6 @@ function withPreconditions({ statefulSet }: ObservedState, object: KubeObject): 
   const { uid, resourceVersion } = statefulSet?.metadata ?? {};
   if (uid === undefined || resourceVersion === undefined) return object;
   return { ...object, metadata: { ...object.metadata, uid, resourceVersion } };
-}
-
-function refTo({ cluster }: ObservedState, name: string): ObjectRef {
-  return { namespace: cluster.metadata.namespace ?? "", name };
 }
 
 /** Replaces the journal only if it is still the one that was read. */
@@ -407,7 +294,7 @@ async function assertOwned(
   );
 }
 
-async function scale(actor: Actor, replicas: number, resourceVersion: string): Promise<void> {
+async function scale(actor: Actor, { replicas, resourceVersion }: Actions["scale"]): Promise<void> {
   const { kube, observed } = actor;
   const set = await kube.get<StatefulSet>(
     STATEFUL_SET,
@@ -421,8 +308,7 @@ async function scale(actor: Actor, replicas: number, resourceVersion: string): P
 
 async function writeTaskStatus(
   { kube, observed }: Actor,
-  name: string,
-  changes: TaskProgress,
+  { task: name, changes }: Actions["taskStatus"],
 ): Promise<void> {
   const task = await kube.get<QuorateTask>(QUORATE_TASK, refTo(observed, name));
   if (task === null) return;
@@ -433,8 +319,4 @@ async function writeTaskStatus(
     status: taskStatus(task, changes, observed.now),
   };
   await kube.applyStatus(QUORATE_TASK, object);
-}
-
-function versionCondition(resourceVersion: string | undefined): Preconditions {
-  return resourceVersion === undefined ? {} : { resourceVersion };
 }

@@ -2,11 +2,9 @@
  * Creates and deletes the objects of a restore: the Job that verifies the snapshot, the first member's claim, and the Job that
  * fills it.
  */
-import { assertDefined, unreachable } from "../../../src/base/assert.ts";
+import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { PERSISTENT_VOLUME_CLAIM, VOLUME_SNAPSHOT } from "../../kube/resources.ts";
-import type { KubeApi } from "../../kube/api.ts";
-import type { Action } from "../model/action.ts";
 import { DATA_DIR, MEMBER_DIR } from "../objects/layout.ts";
 import { jobTemplateOf, volumeJobTemplateOf } from "../objects/job-template.ts";
 import { ownerOf } from "../objects/owned.ts";
@@ -28,59 +26,50 @@ import type {
   JobBase,
   SnapshotLocation,
   RestoreRequest,
-  BackupPort,
   SnapshotSource,
   VolumeCopy,
 } from "../model/backup-port.ts";
 import { peerUrlOf } from "../model/cluster-view.ts";
+import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
-export type RestoreAction = Extract<
-  Action,
-  {
-    kind:
-      | "createClaim"
-      | "checkJob"
-      | "deleteCheckJob"
-      | "restoreJob"
-      | "deleteRestoreJob"
-      | "deleteHeldJob";
-  }
->;
+export const RESTORE_HANDLERS = {
+  createClaim: restoring(({ kube, observed: { cluster } }, { ordinal, copy }, { adopted }) => {
+    const { name, namespace = "" } = cluster.metadata;
+    const { size, volumeAttributesClassName } = adopted.spec.storage;
+    const claim = buildClaim(cluster, adopted.spec, size, volumeAttributesClassName);
+    claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal) };
+    return kube.create(PERSISTENT_VOLUME_CLAIM, copy === null ? claim : copied(claim, size, copy));
+  }),
+  checkJob: restoring(({ restores, observed }, { origin }, journal, operation) =>
+    restores.check(checkRequestOf(observed, journal, operation, origin)),
+  ),
+  restoreJob: restoring(({ restores, observed }, { origin }, journal, operation) =>
+    restores.start(restoreRequestOf(observed, journal, operation, origin)),
+  ),
+  deleteCheckJob: deletingJob(checkJobName),
+  deleteRestoreJob: deletingJob(restoreJobName),
+  deleteHeldJob: ({ restores, observed }, { job }) => restores.drop(refTo(observed, job)),
+} satisfies Partial<Handlers>;
 
-export async function performRestore(
-  kube: KubeApi,
-  restores: BackupPort,
-  observed: ObservedState,
-  action: RestoreAction,
-): Promise<void> {
-  const { cluster } = observed;
-  const { name, namespace = "" } = cluster.metadata;
-  if (action.kind === "deleteHeldJob") return await restores.drop({ namespace, name: action.job });
-  const { document } = assertDefined(observed.journal, "a restore has a journal");
-  const { operation, adopted } = document;
-  if (operation?.type !== "Restore") return;
-  switch (action.kind) {
-    case "createClaim": {
-      const { size, volumeAttributesClassName } = adopted.spec.storage;
-      const claim = buildClaim(cluster, adopted.spec, size, volumeAttributesClassName);
-      claim.metadata = { ...claim.metadata, namespace, name: claimName(name, action.ordinal) };
-      await kube.create(
-        PERSISTENT_VOLUME_CLAIM,
-        action.copy === null ? claim : copied(claim, size, action.copy),
-      );
-      return;
-    }
-    case "checkJob":
-      return await restores.check(checkRequestOf(observed, document, operation, action.origin));
-    case "deleteCheckJob":
-      return await restores.drop({ namespace, name: checkJobName(name, operation.nonce) });
-    case "restoreJob":
-      return await restores.start(restoreRequestOf(observed, document, operation, action.origin));
-    case "deleteRestoreJob":
-      return await restores.drop({ namespace, name: restoreJobName(name, operation.nonce) });
-    default:
-      return unreachable(action);
-  }
+function restoring<One>(
+  handle: (
+    actor: Actor,
+    action: One,
+    journal: Journal,
+    operation: RestoreOperation,
+  ) => Promise<unknown>,
+): Handler<One> {
+  return async (actor, action) => {
+    const { document } = assertDefined(actor.observed.journal, "a restore has a journal");
+    const { operation } = document;
+    if (operation?.type === "Restore") await handle(actor, action, document, operation);
+  };
+}
+
+function deletingJob(nameOf: (cluster: string, nonce: string) => string): Handler<unknown> {
+  return restoring(({ restores, observed }, _action, _journal, { nonce }) =>
+    restores.drop(refTo(observed, nameOf(observed.cluster.metadata.name, nonce))),
+  );
 }
 
 /** The claim with the data of a VolumeSnapshot, and with its size if that is larger: storages make no smaller volume from it. */

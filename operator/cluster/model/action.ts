@@ -1,6 +1,7 @@
 /** The actions of a reconcile. It carries out one of them and ends; the next one reads everything again. */
 import type { RaisedAlarm } from "../../members/port.ts";
 import type { KubeObject, ObjectMeta, Resource } from "../../kube/api.ts";
+import type { WaitReason } from "../../api/conditions.ts";
 import type { ManagedCertificate } from "./certificates.ts";
 import type { MetadataChange } from "./inherited.ts";
 import type { Journal } from "./journal.ts";
@@ -120,17 +121,17 @@ export type Action =
   | { readonly kind: "taskStatus"; readonly task: string; readonly changes: TaskProgress }
   | { readonly kind: "deleteTask"; readonly task: string; readonly uid: string }
   | { readonly kind: "finalizer"; readonly present: boolean }
-  /**
-   * Nothing can be done now. `reason` is one word; `message` says what is missing and, if `stalled`, what the administrator can
-   * do.
-   */
+  /** Nothing can be done now. `message` says what is missing and, if `stalled`, what the administrator can do. */
   | Wait
   /** The cluster matches its spec. */
   | { readonly kind: "settled" };
 
+/** Each action by its kind. */
+export type Actions = { [One in Action as One["kind"]]: One };
+
 export interface Wait {
   readonly kind: "wait";
-  readonly reason: string;
+  readonly reason: WaitReason;
   readonly message: string;
   readonly afterMs: number;
   /** Waiting alone will not help. */
@@ -147,7 +148,7 @@ export interface TaskProgress {
   readonly phase: "Pending" | "Running" | "Complete" | "Failed";
   readonly message: string;
   /** Of the conditions; absent: the phase. */
-  readonly reason?: string;
+  readonly reason?: "NotRepeated";
   readonly operationID?: string;
   readonly revision?: number;
 }
@@ -155,10 +156,10 @@ export interface TaskProgress {
 const SOON_MS = 2_000;
 const STALLED_MS = 30_000;
 
-export function wait(reason: string, message: string, afterMs: number = SOON_MS): Wait {
+export function wait(reason: WaitReason, message: string, afterMs: number = SOON_MS): Wait {
   return { kind: "wait", reason, message, afterMs, stalled: false };
 }
 
-export function stalled(reason: string, message: string): Wait {
+export function stalled(reason: WaitReason, message: string): Wait {
   return { kind: "wait", reason, message, afterMs: STALLED_MS, stalled: true };
 }

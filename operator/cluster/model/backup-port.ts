@@ -1,5 +1,5 @@
 /** What the cluster controller needs of backups and restores. `operator/backup` implements it. */
-import type { Observation } from "../../api/conditions.ts";
+import type { ClusterCondition, WaitReason } from "../../api/conditions.ts";
 import type {
   ArchiveStatus,
   AzureStoreSpec,
@@ -76,10 +76,10 @@ export interface VolumeCopy {
 export type FoundSnapshot =
   | { readonly kind: "found"; readonly origin: SnapshotLocation }
   | { readonly kind: "volume"; readonly copy: VolumeCopy }
-  /** It may still appear. `reason` is one word; `message` says what is missing. */
-  | { readonly kind: "missing"; readonly reason: string; readonly message: string }
+  /** It may still appear. `message` says what is missing. */
+  | { readonly kind: "missing"; readonly reason: WaitReason; readonly message: string }
   /** It never will appear: the user has to choose another source. */
-  | { readonly kind: "refused"; readonly reason: string; readonly message: string };
+  | { readonly kind: "refused"; readonly reason: WaitReason; readonly message: string };
 
 /** What every Job has. */
 export interface JobBase {
@@ -157,7 +157,7 @@ export type RestoreProgress =
    */
   | {
       readonly kind: "failed";
-      readonly reason: string;
+      readonly reason: WaitReason;
       readonly message: string;
       readonly harmless: boolean;
       readonly lasting: boolean;
@@ -173,7 +173,7 @@ export interface RestoredCluster {
 
 /** Whether the cluster can go back to any moment, and to which. */
 export interface ArchiveState {
-  readonly condition: Observation<"ArchiveReady">;
+  readonly condition: ClusterCondition<"ArchiveReady">;
   readonly status: ArchiveStatus;
 }
 
@@ -204,7 +204,7 @@ export interface BackupPort {
     cluster: ObjectRef,
     backups: readonly QuorateBackup[],
     now: number,
-  ): Promise<Observation<"BackupHealthy">>;
+  ): Promise<ClusterCondition<"BackupHealthy">>;
   /** Null if the spec asks for no archive. `now`: milliseconds since 1970. */
   archive(cluster: QuorateCluster, now: number): Promise<ArchiveState | null>;
 }

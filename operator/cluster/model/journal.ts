@@ -6,6 +6,7 @@
 import type { BootFile } from "../../../src/api/boot.ts";
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec, RestoreSource } from "../../api/gen/types.ts";
+import type { OperationType } from "../../api/operations.ts";
 import type { SnapshotLocation } from "./backup-port.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
@@ -273,7 +274,8 @@ export type Operation =
   | MovePeersOperation
   | RestoreOperation;
 
-export type OperationType = Operation["type"];
+/** Each operation by its type. */
+export type Operations = { [One in Operation as One["type"]]: One };
 
 export interface FinishedOperation {
   readonly id: string;

@@ -7,7 +7,7 @@ import type {
   MemberState,
   RaisedAlarm,
 } from "../../members/port.ts";
-import type { Observation } from "../../api/conditions.ts";
+import type { ClusterCondition } from "../../api/conditions.ts";
 import type { QuorateBackup, QuorateCluster, QuorateTask } from "../../api/gen/types.ts";
 import type { KubeObject } from "../../kube/api.ts";
 import type { Setback } from "./action.ts";
@@ -110,7 +110,7 @@ export interface ObservedState {
   /** Tasks of this cluster, oldest first. */
   readonly tasks: readonly QuorateTask[];
   readonly backups: readonly QuorateBackup[];
-  readonly backupHealth: Observation<"BackupHealthy">;
+  readonly backupHealth: ClusterCondition<"BackupHealthy">;
   /** Null if the spec asks for no archive. */
   readonly archive: ArchiveState | null;
   /** The cluster that the spec asks to follow; null if none. */

@@ -1,5 +1,6 @@
 /** The status of a QuorateTask. */
 import type { Condition, QuorateTask, QuorateTaskStatus } from "../../api/gen/types.ts";
+import type { ConditionType } from "../../api/conditions.ts";
 import type { TaskProgress } from "./action.ts";
 
 export function isOver({ status }: QuorateTask): boolean {
@@ -15,7 +16,7 @@ export function taskStatus(
   const { phase, reason = phase, message, operationID, revision } = changes;
   const over = phase === "Complete" || phase === "Failed";
   const generation = metadata.generation ?? 1;
-  const condition = (type: string, holds: boolean): Condition => {
+  const condition = (type: ConditionType, holds: boolean): Condition => {
     const before = status?.conditions?.find((each) => each.type === type);
     const is = holds ? "True" : "False";
     const lastTransitionTime = before?.status === is ? before.lastTransitionTime : at;

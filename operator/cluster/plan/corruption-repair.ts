@@ -6,6 +6,7 @@ import { type Action, wait } from "../model/action.ts";
 import { isFreeze } from "../model/freeze.ts";
 import { valueOf } from "../model/observed-state.ts";
 import type { RaisedAlarm } from "../../members/port.ts";
+import { hasTrait } from "../../api/operations.ts";
 import type { RepairCorruptionOperation } from "../model/journal.ts";
 import { isOnDeletedClaim, isReplacementManual } from "../model/safe-copies.ts";
 import { begin, finish, proceed } from "../model/step.ts";
@@ -15,14 +16,6 @@ import { REMEDIES } from "../model/remedies.ts";
 
 /** Time until the next comparison after one without a majority, if the members have not changed. */
 const RETRY_MS = 600_000;
-/** These operations may have made a majority possible. */
-const CHANGING: ReadonlySet<string> = new Set([
-  "AddMember",
-  "RemoveMember",
-  "ReplaceMember",
-  "RecoverQuorum",
-  "Restore",
-]);
 
 /** Without those that freeze the cluster, which say nothing about its data. */
 export function corruptAlarms(view: ClusterView): readonly RaisedAlarm[] {
@@ -43,7 +36,7 @@ function isUndecided({ journal: { history }, observed }: ClusterView): boolean {
   const last = history[at];
   if (last?.outcome !== "Failed") return false;
   const later = history.slice(at + 1);
-  const isOther = later.some(({ type, outcome }) => outcome === "Done" && CHANGING.has(type));
+  const isOther = later.some((each) => each.outcome === "Done" && hasTrait(each, "changesMembers"));
   return !isOther && observed.now - Date.parse(last.finishedAt) < RETRY_MS;
 }
 

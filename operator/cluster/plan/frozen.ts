@@ -3,24 +3,15 @@
  * would take writes. What the administrator asks for goes on: to stop the cluster, to start it, to replace its data, and to make
  * it follow the other one.
  */
+import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { isFrozen } from "../model/freeze.ts";
-import type { OperationType } from "../model/journal.ts";
 import { planHibernationStart } from "./hibernation.ts";
 import { planRolloutStart } from "./rollout.ts";
 import { abort, planRecoveryTask } from "./tasks.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-export const FROZEN = "Frozen";
-
-const GOES_ON: ReadonlySet<OperationType> = new Set([
-  "Bootstrap",
-  "Hibernate",
-  "Wake",
-  "Restore",
-  "RecoverQuorum",
-]);
 const LOOK_MS = 5_000;
 
 /** Null if the cluster is not frozen, or if its operation goes on. */
@@ -31,7 +22,8 @@ export function planFrozen(view: ClusterView): Action | null {
     const asked = planHibernationStart(view) ?? planRecoveryTask(view) ?? planStandby(view);
     if (asked !== null) return asked;
   } else {
-    if (GOES_ON.has(operation.type) || (operation.type === "Roll" && mayFollow(view))) return null;
+    if (hasTrait(operation, "startsOrStops") || (operation.type === "Roll" && mayFollow(view)))
+      return null;
     if (view.spec.replicas === 0) return abort(view, operation, "the cluster is frozen");
   }
   return frozenWait(
@@ -42,7 +34,7 @@ export function planFrozen(view: ClusterView): Action | null {
 /** `rest`: what comes of it. */
 export function frozenWait(rest: string): Wait {
   const what = "another cluster has taken over, or is about to: this one takes no writes";
-  return wait(FROZEN, `${what}, and ${rest}`, LOOK_MS);
+  return wait("Frozen", `${what}, and ${rest}`, LOOK_MS);
 }
 
 /** Whether the spec names a Quorate cluster that this one can follow. */

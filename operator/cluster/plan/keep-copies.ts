@@ -1,4 +1,5 @@
 /** Enforces operator-13 on the steps of all operations, and reports the claims of voters that are being deleted. */
+import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, stalled, wait } from "../model/action.ts";
 import { type ClusterView, quorumOf, slotOf } from "../model/cluster-view.ts";
 import type { Operation } from "../model/journal.ts";
@@ -13,9 +14,6 @@ import {
 import { finish, write } from "../model/step.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-/** Reason of the conditions and of the event. */
-export const CLAIMS_DELETED = "ClaimsDeleted";
-
 /**
  * Only operations remove members, and a disk is deleted only after its member (operator-5). One whose next step would take away a
  * copy that is needed is abandoned, since its wait would hold up the join that makes another one.
@@ -24,13 +22,12 @@ export function keepingCopies(view: ClusterView, operation: Operation, step: Act
   const objection = objectionTo(view, operation, step);
   if (objection === null) return step;
   // Nothing would begin it again.
-  if (operation.type === "Bootstrap") return stalled(CLAIMS_DELETED, objection);
+  if (operation.type === "Bootstrap") return stalled("ClaimsDeleted", objection);
   return finish(view, "Abandoned", objection);
 }
 
 function objectionTo(view: ClusterView, operation: Operation, step: Action): string | null {
-  // The administrator has acknowledged the loss.
-  if (operation.type === "Restore" || operation.type === "RecoverQuorum") return null;
+  if (hasTrait(operation, "discardsDisks")) return null;
   if (step.kind === "deletePod") {
     const slot = slotOf(view, step.name);
     return slot !== null && isOnDeletedClaim(view, slot)
@@ -70,5 +67,5 @@ export function deletedClaimsWait(view: ClusterView): Wait | null {
     `the claims of ${deleted.map(({ name }) => name).join(", ")} are being deleted, and their data go when their pods stop: ` +
     `do not delete these pods or drain their nodes. ${next}`;
   const isAtRisk = voters - deleted.length < quorumOf(voters);
-  return isManual || isAtRisk ? stalled(CLAIMS_DELETED, message) : wait(CLAIMS_DELETED, message);
+  return isManual || isAtRisk ? stalled("ClaimsDeleted", message) : wait("ClaimsDeleted", message);
 }

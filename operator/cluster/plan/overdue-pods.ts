@@ -3,17 +3,12 @@
  * has stopped, and a StatefulSet creates no other pod of that name before.
  */
 import { durationMs } from "../../../src/process/duration.ts";
+import { hasTrait } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";
 import { type Pod, isKept, isOverdue, unreadySince } from "../model/kube-types.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { isOnSilentNode } from "./pod-diagnosis.ts";
-
-/** Reason of the condition Stalled, and of its event. */
-export const POD_NOT_STOPPED = "PodNotStopped";
-
-/** These delete the disks of other members at their end. A new pod must not start with such a disk before. */
-const GIVING_UP_DISKS: ReadonlySet<string> = new Set(["RecoverQuorum", "Restore"]);
 
 /**
  * operator-12: forces the deletion of a pod whose ordinal has no member in the list. Its process may still run where nothing
@@ -21,7 +16,8 @@ const GIVING_UP_DISKS: ReadonlySet<string> = new Set(["RecoverQuorum", "Restore"
  */
 export function planForcedDeletion(view: ClusterView): Action | null {
   const { memberList, observed, journal } = view;
-  if (memberList === null || GIVING_UP_DISKS.has(journal.operation?.type ?? "")) return null;
+  // A new pod must not start with a disk that is about to be discarded.
+  if (memberList === null || hasTrait(journal.operation, "discardsDisks")) return null;
   for (const { member, pod, peerUrl } of view.slots) {
     if (member !== null || pod === null) continue;
     if (!isOverdue(pod, observed.now) || isKept(pod, observed.now)) continue;

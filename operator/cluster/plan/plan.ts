@@ -6,14 +6,16 @@
  * operation begins only when its first step is possible, and one that waits for too long makes room for others. An action that
  * does not work (`model/setbacks.ts`) is left out in the same way, together with what depends on it.
  */
-import { unreachable } from "../../../src/base/assert.ts";
+import { assertDefined } from "../../../src/base/assert.ts";
+import { type OperationType, hasTrait } from "../../api/operations.ts";
+import type { WaitReason } from "../../api/conditions.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
 import { planAdoption, planJournalAdoption } from "./adoption.ts";
 import { planClusterCreation } from "./cluster-creation.ts";
 import { planDeletion, planFinalizer } from "./deletion.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { planCertificates } from "./certificates.ts";
-import type { Operation, OperationType } from "../model/journal.ts";
+import type { Operation, Operations } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
 import { isLate, proceed, stepMs } from "../model/step.ts";
@@ -94,33 +96,53 @@ import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./version-skew.ts";
 import { type ClusterView, buildView, slotOf } from "../model/cluster-view.ts";
 
-type Decision = (view: ClusterView) => Action | null;
-/** A decision that may return several actions, of which none depends on another. */
-type Upkeep = (view: ClusterView) => Action | readonly Action[] | null;
+/** `held`: why there may be no disruptions; null if there may. */
+type Decision<Result = Action> = (view: ClusterView, held: Wait | null) => Result | null;
+
+/**
+ * What must not happen while a decision is stuck. "disruptions": a pod that starts may not get its template, its certificates or
+ * its peers, so members that work are left alone. Repairs, scaling and recovery go on.
+ */
+type Reach = "nothing" | "disruptions" | "everything";
+
+interface Upkeep {
+  /** It may return several actions, of which none depends on another. */
+  readonly decide: Decision<Action | readonly Action[]>;
+  readonly holdsUp: Reach | ((view: ClusterView) => Reach);
+}
 
 /** Returns what can be done of an action, or why it has to wait. */
 export type Admit = (action: Action) => Action;
 
-/** Asked first, also during an operation. `heldUpBy` says what goes on if one of them is stuck. */
+/** Asked first, also during an operation. */
 const ALWAYS: readonly Upkeep[] = [
-  planPodObjects,
-  planOwnedObjects,
-  planKeptSecrets,
-  planCertificates,
-  planBootConfigMap,
-  planStatefulSet,
-  planCertificateCleanup,
-  planStatefulSetReplicas,
-  planPodLabels,
-  planHeldJob,
-  planUpgradedMembers,
-  planPasswordRecord,
-  planEarlyRolloutFailure,
-  planUnfencing,
-  planStuckPodDeletion,
-  planTaskStatus,
-  planAdoption,
-  planInheritedMetadata,
+  { decide: planPodObjects, holdsUp: startingPods },
+  { decide: planOwnedObjects, holdsUp: "nothing" },
+  { decide: planKeptSecrets, holdsUp: "nothing" },
+  { decide: planCertificates, holdsUp: startingPods },
+  // With outdated boot files an empty disk could use a ticket that was revoked.
+  { decide: planBootConfigMap, holdsUp: "everything" },
+  {
+    decide: planStatefulSet,
+    holdsUp: ({ observed: { cluster, statefulSet } }) =>
+      statefulSet === null || belongsTo(statefulSet, cluster) ? "disruptions" : "everything",
+  },
+  { decide: disruptive(planCertificateCleanup), holdsUp: "nothing" },
+  {
+    decide: planStatefulSetReplicas,
+    // A restore relies on it that no pod starts.
+    holdsUp: ({ journal }) => (journal.size === 0 ? "everything" : "nothing"),
+  },
+  { decide: planPodLabels, holdsUp: "nothing" },
+  { decide: planHeldJob, holdsUp: "nothing" },
+  { decide: planUpgradedMembers, holdsUp: "nothing" },
+  { decide: planPasswordRecord, holdsUp: "nothing" },
+  { decide: planEarlyRolloutFailure, holdsUp: "nothing" },
+  { decide: planUnfencing, holdsUp: "nothing" },
+  { decide: planStuckPodDeletion, holdsUp: "nothing" },
+  { decide: planTaskStatus, holdsUp: "nothing" },
+  { decide: planAdoption, holdsUp: "nothing" },
+  { decide: planInheritedMetadata, holdsUp: "nothing" },
 ];
 
 /** Asked while there is no operation, the most important first. If one has to wait, the next ones are asked all the same. */
@@ -148,7 +170,7 @@ const BETWEEN_OPERATIONS: readonly Decision[] = [
 
 /** Asked when none of the above acts or waits. These need a cluster at rest, so one that waits holds up the next ones. */
 const AT_REST: readonly Decision[] = [
-  planTlsMigrationStart,
+  disruptive(planTlsMigrationStart),
   planPreconditions,
   planCaRotationStart,
   planOddVoterCount,
@@ -159,49 +181,39 @@ const AT_REST: readonly Decision[] = [
   planTlsMigrationWait,
 ];
 
-/** No later decision relies on these. */
-const INDEPENDENT: ReadonlySet<Upkeep> = new Set<Upkeep>([
-  planAdoption,
-  planOwnedObjects,
-  planKeptSecrets,
-  planCertificateCleanup,
-  planPodLabels,
-  planHeldJob,
-  planUpgradedMembers,
-  planPasswordRecord,
-  planEarlyRolloutFailure,
-  planUnfencing,
-  planStuckPodDeletion,
-  planTaskStatus,
-  planInheritedMetadata,
-]);
+/** The next step of each operation. */
+const STEPS: {
+  readonly [Type in OperationType]: (view: ClusterView, operation: Operations[Type]) => Action;
+} = {
+  Bootstrap: planBootstrapStep,
+  AddMember: planAddMemberStep,
+  RemoveMember: planRemoveMemberStep,
+  ReplaceMember: planReplaceMemberStep,
+  RecreatePod: planRecreatePodStep,
+  Roll: planRolloutStep,
+  GrowVolumes: planVolumeGrowthStep,
+  Hibernate: planHibernateStep,
+  Wake: planWakeStep,
+  RepairSpace: planSpaceRepairStep,
+  RepairCorruption: planCorruptionRepairStep,
+  Defragment: planDefragmentStep,
+  MoveLeader: planMoveLeaderStep,
+  Downgrade: planDowngradeStep,
+  RecoverQuorum: planQuorumRecoveryStep,
+  Restore: planRestoreStep,
+  MovePeers: planPeerUrlStep,
+  RotateAuthority: planCaRotationStep,
+};
 
-/**
- * What must not happen while this decision of `ALWAYS` is stuck. "disruptions": a pod that starts may not get its template, its
- * certificates or its peers, so members that work are left alone. Repairs, scaling and recovery go on.
- */
-function heldUpBy(decide: Upkeep, view: ClusterView): "nothing" | "disruptions" | "everything" {
-  const { cluster, statefulSet } = view.observed;
-  if (INDEPENDENT.has(decide)) return "nothing";
-  if (decide === planPodObjects || decide === planCertificates)
-    return isNew(view) ? "everything" : "disruptions";
-  if (decide === planStatefulSet)
-    return statefulSet === null || belongsTo(statefulSet, cluster) ? "disruptions" : "everything";
-  // A restore relies on it that no pod starts.
-  if (decide === planStatefulSetReplicas) return view.journal.size === 0 ? "everything" : "nothing";
-  // With outdated boot files, for example, an empty disk could use a ticket that was revoked.
-  return "everything";
+/** The reach of what a pod needs to start. */
+function startingPods(view: ClusterView): Reach {
+  return isNew(view) ? "everything" : "disruptions";
 }
 
-/** Operations and decisions that rely on the StatefulSet and the Secrets being what the journal says. */
-const DISRUPTIONS: ReadonlySet<OperationType | Upkeep> = new Set<OperationType | Upkeep>([
-  "Roll",
-  "MovePeers",
-  "RotateAuthority",
-  "GrowVolumes",
-  planCertificateCleanup,
-  planTlsMigrationStart,
-]);
+/** A decision that relies on the StatefulSet and the Secrets being what the journal says. */
+function disruptive<Result>(decide: Decision<Result>): Decision<Result> {
+  return (view, held) => (held === null ? decide(view, held) : null);
+}
 
 /** One walk through the decisions. */
 interface Walk {
@@ -241,10 +253,9 @@ function attempt(admit: Admit, action: Action): Action {
 
 /** The first action of `ALWAYS` that can be done, or a wait that holds up everything. */
 function planUpkeep(walk: Walk): Action | null {
-  for (const decide of ALWAYS) {
-    if (walk.held !== null && DISRUPTIONS.has(decide)) continue;
-    const reach = heldUpBy(decide, walk.view);
-    for (const wanted of [decide(walk.view) ?? []].flat()) {
+  for (const { decide, holdsUp } of ALWAYS) {
+    const reach = typeof holdsUp === "string" ? holdsUp : holdsUp(walk.view);
+    for (const wanted of [decide(walk.view, walk.held) ?? []].flat()) {
       if (reach === "everything") return attempt(walk.admit, wanted);
       const action = walk.admit(wanted);
       if (action.kind !== "wait") return action;
@@ -255,22 +266,20 @@ function planUpkeep(walk: Walk): Action | null {
   return null;
 }
 
-const COUNTING_TRANSFERS: ReadonlySet<OperationType> = new Set(["Roll", "RemoveMember"]);
-
 function planStep(walk: Walk, operation: Operation): Action {
   const { view } = walk;
   const wanted = keepingCopies(view, operation, planOperation(view, operation));
   // A disruption that is held may still come to its end.
-  const isHeld = DISRUPTIONS.has(operation.type) && !["journal", "wait"].includes(wanted.kind);
+  const isHeld = hasTrait(operation, "disruptive") && !["journal", "wait"].includes(wanted.kind);
   const next = (isHeld ? walk.held : null) ?? attempt(walk.admit, wanted);
   if (next.kind !== "wait") return next;
   const isStuck = wanted.kind !== "wait";
   const why = `the spec changed while the operation waited: ${next.message}`;
   // What is done while the operation waits, also in its place.
   const meanwhile: readonly Decision[] = [
-    // These operations go on without the transfer after some attempts.
+    // The journal counts the attempts at a transfer that does not work.
     () =>
-      wanted.kind === "moveLeader" && COUNTING_TRANSFERS.has(operation.type)
+      wanted.kind === "moveLeader" && hasTrait(operation, "transferIsOptional")
         ? proceed(view, operation, { step: operation.step })
         : null,
     () => (isOvertaken(view, operation, next) ? abort(view, operation, why) : null),
@@ -288,7 +297,7 @@ function planStep(walk: Walk, operation: Operation): Action {
 function heldFor({ view, held }: Walk, action: Action): Wait | null {
   const next = action.kind === "journal" ? action.document.operation : null;
   const begins = next !== null && next.id !== view.journal.operation?.id;
-  return begins && (DISRUPTIONS.has(next.type) || replacesSoundMember(view, next)) ? held : null;
+  return begins && (hasTrait(next, "disruptive") || replacesSoundMember(view, next)) ? held : null;
 }
 
 /** Whether a member with a safe copy would go, although its successor may not be able to start. */
@@ -300,8 +309,7 @@ function replacesSoundMember(view: ClusterView, operation: Operation): boolean {
 
 /** The result of a decision; null also if its action is left out. */
 function ask(decide: Decision, walk: Walk): Action | null {
-  if (walk.held !== null && DISRUPTIONS.has(decide)) return null;
-  const wanted = decide(walk.view);
+  const wanted = decide(walk.view, walk.held);
   if (wanted === null || wanted.kind === "wait") return wanted;
   const action = heldFor(walk, wanted) ?? walk.admit(wanted);
   if (action.kind !== "wait") return action;
@@ -329,64 +337,16 @@ function firstAction(decisions: readonly Decision[], walk: Walk): Action | null 
   return waiting;
 }
 
-function planOperation(view: ClusterView, operation: Operation): Action {
-  switch (operation.type) {
-    case "Bootstrap":
-      return planBootstrapStep(view, operation);
-    case "AddMember":
-      return planAddMemberStep(view, operation);
-    case "RemoveMember":
-      return planRemoveMemberStep(view, operation);
-    case "ReplaceMember":
-      return planReplaceMemberStep(view, operation);
-    case "RecreatePod":
-      return planRecreatePodStep(view, operation);
-    case "Roll":
-      return planRolloutStep(view, operation);
-    case "GrowVolumes":
-      return planVolumeGrowthStep(view, operation);
-    case "Hibernate":
-      return planHibernateStep(view);
-    case "Wake":
-      return planWakeStep(view);
-    case "RepairSpace":
-      return planSpaceRepairStep(view, operation);
-    case "RepairCorruption":
-      return planCorruptionRepairStep(view, operation);
-    case "Defragment":
-      return planDefragmentStep(view, operation);
-    case "MoveLeader":
-      return planMoveLeaderStep(view, operation);
-    case "Downgrade":
-      return planDowngradeStep(view, operation);
-    case "RecoverQuorum":
-      return planQuorumRecoveryStep(view, operation);
-    case "Restore":
-      return planRestoreStep(view, operation);
-    case "MovePeers":
-      return planPeerUrlStep(view, operation);
-    case "RotateAuthority":
-      return planCaRotationStep(view, operation);
-    default:
-      return unreachable(operation);
-  }
+function planOperation<Type extends OperationType>(
+  view: ClusterView,
+  operation: Operations[Type] & { readonly type: Type },
+): Action {
+  const step = STEPS[operation.type];
+  return assertDefined(step, `the operation ${operation.type} is known`)(view, operation);
 }
 
-/**
- * Operations that may be abandoned while they wait, for a newer spec that may solve the problem. The next decisions see in the
- * cluster what they have done so far.
- */
-const REPLACEABLE: ReadonlySet<string> = new Set([
-  "Roll",
-  "RemoveMember",
-  "RepairCorruption",
-  "RepairSpace",
-  "ReplaceMember",
-  "Wake",
-  "MovePeers",
-]);
-/** Reasons for which such an operation waits, if a newer spec may help. */
-const SOLVABLE: ReadonlySet<string> = new Set([
+/** Reasons for which an operation waits, if a newer spec may help. */
+const SOLVABLE: ReadonlySet<WaitReason> = new Set([
   "AwaitQuorum",
   "AwaitMemberList",
   "AwaitMembers",
@@ -401,7 +361,7 @@ const PATIENCE_MS = 30_000;
 function isOvertaken(view: ClusterView, operation: Operation, wait: Wait): boolean {
   const generation = view.observed.cluster.metadata.generation ?? 0;
   if (operation.task !== null || generation <= view.journal.adopted.generation) return false;
-  if (REPLACEABLE.has(operation.type) && SOLVABLE.has(wait.reason))
+  if (hasTrait(operation, "yieldsToSpec") && SOLVABLE.has(wait.reason))
     return !knowsDivergentMember(operation);
   return canAbandon(view, operation) && stepMs(view, operation) > PATIENCE_MS;
 }

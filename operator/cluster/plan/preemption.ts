@@ -2,6 +2,7 @@
  * Abandons a waiting operation: at once for an urgent repair, such as of an alarm or of a member that has lost its data, and
  * after its deadline for anything else that can begin.
  */
+import { hasTrait } from "../../api/operations.ts";
 import type { Action, Wait } from "../model/action.ts";
 import { type Operation, finished } from "../model/journal.ts";
 import { isLate, proceed } from "../model/step.ts";
@@ -39,14 +40,6 @@ export function planRepairPreemption(
     : abort(view, operation, why);
 }
 
-/** What these leave behind is a pod, a claim or a StatefulSet that Kubernetes does not delete. Later decisions find it again. */
-const ENDS_IF_STUCK: ReadonlySet<string> = new Set([
-  "RecreatePod",
-  "GrowVolumes",
-  "RemoveMember",
-  "ReplaceMember",
-]);
-
 /** A recovery whose survivor does not start gives way to another one, or to a restore, in one write: its fences stay raised. */
 function planOtherRecovery(view: ClusterView, message: string): Action | null {
   if (view.memberList !== null) return null;
@@ -77,7 +70,7 @@ export function planTurnOfAnother(
   isStuck = false,
 ): Action | null {
   const isDue = isStuck || isLate(view, operation);
-  const mayEnd = canAbandon(view, operation) || (isStuck && ENDS_IF_STUCK.has(operation.type));
+  const mayEnd = canAbandon(view, operation) || (isStuck && hasTrait(operation, "endsIfStuck"));
   if (!isDue || !mayEnd) return null;
   const { observed, journal } = view;
   const isUpToDate = (observed.cluster.metadata.generation ?? 0) <= journal.adopted.generation;
@@ -108,13 +101,8 @@ function subjectOf(operation: Operation): string {
 }
 
 export function canAbandon(view: ClusterView, operation: Operation): boolean {
+  if (!hasTrait(operation, "abandonable")) return false;
   switch (operation.type) {
-    case "Roll":
-    case "Defragment":
-    case "RepairSpace":
-    case "RotateAuthority":
-    case "MovePeers":
-      return true;
     case "RepairCorruption":
       return !knowsDivergentMember(operation);
     case "RemoveMember":
@@ -127,7 +115,7 @@ export function canAbandon(view: ClusterView, operation: Operation): boolean {
       return operation.abandoned === null && (!isLearner || isLate(view, operation));
     }
     default:
-      return false;
+      return true;
   }
 }
 

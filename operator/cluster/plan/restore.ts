@@ -8,6 +8,7 @@ import { unreachable } from "../../../src/base/assert.ts";
 import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../api/gen/types.ts";
 import { isSameJson } from "../../base/json.ts";
 import { PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
+import type { WaitReason } from "../../api/conditions.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
 import type {
   DataSource,
@@ -27,7 +28,6 @@ import type {
 import { type OperationStart, finish, proceed } from "../model/step.ts";
 import { type ClusterView, quorumOf, slotOf } from "../model/cluster-view.ts";
 import { NODE_LOST } from "../model/transfer-pod.ts";
-import { POD_NOT_STOPPED } from "./overdue-pods.ts";
 import { describePod } from "./pod-diagnosis.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
@@ -266,7 +266,7 @@ function planRestoreJob(view: ClusterView, operation: RestoreOperation): Action 
     case "failed":
       // Its pod may still write to the volume, so no other one may start.
       if (restore.reason === NODE_LOST)
-        return stalled(POD_NOT_STOPPED, `the restore cannot go on: ${restore.message}`);
+        return stalled("PodNotStopped", `the restore cannot go on: ${restore.message}`);
       // A new Job completes what the old one may have started, or finds that the store answers again.
       return (operation.inPlace ? restore.harmless : restore.lasting) &&
         !isCorrected(view, operation)
@@ -364,7 +364,7 @@ function mayStillServe(view: ClusterView, { size }: RestoreOperation): boolean {
 function fail(
   view: ClusterView,
   operation: RestoreOperation,
-  reason: string,
+  reason: WaitReason,
   message: string,
 ): Action {
   if (operation.inPlace)

@@ -34,8 +34,6 @@ import { REMEDIES } from "../model/remedies.ts";
 
 /** On the cluster: another value starts a failed rollout again. */
 export const RETRY_ANNOTATION = "quorate.io/retry-roll";
-/** Reason of the condition Stalled, and of its event. */
-export const ROLLOUT_FAILED = "RollFailed";
 
 /**
  * Ends the rollout and goes back to the last good template; null if a majority could not run with that. `slot` is where it

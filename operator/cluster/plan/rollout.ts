@@ -27,7 +27,7 @@ import {
   isFaulty,
   isOnSilentNode,
 } from "./pod-diagnosis.ts";
-import { ROLLOUT_FAILED, planTemplateRollback, lastGoodNow } from "./rollout-rollback.ts";
+import { planTemplateRollback, lastGoodNow } from "./rollout-rollback.ts";
 import { needsReplacement } from "./member-repair.ts";
 import { planResize, resizableRevision, resizableSlots } from "./resize.ts";
 import { isQuotaRaised } from "./space-repair.ts";
@@ -157,7 +157,7 @@ function planCurrentPod(
     if (mayRecover || isOnSilentNode(view, slot)) return wait("AwaitParticipating", why);
     return (
       planRolloutFailure(view, slot, why) ??
-      stalled(ROLLOUT_FAILED, `${why}. The other members are not restarted`)
+      stalled("RollFailed", `${why}. The other members are not restarted`)
     );
   }
   const now = new Date(view.observed.now).toISOString();

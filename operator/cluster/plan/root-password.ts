@@ -5,6 +5,7 @@
  */
 import { parsePasswords } from "../../../src/base/text.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
+import { hasTrait } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";
 import { textOf } from "../model/certificates.ts";
 import { isFollowing } from "../model/followed.ts";
@@ -45,12 +46,9 @@ export function planRootPassword(view: ClusterView): Action | null {
   return saved.length === 1 ? null : { kind: "savePasswords", passwords: [password] };
 }
 
-/** These change the data, and the passwords with them. */
-const CHANGING_DATA: ReadonlySet<string> = new Set(["Bootstrap", "RecoverQuorum", "Restore"]);
-
 /** Sets the password while an operation waits, since it may wait for long. */
-export function planPasswordMeanwhile(view: ClusterView, { type }: Operation): Action | null {
-  return CHANGING_DATA.has(type) ? null : planRootPassword(view);
+export function planPasswordMeanwhile(view: ClusterView, operation: Operation): Action | null {
+  return hasTrait(operation, "replacesData") ? null : planRootPassword(view);
 }
 
 interface SuppliedPassword {

@@ -2,13 +2,13 @@
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { withTaskDefaults } from "../../api/apply-defaults.ts";
+import { hasTrait } from "../../api/operations.ts";
 import { type Action, type TaskProgress, type Wait, wait } from "../model/action.ts";
 import type {
   DowngradeOperation,
   Journal,
   MoveLeaderOperation,
   Operation,
-  OperationType,
 } from "../model/journal.ts";
 import { appendHistory, revised } from "../model/journal.ts";
 import { begin, finish } from "../model/step.ts";
@@ -125,9 +125,6 @@ export function planRecoveryTask(view: ClusterView): Action | null {
   return task?.spec.restore === undefined ? null : beginRestore(view, task);
 }
 
-/** These operations need no quorum, or have not had one yet. */
-const NOT_PREEMPTED: ReadonlySet<OperationType> = new Set(["Bootstrap", "Restore", "Hibernate"]);
-
 /**
  * An operation that waits for lost members would wait for ever, and keep a recovery task waiting. Abandons it for the task, once
  * the status has reported `QuorumLost`. Null if it continues.
@@ -141,7 +138,7 @@ export function planRecoveryPreemption(
     ({ type, status }) => type === "QuorumLost" && status === "True",
   );
   const isBlocked =
-    view.memberList === null && isLost === true && !NOT_PREEMPTED.has(operation.type);
+    view.memberList === null && isLost === true && !hasTrait(operation, "needsNoQuorum");
   if (!isBlocked || recoveryTaskOf(view) === null) return null;
   return abort(view, operation, `the quorum was lost while the operation waited: ${message}`);
 }

@@ -12,8 +12,8 @@ export function archiveEvents(
     ...newState(before, after, "ArchiveReady", "the archive").filter(
       ({ reason }) => reason !== "Gap",
     ),
-    ...gaps.map(({ from, to }) => ({
-      type: "Warning" as const,
+    ...gaps.map(({ from, to }): StatusEvent => ({
+      type: "Warning",
       reason: "Gap",
       message: `the archive: nothing between ${from} and ${to} can be restored`,
     })),

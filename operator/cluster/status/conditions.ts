@@ -2,21 +2,22 @@
 import { timeText } from "../../../src/base/time-text.ts";
 import {
   type ClusterConditionType,
-  OPTIONAL_CONDITIONS,
   type Observation,
   setConditions,
+  type ClusterCondition,
+  condition,
+  findCondition,
 } from "../../api/conditions.ts";
 import type { Condition } from "../../api/gen/types.ts";
+import type { CLUSTER_CONDITIONS } from "../../api/reasons.ts";
 import type { Action } from "../model/action.ts";
 import { isFrozen } from "../model/freeze.ts";
 import { type ObservedState, valueOf } from "../model/observed-state.ts";
 import { refusedCertificate } from "../model/external-certificate.ts";
 import { nextRotationPhase } from "../plan/ca-rotation.ts";
 import { bestSurvivor, expectsQuorum } from "../plan/quorum-recovery.ts";
-import { FROZEN } from "../plan/frozen.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { describePod } from "../plan/pod-diagnosis.ts";
-import { ROLLOUT_FAILED } from "../plan/rollout-rollback.ts";
 import { followingState } from "./following.ts";
 import { buildMemoryPressure } from "./memory.ts";
 import { type Problem, messageOf, problemsOf } from "./problems.ts";
@@ -31,7 +32,11 @@ import {
 } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-type ClusterCondition = Observation<ClusterConditionType>;
+type Conditions = {
+  readonly [Type in ClusterConditionType]:
+    | ClusterCondition<Type>
+    | ((typeof CLUSTER_CONDITIONS)[Type] extends { onlyWith: string } ? null : never);
+};
 
 /** How long a majority must be missing before the quorum is reported as lost. */
 const LOST_AFTER_MS = 300_000;
@@ -46,23 +51,24 @@ export function buildConditions(
   const problems = problemsOf(view, action);
   const degraded = buildDegraded(view);
   const stalled = buildStalled(problems, degraded);
-  const conditions: ClusterCondition[] = [
-    view === null
-      ? condition("Ready", false, "NotBegun", "the cluster has not been created yet")
-      : buildReady(view, action, problems, available),
-    available,
-    buildReconciling(view, action, stalled.status === "True"),
-    stalled,
-    degraded,
-    buildUpdated(view),
-    buildTopology(observed, view),
-    buildTls(view, action),
-    observed.backupHealth,
-    buildQuorumLost(observed, view, available),
-    buildMemoryPressure(view),
-    ...(observed.archive === null ? [] : [observed.archive.condition]),
-    ...(following === null ? [] : [following.condition]),
-  ];
+  const conditions: Conditions = {
+    Ready:
+      view === null
+        ? condition("Ready", false, "NotBegun", "the cluster has not been created yet")
+        : buildReady(view, action, problems, available),
+    Available: available,
+    Reconciling: buildReconciling(view, action, stalled.status === "True"),
+    Stalled: stalled,
+    Degraded: degraded,
+    Updated: buildUpdated(view),
+    TopologySatisfied: buildTopology(observed, view),
+    TLSReady: buildTls(view, action),
+    BackupHealthy: observed.backupHealth,
+    QuorumLost: buildQuorumLost(observed, view, available),
+    MemoryPressure: buildMemoryPressure(view),
+    ArchiveReady: observed.archive?.condition ?? null,
+    Following: following?.condition ?? null,
+  };
   const { metadata, status } = observed.cluster;
   const now = timeText(observed.now);
   if (observed.unusableJournal !== undefined) {
@@ -78,23 +84,12 @@ export function buildConditions(
     );
   }
   // The condition of something that the spec no longer asks for goes.
-  const isGone = (type: string): boolean =>
-    OPTIONAL_CONDITIONS.some((each) => each === type) &&
-    !conditions.some((each) => each.type === type);
-  const previous = status?.conditions?.filter(({ type }) => !isGone(type));
-  return setConditions(previous, conditions, metadata.generation ?? 1, now);
+  const previous = status?.conditions?.filter(({ type }) => Reflect.get(conditions, type) !== null);
+  const current = Object.values(conditions).filter((each) => each !== null);
+  return setConditions(previous, current, metadata.generation ?? 1, now);
 }
 
-function condition(
-  type: ClusterConditionType,
-  holds: boolean | null,
-  reason: string,
-  message: string,
-): ClusterCondition {
-  return { type, status: holds === null ? "Unknown" : holds ? "True" : "False", reason, message };
-}
-
-function buildAvailable(view: ClusterView | null): ClusterCondition {
+function buildAvailable(view: ClusterView | null): ClusterCondition<"Available"> {
   if (view === null)
     return condition("Available", false, "NotBegun", "the cluster has not been created yet");
   if (view.memberList === null) {
@@ -103,7 +98,7 @@ function buildAvailable(view: ClusterView | null): ClusterCondition {
     return condition("Available", false, "NoQuorum", `the cluster has no quorum${why}`);
   }
   if (isFrozen(view.observed))
-    return condition("Available", false, FROZEN, "the cluster is frozen: it takes no writes");
+    return condition("Available", false, "Frozen", "the cluster is frozen: it takes no writes");
   const healthy = healthyVoters(view);
   const quorum = quorumOf(view.voters.length);
   const [alarm] = valueOf(view.observed.alarms) ?? [];
@@ -130,14 +125,14 @@ function buildReconciling(
   view: ClusterView | null,
   action: Action,
   isStalled: boolean,
-): ClusterCondition {
+): ClusterCondition<"Reconciling"> {
   const waiting = action.kind === "wait" ? action : null;
   const under = view?.journal.operation ?? null;
   const type = under === null ? "InProgress" : under.type;
   // The user has chosen to wait. What tools deploy after this cluster need not.
   const isPutOff =
     waiting?.reason === "Paused" ||
-    waiting?.reason === FROZEN ||
+    waiting?.reason === "Frozen" ||
     (waiting?.reason === "AwaitWindow" && under === null);
   const reconciling = action.kind !== "settled" && !isPutOff && !isStalled;
   return reconciling
@@ -155,8 +150,11 @@ function buildReconciling(
       );
 }
 
-function buildStalled(problems: readonly Problem[], degraded: ClusterCondition): ClusterCondition {
-  const stalling = problems.filter(({ isStalling }) => isStalling);
+function buildStalled(
+  problems: readonly Problem[],
+  degraded: Observation,
+): ClusterCondition<"Stalled"> {
+  const stalling = problems.filter((problem) => problem.isStalling);
   if (stalling[0] !== undefined)
     return condition("Stalled", true, stalling[0].reason, messageOf(stalling));
   const isWell = problems.length === 0 && degraded.status === "False";
@@ -172,7 +170,7 @@ function buildStalled(problems: readonly Problem[], degraded: ClusterCondition):
   );
 }
 
-function buildDegraded(view: ClusterView | null): ClusterCondition {
+function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
   if (view === null || view.journal.size === 0 || view.journal.clusterId === null)
     return condition("Degraded", false, "None", "no members are expected to run now");
   // Without a quorum there is no member list, and no member is healthy.
@@ -181,7 +179,7 @@ function buildDegraded(view: ClusterView | null): ClusterCondition {
   );
   const deleted = deletedClaimsWait(view);
   if (deleted !== null && absent.length === 0)
-    return condition("Degraded", true, deleted.reason, deleted.message);
+    return condition("Degraded", true, "ClaimsDeleted", deleted.message);
   const reasons = [
     ...absent.map((slot) => `${slot.name}: ${describePod(view, slot)}`),
     ...view.unknownMembers.map(({ peerUrls }) => `${peerUrls.join(", ")}: no pod has this URL`),
@@ -190,7 +188,7 @@ function buildDegraded(view: ClusterView | null): ClusterCondition {
   return condition("Degraded", true, "MembersAbsent", reasons.join("; "));
 }
 
-function buildUpdated(view: ClusterView | null): ClusterCondition {
+function buildUpdated(view: ClusterView | null): ClusterCondition<"Updated"> {
   const outdated = view?.slots.filter((slot) => isOutdated(view, slot)) ?? [];
   if (view === null || updateRevision(view) === null)
     return condition(
@@ -203,7 +201,7 @@ function buildUpdated(view: ClusterView | null): ClusterCondition {
     return condition(
       "Updated",
       false,
-      ROLLOUT_FAILED,
+      "RollFailed",
       "pods use the last good template because the last rollout failed",
     );
   if (outdated.length === 0 && !hasTemplate(view))
@@ -219,7 +217,10 @@ function buildUpdated(view: ClusterView | null): ClusterCondition {
   return condition("Updated", false, "Outdated", `pods that do not match the spec yet: ${names}`);
 }
 
-function buildTopology(observed: ObservedState, view: ClusterView | null): ClusterCondition {
+function buildTopology(
+  observed: ObservedState,
+  view: ClusterView | null,
+): ClusterCondition<"TopologySatisfied"> {
   const zones = new Map<string, number>();
   let voters = 0;
   for (const { member, pod } of view?.slots ?? []) {
@@ -247,7 +248,7 @@ function buildTopology(observed: ObservedState, view: ClusterView | null): Clust
     : condition("TopologySatisfied", true, "Spread", "no zone has a majority of the voters");
 }
 
-function buildTls(view: ClusterView | null, action: Action): ClusterCondition {
+function buildTls(view: ClusterView | null, action: Action): ClusterCondition<"TLSReady"> {
   const isMade = action.kind === "createCa" || action.kind === "issue";
   if (isMade && view?.journal.latched.transport !== "Plaintext")
     return condition("TLSReady", false, "Issuing", "certificates are being issued");
@@ -287,12 +288,12 @@ function buildTls(view: ClusterView | null, action: Action): ClusterCondition {
 function buildQuorumLost(
   observed: ObservedState,
   view: ClusterView | null,
-  available: ClusterCondition,
-): ClusterCondition {
+  available: Observation,
+): ClusterCondition<"QuorumLost"> {
   if (
     view === null ||
     available.status === "True" ||
-    available.reason === FROZEN ||
+    available.reason === "Frozen" ||
     !expectsQuorum(view) ||
     view.journal.size === 0
   )
@@ -304,7 +305,7 @@ function buildQuorumLost(
         ? "the cluster has a quorum"
         : "the cluster is not expected to take writes now",
     );
-  const before = observed.cluster.status?.conditions?.find(({ type }) => type === "Available");
+  const before = findCondition(observed.cluster.status?.conditions, "Available");
   const since = before?.status === "False" ? Date.parse(before.lastTransitionTime) : observed.now;
   const hasLeader = view.slots.some(({ boot }) => boot?.leader != null);
   if (hasLeader || observed.now - since < LOST_AFTER_MS)

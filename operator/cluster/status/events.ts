@@ -1,5 +1,5 @@
 /** The events of a cluster: what is new in its status. */
-import { findCondition } from "../../api/conditions.ts";
+import { findCondition, type Reason } from "../../api/conditions.ts";
 import type {
   Condition,
   MemberStatus,
@@ -13,15 +13,9 @@ import { FENCED } from "../plan/pod-diagnosis.ts";
 import { archiveEvents } from "./archive-events.ts";
 import { followingEvents } from "./following.ts";
 import { problemsOf } from "./problems.ts";
+import type { StatusEvent } from "./new-state.ts";
 
-interface Note {
-  readonly reason: string;
-  readonly message: string;
-}
-
-interface ClusterEvent extends Note {
-  readonly type: "Normal" | "Warning";
-}
+type Note = Omit<StatusEvent, "type">;
 
 /** `cluster` has the status before. */
 export function eventsOf(
@@ -29,8 +23,8 @@ export function eventsOf(
   status: QuorateClusterStatus,
   view: ClusterView | null,
   action: Action,
-): ClusterEvent[] {
-  const typed = (type: ClusterEvent["type"], notes: readonly Note[]): ClusterEvent[] =>
+): StatusEvent[] {
+  const typed = (type: StatusEvent["type"], notes: readonly Note[]): StatusEvent[] =>
     notes.map(({ reason, message }) => ({ type, reason, message }));
   const before = cluster.status ?? {};
   const problems = problemsOf(view, action);
@@ -52,7 +46,7 @@ export function eventsOf(
 }
 
 /** Only a new reason to wait is worth an event, since the status shows the progress. A stalled wait is one of the problems. */
-function actionEvents(before: QuorateClusterStatus, action: Action): ClusterEvent[] {
+function actionEvents(before: QuorateClusterStatus, action: Action): StatusEvent[] {
   if (action.kind === "taskStatus" && action.changes.phase === "Failed")
     return [
       {
@@ -74,12 +68,12 @@ function newWarnings(
   status: QuorateClusterStatus,
   problems: readonly Note[],
 ): Note[] {
-  const raised = (status.conditions ?? []).flatMap(({ type, status: is, reason, message }) => {
-    if (is !== "True") return [];
-    if (type === "QuorumLost") return [{ reason: type, message }];
-    const isKnown = problems.some((problem) => problem.reason === reason);
-    return type === "MemoryPressure" && !isKnown ? [{ reason, message }] : [];
-  });
+  const lost = findCondition(status.conditions, "QuorumLost");
+  const memory = findCondition(status.conditions, "MemoryPressure");
+  const raised: Note[] = [];
+  if (lost?.status === "True") raised.push({ reason: "QuorumLost", message: lost.message });
+  if (memory?.status === "True" && !problems.some(({ reason }) => reason === memory.reason))
+    raised.push(memory);
   const ready = findCondition(status.conditions, "Ready");
   const hasLostQuorum =
     ready?.reason === "NoQuorum" &&
@@ -104,7 +98,7 @@ function repairedSpace({ alarms = [] }: QuorateClusterStatus, view: ClusterView 
     : [];
 }
 
-const TLS_STAGES: ReadonlySet<string> = new Set([
+const TLS_STAGES: ReadonlySet<Reason> = new Set([
   "TurningTLSOn",
   "TurningTLSOff",
   "PlaintextAccepted",
@@ -119,14 +113,10 @@ function newTlsStages(
 ): Note[] {
   const advice = ({ reason, message }: Condition): string =>
     `${reason} ${message.slice(message.lastIndexOf("; "))}`;
-  const previous = before?.conditions?.find(({ type }) => type === "TLSReady");
-  return conditions.flatMap((condition) => {
-    const { type, reason, message } = condition;
-    if (type !== "TLSReady" || !TLS_STAGES.has(reason)) return [];
-    return previous !== undefined && advice(previous) === advice(condition)
-      ? []
-      : [{ reason, message }];
-  });
+  const previous = findCondition(before?.conditions, "TLSReady");
+  const current = findCondition(conditions, "TLSReady");
+  if (current === null || !TLS_STAGES.has(current.reason)) return [];
+  return previous !== null && advice(previous) === advice(current) ? [] : [current];
 }
 
 /** Events when a member that a user has fenced stops, and when it may serve again. */
@@ -136,7 +126,7 @@ function newFences(
 ): Note[] {
   const isFenced = (member: MemberStatus | undefined): boolean =>
     member?.phase === "Fenced" && member.reason === FENCED;
-  return members.flatMap((member) => {
+  return members.flatMap((member): Note[] => {
     const { name } = member;
     const wasFenced = isFenced(before?.members?.find((each) => each.name === name));
     if (isFenced(member) === wasFenced) return [];

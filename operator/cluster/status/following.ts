@@ -1,6 +1,6 @@
 /** Whether a cluster is up to date with the one that it follows. Pure. */
 import { timeText } from "../../../src/base/time-text.ts";
-import type { Observation } from "../../api/conditions.ts";
+import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
 import type { FollowStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
 import type { FollowReport } from "../../members/port.ts";
 import type { Action } from "../model/action.ts";
@@ -10,7 +10,7 @@ import { isStill } from "./still.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
 export interface FollowingState {
-  readonly condition: Observation<"Following">;
+  readonly condition: ClusterCondition<"Following">;
   /** Null if nothing is known yet. */
   readonly status: FollowStatus | null;
 }
@@ -33,8 +33,8 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
   if (!following.known) {
     const [reason, message] =
       view.spec.replicas === 0
-        ? ["Hibernating", "spec.replicas is 0: nothing is followed"]
-        : ["NoAnswer", `no member tells how far it has followed: ${following.why}`];
+        ? (["Hibernating", "spec.replicas is 0: nothing is followed"] as const)
+        : (["NoAnswer", `no member tells how far it has followed: ${following.why}`] as const);
     return { condition: condition("Unknown", reason, message), status: before ?? null };
   }
   const [phase, holds, reason, message] = judge(following.value);
@@ -58,7 +58,7 @@ export function followingEvents(
 type Judgment = readonly [
   phase: FollowStatus["phase"],
   holds: boolean,
-  reason: string,
+  reason: ClusterReason<"Following">,
   message: string,
 ];
 
@@ -106,8 +106,8 @@ function statusOf(
 
 function condition(
   status: "True" | "False" | "Unknown",
-  reason: string,
+  reason: ClusterReason<"Following">,
   message: string,
-): Observation<"Following"> {
+): ClusterCondition<"Following"> {
   return { type: "Following", status, reason, message };
 }

@@ -1,5 +1,5 @@
 /** The condition MemoryPressure. It warns, and holds nothing up. */
-import type { Observation } from "../../api/conditions.ts";
+import type { ClusterCondition } from "../../api/conditions.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -9,7 +9,7 @@ import { outOfMemoryMessage } from "./problems.ts";
 /** Share of the memory that is left for keys at which the warning begins. */
 const NEAR = 0.8;
 
-export function buildMemoryPressure(view: ClusterView | null): Observation<"MemoryPressure"> {
+export function buildMemoryPressure(view: ClusterView | null): ClusterCondition<"MemoryPressure"> {
   const type = "MemoryPressure";
   const killed = outOfMemoryMessage(view?.slots.filter((slot) => ranOutOfMemory(view, slot)) ?? []);
   if (killed !== null) return { type, status: "True", reason: "OutOfMemory", message: killed };

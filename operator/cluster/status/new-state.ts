@@ -1,10 +1,10 @@
 /** An event when a condition gets another reason. */
-import type { ClusterConditionType } from "../../api/conditions.ts";
+import { type ClusterConditionType, type Reason, findCondition } from "../../api/conditions.ts";
 import type { QuorateClusterStatus } from "../../api/gen/types.ts";
 
 export interface StatusEvent {
   readonly type: "Normal" | "Warning";
-  readonly reason: string;
+  readonly reason: Reason;
   readonly message: string;
 }
 
@@ -15,10 +15,9 @@ export function newState(
   condition: ClusterConditionType,
   subject: string,
 ): StatusEvent[] {
-  const find = (status: QuorateClusterStatus | undefined) =>
-    status?.conditions?.find(({ type }) => type === condition);
-  const [previous, current] = [find(before), find(after)];
-  if (current === undefined || current.status === "Unknown" || current.reason === previous?.reason)
+  const previous = findCondition(before?.conditions, condition);
+  const current = findCondition(after.conditions, condition);
+  if (current === null || current.status === "Unknown" || current.reason === previous?.reason)
     return [];
   const { status, reason, message } = current;
   const type = status === "True" ? "Normal" : "Warning";

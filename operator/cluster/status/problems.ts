@@ -1,4 +1,6 @@
 /** What is wrong with a cluster, by its cause. Conditions and events are made from this one list. */
+import { hasTrait } from "../../api/operations.ts";
+import type { ClusterReason, WaitReason } from "../../api/conditions.ts";
 import type { Action } from "../model/action.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import { CONTAINER } from "../model/names.ts";
@@ -6,24 +8,18 @@ import { REMEDIES } from "../model/remedies.ts";
 import { corruptionRefusal } from "../plan/corruption-repair.ts";
 import { fenceRefusal } from "../plan/fencing.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
-import { POD_NOT_STOPPED, overduePodsMessage, silentNodesMessage } from "../plan/overdue-pods.ts";
+import { overduePodsMessage, silentNodesMessage } from "../plan/overdue-pods.ts";
 import { lacksMemory, lacksStorageClass } from "../plan/pod-diagnosis.ts";
-import { ROLLOUT_FAILED, failedRolloutMessage } from "../plan/rollout-rollback.ts";
+import { failedRolloutMessage } from "../plan/rollout-rollback.ts";
 import { refusedAuth } from "../plan/root-password.ts";
 import { spaceAlarms, spaceRefusal } from "../plan/space-repair.ts";
 import { volumeProblem } from "../plan/volume-problems.ts";
 
-export interface Problem {
-  readonly reason: string;
-  /** Stays the same while the problem does: each new one is an event. */
-  readonly message: string;
-  /** False if it may end without a person. */
-  readonly isStalling: boolean;
-}
-
-/** Reason of Stalled and Ready if a part of the spec cannot be fulfilled. */
-export const REFUSED = "SpecRefused";
-const NO_SPACE = "NoSpace";
+/** `message` stays the same while the problem does: each new one is an event. `isStalling`: it needs a person to end. */
+export type Problem = { readonly message: string } & (
+  | { readonly isStalling: true; readonly reason: WaitReason }
+  | { readonly isStalling: false; readonly reason: ClusterReason<"Ready"> }
+);
 
 /** Causes come before what they hold up. */
 export function problemsOf(view: ClusterView | null, action: Action): Problem[] {
@@ -34,8 +30,8 @@ export function problemsOf(view: ClusterView | null, action: Action): Problem[] 
   const starved = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [
     ...(deleted?.stalled === true ? stalling(deleted.reason, deleted.message) : []),
-    ...stalling(POD_NOT_STOPPED, overduePodsMessage(view)),
-    ...stalling(ROLLOUT_FAILED, failedRolloutMessage(view)),
+    ...stalling("PodNotStopped", overduePodsMessage(view)),
+    ...stalling("RollFailed", failedRolloutMessage(view)),
     ...stalling("OutOfMemory", outOfMemoryMessage(starved)),
     ...stalling("NoStorageClass", storageClassMessage(view)),
     ...stalling("DataLost", lostDataMessage(view)),
@@ -46,17 +42,17 @@ export function problemsOf(view: ClusterView | null, action: Action): Problem[] 
         ? stalling(wait.reason, wait.message)
         : [],
     ),
-    ...stalling(REFUSED, unfulfilledSpec(view)),
+    ...stalling("SpecRefused", unfulfilledSpec(view)),
     ...passing("NodeDown", silentNodesMessage(view)),
     ...(deleted?.stalled === false ? passing(deleted.reason, deleted.message) : []),
   ];
 }
 
-function stalling(reason: string, message: string | null): Problem[] {
+function stalling(reason: WaitReason, message: string | null): Problem[] {
   return message === null ? [] : [{ reason, message, isStalling: true }];
 }
 
-function passing(reason: string, message: string | null): Problem[] {
+function passing(reason: ClusterReason<"Ready">, message: string | null): Problem[] {
   return message === null ? [] : [{ reason, message, isStalling: false }];
 }
 
@@ -91,10 +87,9 @@ function lostDataMessage({ journal, slots }: ClusterView): string | null {
   const members = slots.filter(({ name }) => journal.boot[name]?.fence?.memberId != null);
   const isEmpty = ({ boot }: MemberSlot): boolean =>
     boot?.phase === "AwaitingTicket" && boot.memberId === null;
-  const isBuilding = ["Bootstrap", "Restore", "RecoverQuorum"].includes(
-    journal.operation?.type ?? "",
-  );
-  return members.length > 0 && members.every(isEmpty) && !isBuilding
+  return members.length > 0 &&
+    members.every(isEmpty) &&
+    !hasTrait(journal.operation, "replacesData")
     ? `the disks of all members are empty: ${REMEDIES.restoreBackup()}`
     : null;
 }
@@ -103,7 +98,9 @@ function spaceProblem(view: ClusterView): Problem[] {
   if (spaceAlarms(view).length === 0) return [];
   const what = "the cluster refuses writes for lack of space (alarm NOSPACE)";
   const refusal = spaceRefusal(view);
-  return refusal === null ? passing(NO_SPACE, what) : stalling(NO_SPACE, `${what}, and ${refusal}`);
+  return refusal === null
+    ? passing("NoSpace", what)
+    : stalling("NoSpace", `${what}, and ${refusal}`);
 }
 
 /** Which parts of the spec cannot be fulfilled, and why; null if none. */

@@ -1,5 +1,10 @@
 /** The condition Ready: the cluster takes writes with all of its members, and the spec is carried out. */
-import { type Observation, findCondition } from "../../api/conditions.ts";
+import {
+  findCondition,
+  type ClusterCondition,
+  condition,
+  type Observation,
+} from "../../api/conditions.ts";
 import { isSameJson } from "../../base/json.ts";
 import type { Action } from "../model/action.ts";
 import {
@@ -12,15 +17,10 @@ import { differs } from "../model/drift.ts";
 import { isFrozen } from "../model/freeze.ts";
 import { valueOf } from "../model/observed-state.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
-import { FROZEN } from "../plan/frozen.ts";
 import { specOf } from "../plan/spec-acceptance.ts";
-import { type Problem, REFUSED, messageOf } from "./problems.ts";
+import { type Problem, messageOf } from "./problems.ts";
 
-type Ready = Observation<"Ready">;
-
-function ready(holds: boolean, reason: string, message: string): Ready {
-  return { type: "Ready", status: holds ? "True" : "False", reason, message };
-}
+type Ready = ClusterCondition<"Ready">;
 
 export function buildReady(
   view: ClusterView,
@@ -32,16 +32,16 @@ export function buildReady(
   const waiting = action.kind === "wait" ? action : null;
   if (spec.replicas === 0) return buildHibernating(view, problems);
   if (isFrozen(observed))
-    return ready(false, FROZEN, waiting?.message ?? "the cluster takes no writes");
+    return condition("Ready", false, "Frozen", waiting?.message ?? "the cluster takes no writes");
   const healthy = healthyMembers(view);
   const [problem] = problems;
   if (problem !== undefined) {
     // A spec that was meant to solve the other problems has to say that it does not.
-    const reason = journal.adopted.refusal === null ? problem.reason : REFUSED;
-    return ready(false, reason, `${healthy}; ${messageOf(problems)}`);
+    const reason = journal.adopted.refusal === null ? problem.reason : "SpecRefused";
+    return condition("Ready", false, reason, `${healthy}; ${messageOf(problems)}`);
   }
   if (available.status === "False" && journal.operation === null && journal.clusterId !== null)
-    return ready(false, available.reason, `${healthy}; ${available.message}`);
+    return condition("Ready", false, "NoQuorum", `${healthy}; ${available.message}`);
   const isWhole =
     view.voters.length === spec.replicas &&
     healthyVoters(view) === spec.replicas &&
@@ -49,7 +49,12 @@ export function buildReady(
   if (isWhole && journal.operation === null && followsSpec(view) && isAtRest(view, action))
     return buildAtRest(view, action);
   const reason = waiting?.reason ?? journal.operation?.type ?? "InProgress";
-  return ready(false, reason, waiting === null ? healthy : `${healthy}; ${waiting.message}`);
+  return condition(
+    "Ready",
+    false,
+    reason,
+    waiting === null ? healthy : `${healthy}; ${waiting.message}`,
+  );
 }
 
 function healthyMembers(view: ClusterView): string {
@@ -87,14 +92,13 @@ function isPutOff(action: Action): boolean {
 function buildAtRest(view: ClusterView, action: Action): Ready {
   const healthy = `all ${view.spec.replicas} members are healthy`;
   const isPaused = action.kind === "wait" && action.reason === "Paused";
-  const [reason, message] = isPaused
-    ? [action.reason, `${healthy}; ${action.message}`]
-    : ["AllMembers", healthy];
+  const reason = isPaused ? "Paused" : "AllMembers";
+  const message = isPaused ? `${healthy}; ${action.message}` : healthy;
   if ((wasReady(view) || hasTemplate(view)) && !view.slots.some((slot) => isOutdated(view, slot)))
-    return ready(true, reason, message);
+    return condition("Ready", true, reason, message);
   const observedGeneration = (view.observed.cluster.metadata.generation ?? 1) - 1;
   return {
-    ...ready(true, reason, `${message}; pods still have an earlier template`),
+    ...condition("Ready", true, reason, `${message}; pods still have an earlier template`),
     observedGeneration,
   };
 }
@@ -117,7 +121,13 @@ export function hasTemplate(view: ClusterView): boolean {
 function buildHibernating(view: ClusterView, problems: readonly Problem[]): Ready {
   const zero = "spec.replicas is 0";
   const { size } = view.observed.pods;
-  if (size > 0) return ready(false, "StoppingPods", `${zero}: ${size} pods have not stopped yet`);
+  if (size > 0)
+    return condition("Ready", false, "StoppingPods", `${zero}: ${size} pods have not stopped yet`);
   const holds = followsSpec(view) && problems.length === 0;
-  return ready(holds, "Hibernating", `${zero}: the pods have stopped, and the volumes stay`);
+  return condition(
+    "Ready",
+    holds,
+    "Hibernating",
+    `${zero}: the pods have stopped, and the volumes stay`,
+  );
 }

@@ -1,5 +1,5 @@
 /** The condition TLSReady while a cluster is not purely on TLS, and the address for clients. */
-import type { Observation } from "../../api/conditions.ts";
+import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
 import { CLIENT_PORT, clusterNames } from "../model/names.ts";
 import { transportStepOf } from "../plan/tls-migration.ts";
 import {
@@ -35,12 +35,15 @@ function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
 }
 
 /** TLSReady of a cluster that accepts plaintext, or is moving to TLS or away from it; null if it only uses TLS. */
-export function buildTransportCondition(view: ClusterView): Observation<"TLSReady"> | null {
+export function buildTransportCondition(view: ClusterView): ClusterCondition<"TLSReady"> | null {
   const { transport: current } = view.journal.latched;
   const wanted = wantedTransport(view.spec);
   const all = [current, ...running(view)];
   const isThere = all.every((one) => one === wanted) && transportStepOf(view).kind === "none";
-  const condition = (reason: string, message: string): Observation<"TLSReady"> => ({
+  const condition = (
+    reason: ClusterReason<"TLSReady">,
+    message: string,
+  ): ClusterCondition<"TLSReady"> => ({
     type: "TLSReady",
     status: all.every((one) => servesClients(one, "https")) ? "True" : "False",
     reason,
@@ -59,7 +62,7 @@ export function buildTransportCondition(view: ClusterView): Observation<"TLSRead
 }
 
 /** Reason and message. The last part of the message, after "; ", says what clients have to do: events depend on it. */
-function moveInProgress(view: ClusterView, wanted: Transport): [string, string] {
+function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"TLSReady">, string] {
   const { transport: current } = view.journal.latched;
   const [plain, secure] = [endpointBy(view, "http"), endpointBy(view, "https")];
   const now = endpointOf(view);

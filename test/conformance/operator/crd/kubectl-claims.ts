@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { QuorateCluster, QuorateClusterStatus } from "../../../../operator/api/gen/types.ts";
-import { CLUSTER_CONDITIONS, setConditions } from "../../../../operator/api/conditions.ts";
+import { setConditions } from "../../../../operator/api/conditions.ts";
 import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
 import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
+import { CLUSTER_CONDITIONS } from "../../../../operator/api/reasons.ts";
 import type { ApiServer } from "./server.ts";
 
 export function kubectlClaims(server: () => ApiServer): void {
@@ -68,7 +69,7 @@ export function kubectlClaims(server: () => ApiServer): void {
     const path = `/apis/quorate.io/v1alpha1/namespaces/default/quorateclusters/${name}`;
     const { body } = await server().call("GET", path);
     const stored = body as { metadata: { generation: number }; spec: object };
-    const observations = CLUSTER_CONDITIONS.map((type) => ({
+    const observations = Object.keys(CLUSTER_CONDITIONS).map((type) => ({
       type,
       status: type === "Ready" ? ("False" as const) : ("Unknown" as const),
       reason: type === "Ready" ? "Rolling" : "NotYetKnown",

@@ -1,26 +1,31 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
-  CLUSTER_CONDITIONS,
   type Observation,
   findCondition,
   setConditions,
+  type Reason,
 } from "../../../../operator/api/conditions.ts";
 
 const EARLY = "2020-01-01T00:00:00Z";
 const LATE = "2020-01-01T00:01:00Z";
 
-function observe(type: string, status: Observation["status"], reason = "AsExpected"): Observation {
-  return { type, status, reason, message: `${type} is ${status}` };
+function observe(
+  type: string,
+  status: Observation["status"],
+  reason = "None",
+): Observation<string> {
+  return { type, status, reason: reason as Reason, message: `${type} is ${status}` };
 }
 
 describe("setConditions", () => {
   it("sets all conditions the first time, with the generation and the time", () => {
-    const observations = CLUSTER_CONDITIONS.map((type) => observe(type, "Unknown"));
+    const types = ["Ready", "Available", "Stalled"] as const;
+    const observations = types.map((type) => observe(type, "Unknown"));
     const conditions = setConditions(undefined, observations, 7, EARLY);
     assert.deepEqual(
       conditions.map(({ type }) => type),
-      [...CLUSTER_CONDITIONS],
+      types,
     );
     for (const condition of conditions) {
       assert.equal(condition.observedGeneration, 7);

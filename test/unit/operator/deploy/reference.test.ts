@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { KEY_DOCS } from "../../../../operator/api/labels.ts";
 import * as reasons from "../../../../operator/api/reasons.ts";
-import type { OperationType } from "../../../../operator/cluster/model/journal.ts";
 import { REFERENCE, renderReference } from "../../../../operator/deploy/reference.ts";
 import { ROOT, readTree } from "../../../conventions/scan.ts";
 
@@ -16,7 +15,7 @@ const CODE = readTree(["operator"], /\.ts$/)
 const DOCUMENTED = [
   reasons.WAIT_REASONS,
   reasons.STALLED_REASONS,
-  ...Object.values(reasons.CLUSTER_REASONS),
+  ...Object.values(reasons.CLUSTER_CONDITIONS).map((row) => row.reasons),
   reasons.BACKUP_REASONS,
   reasons.TRANSFER_REASONS,
   reasons.SCHEDULE_REASONS,
@@ -30,13 +29,6 @@ describe(REFERENCE, () => {
     assert.equal(readFileSync(join(ROOT, REFERENCE), "utf8"), renderReference());
   });
 
-  it("has every reason for which a cluster waits", () => {
-    const calls = CODE.matchAll(/\b(?:wait|stalled)\(\s*"([A-Z]\w+)"/g);
-    const used = new Set([...calls].map(([, reason = ""]) => reason));
-    assert.ok(used.size >= 40, "the calls were found");
-    assert.deepEqual([...used].filter((reason) => !DOCUMENTED.includes(reason)).toSorted(), []);
-  });
-
   it("has no reason that the code does not use", () => {
     // The code composes the reasons of these events.
     const composed = ["BackupExpired", "BackupReplaced"];
@@ -44,12 +36,6 @@ describe(REFERENCE, () => {
       (reason) => !CODE.includes(`"${reason}"`) && !composed.includes(reason),
     );
     assert.deepEqual(unused, []);
-  });
-
-  it("has every operation, and no other: the compiler checks it", () => {
-    const documented = reasons.OPERATION_DOCS satisfies Readonly<Record<OperationType, string>>;
-    const known: readonly OperationType[] = Object.keys(documented) as (keyof typeof documented)[];
-    assert.ok(known.length > 0);
   });
 
   it("has every label, annotation and finalizer, and no other", () => {

@@ -1,0 +1,123 @@
+/**
+ * The operations of a cluster: the values of `status.operation.type`. While one makes progress, it is also the reason of `Ready`.
+ * Journals store these names.
+ */
+
+/** What decisions need to know about an operation that is under way. */
+type Trait =
+  /** It may be abandoned while it waits, unless it has come too far. Later decisions see in the cluster what it has done. */
+  | "abandonable"
+  /** It may be abandoned at any step that does not work: it leaves only an object that Kubernetes does not delete. */
+  | "endsIfStuck"
+  /** It is abandoned at once for a newer spec, if that may solve what it waits for. */
+  | "yieldsToSpec"
+  /** It needs no quorum, or has not had one yet. So it does not make room for a recovery. */
+  | "needsNoQuorum"
+  /** It relies on the StatefulSet and the Secrets being what the journal says. */
+  | "disruptive"
+  /** It goes on without its leadership transfer after some attempts. */
+  | "transferIsOptional"
+  /** It starts or stops the whole cluster. No backup begins meanwhile, and it goes on in a frozen cluster. */
+  | "startsOrStops"
+  /** Other members vote afterwards, so that they may have a majority for one history. */
+  | "changesMembers"
+  /** The cluster has other data afterwards, and with them other passwords. */
+  | "replacesData"
+  /** It deletes the disks of other members at its end. The administrator has acknowledged their loss. */
+  | "discardsDisks";
+
+interface OperationRow {
+  readonly means: string;
+  readonly traits: readonly Trait[];
+}
+
+export const OPERATIONS = {
+  Bootstrap: {
+    means: "The first member of a new cluster starts.",
+    traits: ["needsNoQuorum", "startsOrStops", "replacesData"],
+  },
+  AddMember: {
+    means: "A member joins as a learner and becomes a voter.",
+    traits: ["abandonable", "changesMembers"],
+  },
+  RemoveMember: {
+    means: "The member with the highest number leaves, because spec.replicas is lower.",
+    traits: ["abandonable", "endsIfStuck", "yieldsToSpec", "transferIsOptional", "changesMembers"],
+  },
+  ReplaceMember: {
+    means: "A member leaves with its disk, and an empty one takes its place.",
+    traits: ["abandonable", "endsIfStuck", "yieldsToSpec", "changesMembers"],
+  },
+  RecreatePod: {
+    means: "The pod of an unhealthy member is deleted, so that Kubernetes creates a new one.",
+    traits: ["endsIfStuck"],
+  },
+  Roll: {
+    means:
+      "Pods get a new template, one at a time. They restart, unless only CPU and memory change.",
+    traits: ["abandonable", "yieldsToSpec", "disruptive", "transferIsOptional"],
+  },
+  GrowVolumes: {
+    means: "The StatefulSet is recreated for larger volumes; its pods go on running.",
+    traits: ["endsIfStuck", "disruptive"],
+  },
+  Hibernate: {
+    means: "All pods stop, because spec.replicas is 0.",
+    traits: ["needsNoQuorum", "startsOrStops"],
+  },
+  Wake: {
+    means: "All pods start again.",
+    traits: ["yieldsToSpec", "startsOrStops"],
+  },
+  RepairSpace: {
+    means: "The alarm NOSPACE is repaired: compaction, then defragmentation.",
+    traits: ["abandonable", "yieldsToSpec"],
+  },
+  RepairCorruption: {
+    means: "The alarm CORRUPT is repaired: the data of all members are compared.",
+    traits: ["abandonable", "yieldsToSpec"],
+  },
+  Defragment: {
+    means: "A QuorateTask defragments members.",
+    traits: ["abandonable"],
+  },
+  MoveLeader: {
+    means: "A QuorateTask moves the leadership.",
+    traits: [],
+  },
+  Downgrade: {
+    means: "A QuorateTask allows the previous minor version.",
+    traits: [],
+  },
+  RecoverQuorum: {
+    means: "A QuorateTask continues with the data of one member.",
+    traits: ["startsOrStops", "changesMembers", "replacesData", "discardsDisks"],
+  },
+  MovePeers: {
+    means: "Members get new peer URLs, on the way to TLS or away from it.",
+    traits: ["abandonable", "yieldsToSpec", "disruptive"],
+  },
+  RotateAuthority: {
+    means: "The certificate authority of the cluster is replaced.",
+    traits: ["abandonable", "disruptive"],
+  },
+  Restore: {
+    means: "A snapshot is restored.",
+    traits: ["needsNoQuorum", "startsOrStops", "changesMembers", "replacesData", "discardsDisks"],
+  },
+} satisfies Record<string, OperationRow>;
+
+export type OperationType = keyof typeof OPERATIONS;
+
+/** Null for a type that only an operator of another version knows. */
+export function findOperation(type: string): OperationRow | null {
+  return Object.hasOwn(OPERATIONS, type) ? OPERATIONS[type as OperationType] : null;
+}
+
+/** False without an operation. */
+export function hasTrait(
+  operation: { readonly type?: string } | null | undefined,
+  trait: Trait,
+): boolean {
+  return findOperation(operation?.type ?? "")?.traits.includes(trait) ?? false;
+}
