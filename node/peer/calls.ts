@@ -4,7 +4,7 @@ import { Peer } from "../../src/api/gen/methods.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import type { DescribeResponse, LeaseRenewResponse } from "../../src/api/gen/peer.ts";
-import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { API_ERRORS, codeOfStatus, toError } from "../../src/api/api-errors.ts";
 import { QuorateError, type ErrorCode } from "../../src/base/errors.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -18,16 +18,15 @@ const DEADLINE_MS = 5_000;
 /** Renewals in one call. */
 const RENEWALS_MAX = 1_000;
 
-/** Error codes by gRPC status, for those that clients can see. */
-const CODES: Readonly<Record<number, ErrorCode>> = {
-  2: "unknown",
-  3: "invalidArgument",
-  5: "notFound",
-  8: "resourceExhausted",
-  9: "failedPrecondition",
-  11: "outOfRange",
-  14: "unavailable",
-};
+/** A client sees these codes of a peer. Any other one, such as that of a passed deadline, means that the peer is unavailable. */
+const PASSED_ON: ReadonlySet<ErrorCode> = new Set([
+  "unknown",
+  "invalidArgument",
+  "notFound",
+  "resourceExhausted",
+  "failedPrecondition",
+  "outOfRange",
+]);
 
 interface RpcError extends Error {
   readonly code?: number;
@@ -118,7 +117,7 @@ export class PeerCalls {
    */
   clientOf(peer: MemberId): Client {
     const member = this.#member(peer);
-    if (member === null) throw new QuorateError(API_ERRORS.noLeader.code, API_ERRORS.noLeader.text);
+    if (member === null) throw toError(API_ERRORS.noLeader);
     const route = this.#routeTo(peer);
     const url = route?.url ?? member.peerUrls[0] ?? "";
     const known = this.#clients.get(peer);
@@ -169,7 +168,7 @@ export function askPeer<Request, Response>(
       { deadline: Date.now() + deadlineMs },
       (error: RpcError | null, response) => {
         if (error === null && response !== undefined) resolve(response);
-        else reject(toQuorateError(error));
+        else reject(peerError(error));
       },
     );
   });
@@ -189,7 +188,11 @@ export async function describePeer(
   }
 }
 
-function toQuorateError(error: RpcError | null): QuorateError {
-  const code = CODES[error?.code ?? 0] ?? "unavailable";
-  return new QuorateError(code, error?.details ?? "the peer did not answer", error);
+function peerError(error: RpcError | null): QuorateError {
+  const code = codeOfStatus(error?.code);
+  return new QuorateError(
+    code !== null && PASSED_ON.has(code) ? code : "unavailable",
+    error?.details ?? "the peer did not answer",
+    error,
+  );
 }

@@ -3,10 +3,10 @@
  * network, so the same checks apply (learner, leader, user, permission).
  */
 import type { PeerCertificate } from "node:tls";
-import { GRPC_STATUS } from "../../src/api/api-errors.ts";
+import { codeOfStatus } from "../../src/api/api-errors.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
-import { QuorateError, type ErrorCode } from "../../src/base/errors.ts";
+import { QuorateError } from "../../src/base/errors.ts";
 import {
   Status,
   type CallObserver,
@@ -109,12 +109,9 @@ export class LocalCalls {
   }
 }
 
-const CODES: readonly ErrorCode[] = Object.keys(GRPC_STATUS) as ErrorCode[];
-
 /** `status` must not be OK. */
 export function toCallError(status: Status, text: string): QuorateError {
-  const code = CODES.find((name) => GRPC_STATUS[name] === status);
-  return new QuorateError(code ?? "internal", text);
+  return new QuorateError(codeOfStatus(status) ?? "internal", text);
 }
 
 class LocalCall implements ServerCall, LocalStream {

@@ -229,11 +229,19 @@ export const GRPC_STATUS: Readonly<Record<ErrorCode, number>> = {
   unavailable: 14,
   dataLoss: 15,
   unauthenticated: 16,
+  // Quorate's own codes come last, so that `codeOfStatus` finds those of gRPC.
   corruption: 15,
   logCorruption: 15,
   storage: 14,
   configuration: 9,
 };
+
+/** The code of a gRPC status, never one of Quorate's own. Null for OK, and for anything that is not a status. */
+export function codeOfStatus(status: unknown): ErrorCode | null {
+  return (
+    (Object.keys(GRPC_STATUS) as ErrorCode[]).find((code) => GRPC_STATUS[code] === status) ?? null
+  );
+}
 
 /** Names of the gRPC status codes, in Go's spelling, which metrics use. The index is the code. */
 export const STATUS_NAMES: readonly string[] = [

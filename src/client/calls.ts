@@ -6,7 +6,7 @@ import {
   type ServiceError,
   status,
 } from "@grpc/grpc-js";
-import { API_ERRORS } from "../api/api-errors.ts";
+import { API_ERRORS, codeOfStatus } from "../api/api-errors.ts";
 import { Auth } from "../api/gen/methods.ts";
 import type { MethodSpec } from "../api/method.ts";
 import { assert } from "../base/assert.ts";
@@ -24,7 +24,7 @@ import {
 } from "./check.ts";
 import type { Endpoint } from "./endpoint.ts";
 import type { Endpoints } from "./endpoints.ts";
-import { ClientError, CompactedError, abortedError, codeOfStatus } from "./error.ts";
+import { ClientError, CompactedError, abortedError } from "./error.ts";
 import {
   type CallKind,
   type Failure,
@@ -303,7 +303,7 @@ function statusOf({ code, details }: ServiceError): status {
 function failureOf(error: ServiceError | null): Failure {
   if (error === null) return { code: "internal", text: "a reply without a message", sent: true };
   const sent = statusOf(error) !== status.UNAVAILABLE || !provesUnsent(error.details);
-  const code = codeOfStatus(statusOf(error));
+  const code = codeOfStatus(statusOf(error)) ?? "unknown";
   // grpc-js has its own text for this error. Callers get the same text for every deadline.
   const text = code === "deadlineExceeded" ? API_ERRORS.deadlineExceeded.text : error.details;
   return { code, text, sent };

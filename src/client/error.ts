@@ -1,27 +1,8 @@
 /** The errors of the client library. */
-import { API_ERRORS, GRPC_STATUS, type ApiErrorName } from "../api/api-errors.ts";
+import { API_ERRORS, codeOfStatus, STATUS_NAMES, type ApiErrorName } from "../api/api-errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
 
 export type { ApiErrorName, ErrorCode };
-
-/** Quorate's own codes. Each shares its status number with a code of gRPC, which is what a client sees. */
-const INTERNAL_CODES: ReadonlySet<ErrorCode> = new Set([
-  "corruption",
-  "logCorruption",
-  "storage",
-  "configuration",
-]);
-
-/** Maps gRPC status numbers to codes. */
-const CODES: ReadonlyMap<number, ErrorCode> = new Map(
-  (Object.entries(GRPC_STATUS) as [ErrorCode, number][])
-    .filter(([code]) => !INTERNAL_CODES.has(code))
-    .map(([code, status]) => [status, code]),
-);
-
-export function codeOfStatus(status: number): ErrorCode {
-  return CODES.get(status) ?? "unknown";
-}
 
 export interface ClientErrorDetails {
   readonly cause?: unknown;
@@ -98,11 +79,7 @@ export function toClientError(thrown: unknown): ClientError {
 export function statusTextError(text: string, endpoint: string | null): ClientError | null {
   const [, name, description] = /^rpc error: code = (\w+) desc = (.*)$/s.exec(text) ?? [];
   if (name === undefined || description === undefined) return null;
-  const code = `${name.charAt(0).toLowerCase()}${name.slice(1)}`;
-  const known = code === "canceled" ? "cancelled" : code;
-  return new ClientError(isErrorCode(known) ? known : "unknown", description, { endpoint });
-}
-
-function isErrorCode(text: string): text is ErrorCode {
-  return Object.hasOwn(GRPC_STATUS, text);
+  return new ClientError(codeOfStatus(STATUS_NAMES.indexOf(name)) ?? "unknown", description, {
+    endpoint,
+  });
 }

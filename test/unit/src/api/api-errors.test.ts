@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { API_ERRORS, GRPC_STATUS, statusText, toError } from "../../../../src/api/api-errors.ts";
+import {
+  API_ERRORS,
+  codeOfStatus,
+  GRPC_STATUS,
+  statusText,
+  toError,
+} from "../../../../src/api/api-errors.ts";
 import { Status } from "../../../../src/grpc/service.ts";
 
 /** Texts that etcd v3.6.8 sends, by gRPC status. The common prefix `etcdserver: ` is left out. */
@@ -113,10 +119,11 @@ describe("API_ERRORS", () => {
 });
 
 describe("GRPC_STATUS", () => {
-  it("has the same numbers as the gRPC server", () => {
+  it("has the numbers of the gRPC server, which map back to its codes and not to Quorate's own", () => {
     const numbers: Readonly<Record<string, number>> = GRPC_STATUS;
     for (const [name, number] of Object.entries(Status)) {
       if (name !== "ok") assert.equal(numbers[name], number, name);
+      assert.equal(codeOfStatus(number), name === "ok" ? null : name);
     }
   });
 });
