@@ -170,7 +170,7 @@ interface Attempt {
   readonly options: OpenOptions;
   readonly dataDir: DataDir;
   readonly lastRun: LastRun;
-  /** Closes what is open if the attempt fails. The log's thread would keep the process alive, and its lock would fail the next. */
+  /** Closes all after a failure: the log's thread would keep the process alive, and its lock would fail the next attempt. */
   readonly undo: AsyncDisposableStack;
 }
 

@@ -13,8 +13,13 @@ import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 import type { RequestIds } from "./request-ids.ts";
-import type { Renewal } from "./member-context.ts";
 import { linearize, proposeInternal, toQuorateError } from "./propose.ts";
+
+/** `notLeader`: the leader must renew the lease. `lost`: leadership could not be confirmed, so the client should retry. */
+export type Renewal =
+  | { readonly kind: "renewed"; readonly ttl: number }
+  | { readonly kind: "notLeader" }
+  | { readonly kind: "lost" };
 
 export interface LeaseManagerContext {
   readonly clock: Clock;

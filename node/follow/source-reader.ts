@@ -14,7 +14,7 @@ import {
   type FollowSwitchResponse,
 } from "../../src/api/gen/follow.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { FollowControl, MemberContext } from "../consensus/member-context.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
 import { toQuorateError } from "../consensus/propose.ts";
 import type { Comparison } from "./compare-hashes.ts";
 import type { Connection } from "./connection.ts";
@@ -32,7 +32,8 @@ const CATCH_UP_MS_MAX = 4_000;
 /** A status waits at most this long for the newest data. */
 const STATUS_MS_MAX = 500;
 
-export class SourceReader implements FollowControl {
+/** Only the leader's can answer. The responses have no header. */
+export class SourceReader {
   readonly #context: MemberContext;
   /** Ends the work; null while there is none for this member. */
   #ending: AbortController | null = null;
@@ -119,6 +120,7 @@ export class SourceReader implements FollowControl {
     });
   }
 
+  /** Makes this cluster take writes instead of the followed one, which may refuse writes for `maxFreezeMs`. */
   async switch(maxFreezeMs: number): Promise<FollowSwitchResponse> {
     this.#assertMayEnd();
     const connection = await this.#connected();
@@ -132,6 +134,7 @@ export class SourceReader implements FollowControl {
     }
   }
 
+  /** Makes this cluster take writes without asking the followed one. */
   async promote(): Promise<FollowPromoteResponse> {
     this.#assertMayEnd();
     const { sourceRevision } = this;
@@ -143,6 +146,7 @@ export class SourceReader implements FollowControl {
     return followPromoteResponse({ ...outcome, asOfUnixMs, sourceRevision });
   }
 
+  /** Resolves once everything is applied here that the followed cluster had acknowledged before the call. */
   async catchUp(): Promise<void> {
     const { isActive, record } = this.#context.machine.following;
     if (!isActive) return;
@@ -164,6 +168,7 @@ export class SourceReader implements FollowControl {
     return this.#frozenBy ?? this.#context.machine.following.rivalFreeze;
   }
 
+  /** Makes this cluster follow the one that has taken over from it. */
   async begin(): Promise<void> {
     const { beginFollowing } = await import("./begin.ts");
     await beginFollowing(this.#context);

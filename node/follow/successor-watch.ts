@@ -13,7 +13,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { ClientError } from "../../src/client/error.ts";
 import { isStreamRetryable } from "../../src/client/retry.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
-import type { MemberContext, SuccessorControl } from "../consensus/member-context.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
 import { isRival, isSuccessor } from "./role.ts";
@@ -33,7 +33,7 @@ interface Doubt {
   readonly text: string;
 }
 
-export class SuccessorWatch implements SuccessorControl {
+export class SuccessorWatch {
   /** Null if there is none, and on members that do not lead. */
   doubt: Doubt | null = null;
   readonly #context: MemberContext;
@@ -64,7 +64,8 @@ export class SuccessorWatch implements SuccessorControl {
     this.doubt = null;
   }
 
-  report(): ReturnType<SuccessorControl["report"]> {
+  /** What a status of this cluster has to say about that; empty if nothing. */
+  report(): { readonly problem?: string; readonly warning?: string } {
     const { doubt } = this;
     if (doubt === null) return {};
     return doubt.kind === "unreachable" ? { warning: doubt.text } : { problem: doubt.text };

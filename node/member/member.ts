@@ -43,8 +43,8 @@ import type { RequestIds } from "../consensus/request-ids.ts";
 import { LogRetention } from "./log-retention.ts";
 import { standbyReaderName, LogReaders } from "../consensus/log-readers.ts";
 import type { LogTimes } from "../storage/log-times.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
-import { ResponseBudget } from "../consensus/response-budget.ts";
+import { DiskReads } from "../rpc/disk-reads.ts";
+import { ResponseBudget } from "../rpc/response-budget.ts";
 import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
 import { PeriodicTasks } from "./periodic-tasks.ts";
@@ -70,7 +70,7 @@ export interface MemberOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-export class Member implements MemberContext {
+export class Member {
   readonly config: Config;
   readonly identity: Identity;
   readonly clock: Clock;
@@ -86,6 +86,7 @@ export class Member implements MemberContext {
   readonly authenticator: Authenticator;
   readonly peers: PeerCalls;
   readonly responses: ResponseBudget;
+  readonly diskReads: DiskReads = new DiskReads();
   readonly links: Links;
   readonly wal: Wal;
   readonly logReaders: LogReaders;
@@ -171,6 +172,7 @@ export class Member implements MemberContext {
     this.#connect(this.#machine);
   }
 
+  /** Replaced when a snapshot is installed, so read it at each use. */
   get machine(): StateMachine {
     return this.#machine;
   }
@@ -218,6 +220,7 @@ export class Member implements MemberContext {
     await this.#options.opened.unlock();
   }
 
+  /** The response header for a revision, with the current term. */
   header(revision: number): HeaderFields {
     return { ids: this.headerIds, revision, raftTerm: this.loop.softState.term };
   }
@@ -242,14 +245,17 @@ export class Member implements MemberContext {
     return this.loop.softState.leader;
   }
 
+  /** Size of the store's files and of the data that is not yet written to them, in bytes; never 0. */
   dbSize(): number {
     return this.space.bytes;
   }
 
+  /** Why a write that adds `bytes` to the store is rejected; null if it is allowed. Raises the alarm NOSPACE at the quota. */
   spaceError(bytes: number): ApiError | null {
     return this.#spaceQuota.errorFor(bytes);
   }
 
+  /** Resolves true once `target` leads, false if that does not happen in time. */
   async transferLeadership(target: MemberId): Promise<boolean> {
     this.loop.transfer(target);
     const deadline = this.clock.now() + TRANSFER_ELECTIONS * this.config.electionMs;

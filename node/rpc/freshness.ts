@@ -9,7 +9,7 @@ import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
-import type { FreshnessControl, MemberContext } from "../consensus/member-context.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, failWith, linearize } from "../consensus/propose.ts";
 import { SharedAnswers } from "../follow/shared-answers.ts";
 import type { LeaderCall } from "./row.ts";
@@ -29,7 +29,7 @@ export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
   },
 };
 
-export class Freshness implements FreshnessControl {
+export class Freshness {
   readonly #context: MemberContext;
   readonly #answers: SharedAnswers<void>;
   /** This member had everything that the followed cluster had at this time. */
@@ -47,11 +47,13 @@ export class Freshness implements FreshnessControl {
     });
   }
 
+  /** Null if it is unknown, or if the cluster follows no other one. */
   get ageMs(): number | null {
     if (!this.#context.machine.following.isActive || !Number.isFinite(this.#asOfMs)) return null;
     return this.#context.clock.now() - this.#asOfMs;
   }
 
+  /** Why this member must not answer serializable reads; null if it may. */
   get error(): ApiError | null {
     const { config, machine } = this.#context;
     const { maxStalenessMs } = config.follow;
@@ -59,15 +61,18 @@ export class Freshness implements FreshnessControl {
     return (this.ageMs ?? Number.POSITIVE_INFINITY) > maxStalenessMs ? FOLLOW_ERRORS.stale : null;
   }
 
+  /** Why the changes of the data no longer arrive here, so that watches must end; null if they do. Also for a frozen cluster. */
   get watchError(): ApiError | null {
     const isDue = this.#context.clock.now() - this.#cutOffAtMs >= WATCH_GRACE_MS;
     return isDue ? this.#cutOffError() : null;
   }
 
+  /** Resolves once this cluster has everything that the followed one had acknowledged before the call. */
   confirm(): Promise<void> {
     return this.#answers.get();
   }
 
+  /** Called once a second. */
   tick(): void {
     const { authenticator, clock, machine } = this.#context;
     if (!machine.following.isActive) this.#finalError = null;

@@ -1,4 +1,14 @@
-/** KV.Range. Small ranges are answered at once, large ones are built and sent in slices. */
+/**
+ * KV.Range, and the ways that a range can take. A linearizable one first waits for its read index (`RangeCall`).
+ *
+ * | the range | is answered | limited by |
+ * | --- | --- | --- |
+ * | is short, and in memory | at once (`serveRange`) | the backpressure of its connection |
+ * | is short, and needs the disk | after one read (`serveRange`) | the same, and `DiskReads` |
+ * | has more than `LARGE_ROWS` rows | in slices of one message (`LargeRange`) | `ResponseBudget`, for which it waits |
+ * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | `ResponseBudget`, which shrinks them |
+ * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | backpressure, if it only reads |
+ */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { SortOrder, SortTarget } from "../../src/api/gen/kv.ts";
 import type { RangeRequest } from "../../src/api/gen/kv.ts";
@@ -20,15 +30,15 @@ import {
 import { RowFields } from "../../src/mvcc/row-fields.ts";
 import { freeRows, freeTaken } from "../../src/mvcc/row-memory.ts";
 import type { MemberStats } from "../metrics/stats.ts";
-import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
 import type { Timeline } from "../metrics/log-timeline.ts";
-import { readPhases, type Phases, type Trace, type ReadTimes } from "../metrics/request-trace.ts";
-import { fail, failWith, READ_ERRORS, takeoverError } from "../consensus/propose.ts";
+import type { Phases, Trace } from "../metrics/request-trace.ts";
+import { fail, failWith, takeoverError } from "../consensus/propose.ts";
 import { describeRange } from "../consensus/describe-request.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import type { OutgoingReply } from "../consensus/response-budget.ts";
+import type { OutgoingReply } from "./response-budget.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { outdated, type Principal } from "./principal.ts";
+import { ReadCall } from "./read-call.ts";
 
 /** A range with more rows is built in slices. */
 const LARGE_ROWS = 1_000;
@@ -67,56 +77,21 @@ export function toQuery(request: RangeRequest): RangeQuery {
 }
 
 /** A linearizable range that waits until its read index is applied. */
-export class RangeCall implements ReadWaiter, Trace {
-  readonly #context: MemberContext;
-  readonly #call: ServerCall;
-  readonly #query: RangeQuery;
-  #times: ReadTimes | null = null;
-  readonly #principal: Principal | null;
-  readonly #isFresh: boolean;
-
-  /** `isFresh`: see `whenFresh`. */
-  constructor(
-    context: MemberContext,
-    call: ServerCall,
-    query: RangeQuery,
-    principal: Principal | null,
-    isFresh: boolean,
-  ) {
-    this.#isFresh = isFresh;
-    this.#context = context;
-    this.#call = call;
-    this.#query = query;
-    this.#principal = principal;
-    call.trace = this;
-  }
-
-  onReadable(times: ReadTimes): void {
-    this.#times = times;
-    const error = isPositionQuery(this.#query) ? null : takeoverError(this.#context, this.#isFresh);
+export class RangeCall extends ReadCall<RangeQuery> {
+  serve(): void {
+    const { context, call, request: query, principal } = this;
+    const error = isPositionQuery(query) ? null : takeoverError(context, this.isFresh);
     if (error !== null) {
-      fail(this.#call, error);
+      fail(call, error);
       return;
     }
     // The permission may have been revoked by an entry that this read must see.
-    if (
-      this.#context.machine.auth.enabled &&
-      failOutdated(this.#context, this.#call, this.#principal)
-    )
-      return;
-    serveRange(this.#context, this.#call, this.#query, this.#principal);
-  }
-
-  onReadFailure(failure: ReadFailure): void {
-    fail(this.#call, READ_ERRORS[failure]);
+    if (context.machine.auth.enabled && failOutdated(context, call, principal)) return;
+    serveRange(context, call, query, principal);
   }
 
   describe(): object {
-    return describeRange(this.#query);
-  }
-
-  phases(_timeline: Timeline, startMs: number, endMs: number): Phases {
-    return readPhases(this.#times, startMs, endMs);
+    return describeRange(this.request);
   }
 }
 
@@ -165,9 +140,9 @@ export function serveRange(
     call.onConnectionDrained(again);
     return;
   }
-  const { responses } = context;
-  if (!responses.mayRead(call.remoteAddress) && !isInMemory(context, query)) {
-    responses.onMayRead(call.remoteAddress, again);
+  const { diskReads } = context;
+  if (!diskReads.mayRead(call.remoteAddress) && !isInMemory(context, query)) {
+    diskReads.onMayRead(call.remoteAddress, again);
     return;
   }
   const { ranges } = context.stats;
@@ -179,8 +154,8 @@ export function serveRange(
     return;
   }
   call.trace ??= new LocalRange(query);
-  call.expectReply(responses.expectedBytes);
-  const endRead = responses.beginRead(call.remoteAddress);
+  call.expectReply(diskReads.expectedBytes);
+  const endRead = diskReads.beginRead(call.remoteAddress);
   recordDuration(context.stats, context.config.warnApplyMs, outcome);
   outcome
     .then((rows) => {
@@ -264,7 +239,7 @@ function answerRange(
     appendRangeBody(writer, rows, more, count);
     appendHeader(writer, header.ids, header.revision, header.raftTerm);
   });
-  context.responses.onRead(size);
+  context.diskReads.onRead(size);
 }
 
 /** The probable size of a range's rows, if its values are as large as the others in the store. */

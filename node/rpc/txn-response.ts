@@ -85,10 +85,10 @@ export function replyOp(
     release();
     return;
   }
-  call.expectReply(context.responses.expectedBytes);
+  call.expectReply(context.diskReads.expectedBytes);
   loading
     .then(() => {
-      context.responses.onRead(loaded.bytes);
+      context.diskReads.onRead(loaded.bytes);
       const error = check === null ? null : check();
       if (error === null) reply();
       else fail(call, error);

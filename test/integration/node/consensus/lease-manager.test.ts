@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { LeaseManager } from "../../../../node/consensus/lease-manager.ts";
-import type { Renewal } from "../../../../node/consensus/member-context.ts";
+import { type Renewal, LeaseManager } from "../../../../node/consensus/lease-manager.ts";
 import { MemberStats } from "../../../../node/metrics/stats.ts";
 import { RequestIds } from "../../../../node/consensus/request-ids.ts";
 import { proposeInternal } from "../../../../node/consensus/propose.ts";

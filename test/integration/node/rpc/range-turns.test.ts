@@ -27,9 +27,9 @@ after(() => member.stop());
 
 /** Begins as many reads of the caller as are allowed. The returned function ends them. */
 function occupy({ remoteAddress }: Caller): () => void {
-  const { responses } = member.running.member;
-  const ends = Array.from({ length: READS }, () => responses.beginRead(remoteAddress));
-  assert.equal(responses.mayRead(remoteAddress), false);
+  const { diskReads } = member.running.member;
+  const ends = Array.from({ length: READS }, () => diskReads.beginRead(remoteAddress));
+  assert.equal(diskReads.mayRead(remoteAddress), false);
   return () => {
     for (const end of ends) end();
   };

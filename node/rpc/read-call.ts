@@ -1,0 +1,52 @@
+/** What a range and a transaction that only reads have in common while they wait for their read index. */
+import type { ServerCall } from "../../src/grpc/service.ts";
+import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { fail, READ_ERRORS } from "../consensus/propose.ts";
+import type { Timeline } from "../metrics/log-timeline.ts";
+import { type Phases, readPhases, type ReadTimes, type Trace } from "../metrics/request-trace.ts";
+import type { Principal } from "./principal.ts";
+
+export abstract class ReadCall<Request> implements ReadWaiter, Trace {
+  protected readonly context: MemberContext;
+  protected readonly call: ServerCall;
+  protected readonly request: Request;
+  protected readonly principal: Principal | null;
+  /** See `whenFresh`. */
+  protected readonly isFresh: boolean;
+  /** Null until the read index is applied. */
+  protected times: ReadTimes | null = null;
+
+  constructor(
+    context: MemberContext,
+    call: ServerCall,
+    request: Request,
+    principal: Principal | null,
+    isFresh: boolean,
+  ) {
+    this.context = context;
+    this.call = call;
+    this.request = request;
+    this.principal = principal;
+    this.isFresh = isFresh;
+    call.trace = this;
+  }
+
+  /** Answers from the state that is applied here. */
+  abstract serve(): void;
+
+  abstract describe(): object;
+
+  onReadable(times: ReadTimes): void {
+    this.times = times;
+    this.serve();
+  }
+
+  onReadFailure(failure: ReadFailure): void {
+    fail(this.call, READ_ERRORS[failure]);
+  }
+
+  phases(_timeline: Timeline, startMs: number, endMs: number): Phases {
+    return readPhases(this.times, startMs, endMs);
+  }
+}
