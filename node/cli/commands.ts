@@ -2,7 +2,7 @@
  * The commands: `quorate NAME ARGUMENTS`. Their modules are loaded on demand, which keeps the start of a member fast.
  */
 import { QuorateError } from "../../src/base/errors.ts";
-import { helpLine } from "../../src/base/terminal-text.ts";
+import { type Command, commandLines, nextWords, within } from "../../src/process/command.ts";
 import {
   CLEAR_LINE,
   type CommandIo,
@@ -10,70 +10,86 @@ import {
   printHelp,
   type RunCommand,
 } from "./base/command-io.ts";
+import { hint, meantBy, similar } from "./base/hints.ts";
 import { isCommand } from "./is-command.ts";
+import { type OfflineCommand, runOffline, usageError } from "./offline/command.ts";
 
-interface Command {
-  /** One line. */
-  readonly help: string;
-  readonly load: () => Promise<{ readonly run: RunCommand }>;
+interface Listed extends Command {
+  /** A module with `run` reads its arguments itself. */
+  readonly load: () => Promise<{ readonly COMMAND: OfflineCommand } | { readonly run: RunCommand }>;
 }
 
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
-const NAME_COLUMNS = 12;
 
 /** In the order of --help. */
-const COMMANDS: Readonly<Record<string, Command>> = {
-  snapshot: {
-    help: "saves, checks and restores snapshots of Quorate and of etcd",
-    load: async () => await import("./offline/snapshot.ts"),
+export const COMMANDS: readonly Listed[] = [
+  {
+    words: "snapshot save",
+    help: "takes a snapshot of a running member",
+    load: () => import("./offline/snapshot-save.ts"),
   },
-  hashkv: {
+  {
+    words: "snapshot status",
+    help: "checks a snapshot and prints what it holds",
+    load: () => import("./offline/snapshot-status.ts"),
+  },
+  {
+    words: "snapshot restore",
+    help: "creates the data directory of a new cluster's member from a snapshot of Quorate or etcd",
+    load: () => import("./offline/snapshot-restore.ts"),
+  },
+  {
+    words: "snapshot extract",
+    help: "prints keys with their values, which 'quorate ctl load' can write back",
+    load: () => import("./offline/snapshot-extract.ts"),
+  },
+  {
+    words: "hashkv",
     help: "hashes the key history of a snapshot or of a stopped member",
-    load: async () => await import("./offline/hashkv.ts"),
+    load: () => import("./offline/hashkv.ts"),
   },
-  wal: {
+  {
+    words: "wal verify",
     help: "verifies the write-ahead log of a stopped member",
-    load: async () => await import("./offline/wal.ts"),
+    load: () => import("./offline/wal.ts"),
   },
-  version: {
+  {
+    words: "version",
     help: "prints the versions of this program",
-    load: async () => await import("./offline/version.ts"),
+    load: () => import("./offline/version.ts"),
   },
-  completion: {
+  {
+    words: "completion",
     help: "prints the script with which a shell completes commands",
-    load: async () => await import("./completion.ts"),
+    load: () => import("./completion.ts"),
   },
-  ctl: {
+  {
+    words: "ctl",
     help: "talks to members, with the commands of etcdctl",
-    load: async () => await import("./ctl/ctl.ts"),
+    load: () => import("./ctl/ctl.ts"),
   },
-};
+];
 
-/** The name and purpose of each command. */
-export function commandNames(): readonly (readonly [name: string, help: string])[] {
-  return Object.entries(COMMANDS).map(([name, { help }]) => [name, help]);
-}
-
-/** The list of commands for --help. */
-export function commandLines(): string {
-  return Object.entries(COMMANDS)
-    .map(([name, { help }]) => helpLine(name, NAME_COLUMNS, help))
-    .join("\n");
+/** The list with the declaration of each command. One that reads its arguments itself has no `about`. */
+export async function loadCommands(): Promise<(Command & { readonly about?: string })[]> {
+  const load = async (listed: Listed): Promise<Command> => {
+    const module = await listed.load();
+    return { ...listed, ...("COMMAND" in module ? module.COMMAND : {}) };
+  };
+  return await Promise.all(COMMANDS.map(load));
 }
 
 /** `args` starts with the name of the command. Resolves with the exit code. Rejects only after a bug. */
 export async function runCommand(args: readonly string[], io: CommandIo): Promise<number> {
   const [name = "", ...rest] = args;
   if (name === "help") return await runHelp(rest, io);
-  const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
-  if (command === undefined) {
+  if (!nextWords(COMMANDS, "").includes(name)) {
     io.stderr.write(`quorate: unknown command '${name}': ${await hintFor(name)}\n`);
     return EXIT_USAGE;
   }
   try {
-    const { run } = await command.load();
-    return await run(rest, io);
+    return await runNamed(name, rest, io);
   } catch (thrown) {
     if (io.isTerminal) io.stderr.write(CLEAR_LINE);
     if (io.signal.aborted) return ENDED_BY_SIGNAL;
@@ -85,6 +101,32 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
   }
 }
 
+/** `words` name a command or a group of them. */
+async function runNamed(words: string, args: readonly string[], io: CommandIo): Promise<number> {
+  const module = await COMMANDS.find((listed) => listed.words === words)?.load();
+  if (module !== undefined)
+    return await ("run" in module
+      ? module.run(args, io)
+      : runOffline(words, module.COMMAND, args, io));
+  const names = nextWords(COMMANDS, words);
+  const [first = "help"] = args;
+  if (["help", "--help", "-h"].includes(first)) {
+    const lines = commandLines(within(COMMANDS, words));
+    printHelp(
+      io,
+      `Usage: quorate ${words} ${names.join("|")} [arguments]\n\n${lines}\nEach has a --help of its own.\n`,
+    );
+    return 0;
+  }
+  // Flags may precede the word, as in `wal --data-dir DIR verify`.
+  const word = (first.startsWith("-") ? args : [first]).find((arg) => names.includes(arg));
+  if (word !== undefined)
+    return await runNamed(`${words} ${word}`, args.toSpliced(args.indexOf(word), 1), io);
+  throw usageError(
+    `unknown command '${first}': ${hint(similar(first, names), `quorate ${words}`)}`,
+  );
+}
+
 /** `quorate help [COMMAND…]`. */
 async function runHelp(words: readonly string[], io: CommandIo): Promise<number> {
   if (isCommand(words)) return await runCommand([...words, "--help"], io);
@@ -93,11 +135,9 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
 }
 
 async function hintFor(name: string): Promise<string> {
-  const { hint, meantBy, similar } = await import("./base/hints.ts");
-  const ofCtl = (await import("./ctl/commands.ts")).firstWords();
-  const guess = ofCtl.includes(name)
-    ? name
-    : (meantBy(name) ?? similar(name, [...Object.keys(COMMANDS), ...ofCtl]));
-  const isOfCtl = guess !== null && ofCtl.includes(guess) && !Object.hasOwn(COMMANDS, guess);
+  const own = nextWords(COMMANDS, "");
+  const ofCtl = nextWords((await import("./ctl/commands.ts")).CTL_COMMANDS, "");
+  const guess = ofCtl.includes(name) ? name : (meantBy(name) ?? similar(name, [...own, ...ofCtl]));
+  const isOfCtl = guess !== null && ofCtl.includes(guess) && !own.includes(guess);
   return hint(isOfCtl ? `quorate ctl ${guess}` : guess, "quorate");
 }

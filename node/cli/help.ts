@@ -1,6 +1,7 @@
 /** The text of `quorate --help`. */
 import { helpLine } from "../../src/base/terminal-text.ts";
-import { commandLines } from "./commands.ts";
+import { commandLines } from "../../src/process/command.ts";
+import { COMMANDS } from "./commands.ts";
 import type { Flag } from "../config/flag.ts";
 import { FLAG_SECTIONS } from "../config/flags.ts";
 
@@ -17,8 +18,7 @@ Without a command: runs one member of a Quorate cluster. Quorate speaks the etcd
 flag can also be set as QUORATE_<NAME> or ETCD_<NAME> in the environment, or in the file named by --config-file.
 
 Commands (each has a --help of its own):
-${commandLines()}
-
+${commandLines(COMMANDS)}
 ${sections.join("\n\n")}
 `;
 }

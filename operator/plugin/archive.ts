@@ -7,33 +7,39 @@ import { fetchText } from "../base/fetch-text.ts";
 import type { Pod } from "../cluster/model/kube-types.ts";
 import { KubeError } from "../kube/api.ts";
 import { POD } from "../kube/resources.ts";
-import type { Arguments } from "./arguments.ts";
+import { command } from "./command.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 import { age } from "./table.ts";
 
 const ANSWER_MS_MAX = 10_000;
 
-export async function showArchive(session: Session, args: Arguments): Promise<void> {
-  const [name = ""] = args.operands;
-  const cluster = await clusterOf(session, name);
-  if (cluster.spec.archive === undefined) throw missing(name);
-  const status = await askPod(session, name, Math.min(args.timeoutMs, ANSWER_MS_MAX)).catch(
-    (thrown: unknown) => {
-      const reason = thrown instanceof Error ? thrown.message : String(thrown);
-      session.note(`this may be a minute old, since the archive itself does not answer: ${reason}`);
-      return cluster.status?.archive ?? {};
-    },
-  );
-  if (args.json) {
-    session.out(`${JSON.stringify(status, null, 2)}\n`);
-    return;
-  }
-  session.out(`${archiveText(status, session.time.wall())}\n`);
-  for (const { from, to } of status.gaps ?? []) session.out(`not restorable ${from} to ${to}\n`);
-  const problem = cluster.status?.conditions?.find(({ type }) => type === "ArchiveReady");
-  if (problem?.status === "False")
-    session.out(`${problem.reason ?? ""}: ${problem.message ?? ""}\n`);
-}
+export const ARCHIVE_COMMAND = command({
+  words: "archive",
+  usage: "CLUSTER",
+  help: "shows to which moments the cluster can go back",
+  async run(session, flags, [name]) {
+    const cluster = await clusterOf(session, name);
+    if (cluster.spec.archive === undefined) throw missing(name);
+    const status = await askPod(session, name, Math.min(flags.timeout, ANSWER_MS_MAX)).catch(
+      (thrown: unknown) => {
+        const reason = thrown instanceof Error ? thrown.message : String(thrown);
+        session.note(
+          `this may be a minute old, since the archive itself does not answer: ${reason}`,
+        );
+        return cluster.status?.archive ?? {};
+      },
+    );
+    if (flags.output === "json") {
+      session.out(`${JSON.stringify(status, null, 2)}\n`);
+      return;
+    }
+    session.out(`${archiveText(status, session.time.wall())}\n`);
+    for (const { from, to } of status.gaps ?? []) session.out(`not restorable ${from} to ${to}\n`);
+    const problem = cluster.status?.conditions?.find(({ type }) => type === "ArchiveReady");
+    if (problem?.status === "False")
+      session.out(`${problem.reason ?? ""}: ${problem.message ?? ""}\n`);
+  },
+});
 
 /** One line, whose times can be given to `restore --at`. */
 export function archiveText(

@@ -1,4 +1,5 @@
 /** Commands that the operator carries out: the plugin creates a QuorateTask or a QuorateBackup, or sets `spec.paused`. */
+import * as flag from "../../src/process/flag.ts";
 import type {
   MemberStatus,
   QuorateBackup,
@@ -10,81 +11,168 @@ import { digestOf } from "../base/digest.ts";
 import { QUORATE_BACKUP, QUORATE_CLUSTER, QUORATE_TASK, apiVersion } from "../kube/resources.ts";
 import type { KubeObject } from "../kube/api.ts";
 import { archivedMoment } from "./archive.ts";
-import type { Arguments } from "./arguments.ts";
+import { command, DATA_LOSS_FLAG, type Globals, NAMING_FLAGS } from "./command.ts";
 import { follow } from "./follow.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 import { size } from "./table.ts";
 
 type Action = Omit<QuorateTaskSpec, "clusterRef" | "ttlSecondsAfterFinished">;
 
-export async function moveLeader(session: Session, args: Arguments): Promise<void> {
-  const to = args.operands[1];
-  await runTask(session, args, "move-leader", { moveLeader: to === undefined ? {} : { to } });
-}
-
-export async function defragment(session: Session, args: Arguments): Promise<void> {
-  const members = args.operands.slice(1);
-  await runTask(session, args, "defrag", { defragment: members.length === 0 ? {} : { members } });
-}
-
-export async function replaceMember(session: Session, args: Arguments): Promise<void> {
-  const member = args.operands[1] ?? "";
-  await runTask(session, args, "replace", { replaceMember: { member } });
-}
-
-export async function restore(session: Session, args: Arguments): Promise<void> {
-  const [name = ""] = args.operands;
-  const { backup, at, revision } = args;
-  const [moment, ...others] = [
-    ...(backup === null ? [] : [backup]),
-    ...(at === null ? [] : [at]),
-    ...(revision === null ? [] : [`revision ${revision}`]),
-  ];
-  if (moment === undefined || others.length > 0)
-    throw usageError(
-      "name one moment to go back to: --backup BACKUP (a QuorateBackup), or --at TIME or --revision REVISION in the cluster's archive",
-    );
-  if (!args.acknowledgeDataLoss)
-    throw usageError(
-      `this deletes everything that was written to ${name} after ${moment}, and wipes the disks of its members: confirm with --acknowledge-data-loss`,
-    );
-  const from =
-    backup === null
-      ? archivedMoment(await clusterOf(session, name), {
-          ...(at === null ? {} : { time: at }),
-          ...(revision === null ? {} : { revision }),
-        })
-      : { backupRef: { name: backup } };
-  await runTask(session, args, "restore", { restore: { from, acknowledgeDataLoss: true } });
-}
-
-export async function recover(session: Session, args: Arguments): Promise<void> {
-  const [name = ""] = args.operands;
-  const cluster = await clusterOf(session, name);
-  const members = (cluster.status?.members ?? []).toSorted(byNewestLog);
-  const { survivor } = args;
-  if (survivor === null) {
-    const found = members.map(
-      ({ name: pod, phase, ...log }) => `${pod} (${phase}, ${lastEntryOf(log)})`,
-    );
-    throw usageError(
-      `name the member whose data to keep with --survivor MEMBER; the first one has the newest log: ${found.join(", ")}`,
-    );
-  }
-  const named = members.find((member) => member.name === survivor);
-  const [best] = members;
-  if (named !== undefined && best !== undefined && byNewestLog(best, named) < 0)
-    session.note(
-      `${best.name} has newer data (${lastEntryOf(best)}) than ${survivor} (${lastEntryOf(named)})`,
-    );
-  if (!args.acknowledgeDataLoss)
-    throw usageError(
-      `this deletes everything that ${survivor} does not have, and wipes the disks of the other members: confirm with --acknowledge-data-loss`,
-    );
-  await runTask(session, args, "recover", {
-    recoverQuorum: { survivor, acknowledgeDataLoss: true },
-  });
-}
+export const ASK_COMMANDS = [
+  command({
+    words: "backup",
+    usage: "CLUSTER --store STORE [--path PREFIX] | --claim CLAIM [--path FOLDER]",
+    help: "creates a backup in a QuorateBackupStore or on a volume claim",
+    flags: {
+      store: flag.text(null, "the QuorateBackupStore to write to", { placeholder: "STORE" }),
+      claim: flag.text(null, "the volume claim to write to", { placeholder: "CLAIM" }),
+      path: flag.text(null, "the prefix in the store, or the folder on the volume"),
+    },
+    rejects: ["to", "backup", "at", "revision"],
+    async run(session, flags, [cluster]) {
+      const { store, claim, path } = flags;
+      if ((store === null) === (claim === null))
+        throw usageError(
+          "name one destination: --store STORE (a QuorateBackupStore) or --claim CLAIM",
+        );
+      await clusterOf(session, cluster);
+      const destination =
+        store === null
+          ? { pvc: { claimName: claim ?? "", ...(path === null ? {} : { subPath: path }) } }
+          : { storeRef: { name: store }, ...(path === null ? {} : { path }) };
+      const name = nameFor(session, cluster, "backup");
+      await session.api.create<QuorateBackup>(QUORATE_BACKUP, {
+        apiVersion: apiVersion(QUORATE_BACKUP),
+        kind: QUORATE_BACKUP.kind,
+        metadata: { name, namespace: session.namespace },
+        spec: { clusterRef: { name: cluster }, destination },
+      });
+      session.note(`QuorateBackup ${name} created`);
+      if (flags["no-wait"]) {
+        session.out(`${name}\n`);
+        return;
+      }
+      const done = await follow<QuorateBackup>(session, QUORATE_BACKUP, name, flags.timeout);
+      const { revision, sizeBytes = 0, uri = "" } = done.status ?? {};
+      session.out(`${name}: revision ${revision ?? "unknown"}, ${size(sizeBytes)}, ${uri}\n`);
+    },
+  }),
+  command({
+    words: "restore",
+    usage: "CLUSTER --backup BACKUP | --at TIME | --revision REVISION, and --acknowledge-data-loss",
+    help: "replaces the cluster's data with a backup, or with those of a moment in its archive; later writes are lost",
+    flags: {
+      backup: NAMING_FLAGS.backup,
+      at: NAMING_FLAGS.at,
+      revision: NAMING_FLAGS.revision,
+      ...DATA_LOSS_FLAG,
+    },
+    rejects: ["to"],
+    async run(session, flags, [name]) {
+      const { backup, at, revision } = flags;
+      const [moment, ...others] = [
+        ...(backup === null ? [] : [backup]),
+        ...(at === null ? [] : [at]),
+        ...(revision === null ? [] : [`revision ${revision}`]),
+      ];
+      if (moment === undefined || others.length > 0)
+        throw usageError(
+          "name one moment to go back to: --backup BACKUP (a QuorateBackup), or --at TIME or --revision REVISION in the cluster's archive",
+        );
+      if (!flags["acknowledge-data-loss"])
+        throw usageError(
+          `this deletes everything that was written to ${name} after ${moment}, and wipes the disks of its members: confirm with --acknowledge-data-loss`,
+        );
+      const from =
+        backup === null
+          ? archivedMoment(await clusterOf(session, name), {
+              ...(at === null ? {} : { time: at }),
+              ...(revision === null ? {} : { revision }),
+            })
+          : { backupRef: { name: backup } };
+      await runTask(session, flags, name, "restore", {
+        restore: { from, acknowledgeDataLoss: true },
+      });
+    },
+  }),
+  command({
+    words: "move-leader",
+    usage: "CLUSTER [MEMBER]",
+    help: "transfers the leadership to the given member, or to the most suitable one",
+    rejects: ["to"],
+    async run(session, flags, [name, to]) {
+      await runTask(session, flags, name, "move-leader", {
+        moveLeader: to === undefined ? {} : { to },
+      });
+    },
+  }),
+  command({
+    words: "defrag",
+    usage: "CLUSTER [MEMBER…]",
+    help: "defragments the database files, one member at a time",
+    async run(session, flags, [name, ...members]) {
+      await runTask(session, flags, name, "defrag", {
+        defragment: members.length === 0 ? {} : { members },
+      });
+    },
+  }),
+  command({
+    words: "replace",
+    usage: "CLUSTER MEMBER",
+    help: "removes a member with its disk and adds an empty one in its place",
+    async run(session, flags, [name, member]) {
+      await runTask(session, flags, name, "replace", { replaceMember: { member } });
+    },
+  }),
+  command({
+    words: "recover",
+    usage: "CLUSTER --survivor MEMBER --acknowledge-data-loss",
+    help: "continues with the data of one member after a permanent loss of the majority",
+    flags: {
+      survivor: flag.text(null, "the member whose data to keep", { placeholder: "MEMBER" }),
+      ...DATA_LOSS_FLAG,
+    },
+    rejects: ["to", "backup", "at", "revision"],
+    async run(session, flags, [name]) {
+      const cluster = await clusterOf(session, name);
+      const members = (cluster.status?.members ?? []).toSorted(byNewestLog);
+      const { survivor } = flags;
+      if (survivor === null) {
+        const found = members.map(
+          ({ name: pod, phase, ...log }) => `${pod} (${phase}, ${lastEntryOf(log)})`,
+        );
+        throw usageError(
+          `name the member whose data to keep with --survivor MEMBER; the first one has the newest log: ${found.join(", ")}`,
+        );
+      }
+      const named = members.find((member) => member.name === survivor);
+      const [best] = members;
+      if (named !== undefined && best !== undefined && byNewestLog(best, named) < 0)
+        session.note(
+          `${best.name} has newer data (${lastEntryOf(best)}) than ${survivor} (${lastEntryOf(named)})`,
+        );
+      if (!flags["acknowledge-data-loss"])
+        throw usageError(
+          `this deletes everything that ${survivor} does not have, and wipes the disks of the other members: confirm with --acknowledge-data-loss`,
+        );
+      await runTask(session, flags, name, "recover", {
+        recoverQuorum: { survivor, acknowledgeDataLoss: true },
+      });
+    },
+  }),
+  command({
+    words: "pause",
+    usage: "CLUSTER",
+    help: "stops the operator from changing the cluster",
+    run: (session, _flags, [name]) => setPaused(session, name, true),
+  }),
+  command({
+    words: "resume",
+    usage: "CLUSTER",
+    help: "lets the operator change the cluster again",
+    run: (session, _flags, [name]) => setPaused(session, name, false),
+  }),
+];
 
 type Log = Pick<MemberStatus, "raftTerm" | "raftIndex">;
 
@@ -99,47 +187,19 @@ function lastEntryOf({ raftTerm, raftIndex }: Log): string {
     : `last entry ${raftIndex} of term ${raftTerm ?? "unknown"}`;
 }
 
-export async function setPaused(session: Session, args: Arguments, paused: boolean): Promise<void> {
-  const [name = ""] = args.operands;
+async function setPaused(session: Session, name: string, paused: boolean): Promise<void> {
   await clusterOf(session, name);
   await session.api.mergePatch(QUORATE_CLUSTER, refOf(session, name), { spec: { paused } });
   session.out(`${name} ${paused ? "is paused" : "is resumed"}\n`);
 }
 
-export async function backup(session: Session, args: Arguments): Promise<void> {
-  const [cluster = ""] = args.operands;
-  const { store, claim, path } = args;
-  if ((store === null) === (claim === null))
-    throw usageError("name one destination: --store STORE (a QuorateBackupStore) or --claim CLAIM");
-  await clusterOf(session, cluster);
-  const destination =
-    store === null
-      ? { pvc: { claimName: claim ?? "", ...(path === null ? {} : { subPath: path }) } }
-      : { storeRef: { name: store }, ...(path === null ? {} : { path }) };
-  const name = nameFor(session, cluster, "backup");
-  await session.api.create<QuorateBackup>(QUORATE_BACKUP, {
-    apiVersion: apiVersion(QUORATE_BACKUP),
-    kind: QUORATE_BACKUP.kind,
-    metadata: { name, namespace: session.namespace },
-    spec: { clusterRef: { name: cluster }, destination },
-  });
-  session.note(`QuorateBackup ${name} created`);
-  if (!args.wait) {
-    session.out(`${name}\n`);
-    return;
-  }
-  const done = await follow<QuorateBackup>(session, QUORATE_BACKUP, name, args.timeoutMs);
-  const { revision, sizeBytes = 0, uri = "" } = done.status ?? {};
-  session.out(`${name}: revision ${revision ?? "unknown"}, ${size(sizeBytes)}, ${uri}\n`);
-}
-
 async function runTask(
   session: Session,
-  args: Arguments,
+  flags: Globals,
+  cluster: string,
   word: string,
   action: Action,
 ): Promise<void> {
-  const [cluster = ""] = args.operands;
   await clusterOf(session, cluster);
   const name = nameFor(session, cluster, word);
   await session.api.create<KubeObject & { spec: QuorateTaskSpec }>(QUORATE_TASK, {
@@ -149,8 +209,8 @@ async function runTask(
     spec: { clusterRef: { name: cluster }, ...action },
   });
   session.note(`QuorateTask ${name} created`);
-  if (args.wait) await follow<QuorateTask>(session, QUORATE_TASK, name, args.timeoutMs);
-  session.out(args.wait ? `${name} is done\n` : `${name}\n`);
+  if (!flags["no-wait"]) await follow<QuorateTask>(session, QUORATE_TASK, name, flags.timeout);
+  session.out(flags["no-wait"] ? `${name}\n` : `${name} is done\n`);
 }
 
 /** A name that is unique for each call: it contains the second, in UTC. */

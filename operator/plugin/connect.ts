@@ -1,9 +1,10 @@
 /** The API server that the flags and the kubeconfig name. */
 import { QUORATE_VERSION } from "../../src/base/version.ts";
+import type { FlagValues } from "../../src/process/flag.ts";
 import { systemTime } from "../../src/process/time.ts";
 import { KubeClient } from "../kube/client.ts";
 import { Credentials } from "../kube/credentials.ts";
-import type { Arguments } from "./arguments.ts";
+import type { CONNECTION_FLAGS } from "./command.ts";
 
 export interface ApiConnection {
   readonly api: KubeClient;
@@ -12,9 +13,7 @@ export interface ApiConnection {
 }
 
 /** Throws a `QuorateError` ("configuration") if there is no usable kubeconfig. */
-export function connectApi(
-  flags: Pick<Arguments, "kubeconfig" | "context" | "namespace">,
-): ApiConnection {
+export function connectApi(flags: FlagValues<typeof CONNECTION_FLAGS>): ApiConnection {
   const credentials = new Credentials(
     {
       ...(flags.kubeconfig === null ? {} : { kubeconfig: flags.kubeconfig }),

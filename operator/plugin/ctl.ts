@@ -13,7 +13,7 @@ import type { Secret } from "../cluster/model/kube-types.ts";
 import { clusterNames } from "../cluster/model/names.ts";
 import { givenPassword, passwordsIn } from "../cluster/model/passwords.ts";
 import { SECRET } from "../kube/resources.ts";
-import type { Arguments } from "./arguments.ts";
+import { command } from "./command.ts";
 import { MemberProxy } from "./member-proxy.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 
@@ -23,12 +23,23 @@ const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export async function runCtl(session: Session, args: Arguments): Promise<void> {
-  const [name = ""] = args.operands;
+export const CTL_COMMAND = command({
+  words: "ctl",
+  usage: "CLUSTER -- COMMAND [ARGUMENTS]",
+  help: "runs a command of quorate ctl, such as get or watch, on the cluster's data",
+  rejects: ["at", "revision"],
+  run: (session, _flags, [name, ...passed]) => runCtl(session, name, passed),
+});
+
+export async function runCtl(
+  session: Session,
+  name: string,
+  passed: readonly string[],
+): Promise<void> {
   const cluster = await clusterOf(session, name);
   const endpoint = cluster.status?.endpoint;
   if (endpoint === undefined) throw usageError(`${name} has not started yet`);
-  const logins = await rootLogins(session, cluster, args.passed);
+  const logins = await rootLogins(session, cluster, passed);
   const folder = await mkdtemp(join(tmpdir(), "kubectl-quorate-"));
   const proxy = new MemberProxy(session, name);
   let ended: number | NodeJS.Signals;
@@ -36,7 +47,7 @@ export async function runCtl(session: Session, args: Arguments): Promise<void> {
     const isTls = endpoint.startsWith("https:");
     const certificates = isTls ? await writeCertificates(session, name, folder) : {};
     await proxy.start();
-    ended = await runLoggedIn(args.passed, logins, {
+    ended = await runLoggedIn(passed, logins, {
       ...withoutConnection(process.env),
       // grpc-js would print each failed connection.
       GRPC_VERBOSITY: "NONE",

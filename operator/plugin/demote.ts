@@ -4,27 +4,32 @@ import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { sleep } from "../../src/process/time.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
-import type { Arguments } from "./arguments.ts";
+import { command, NAMING_FLAGS } from "./command.ts";
 import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
 
-export async function demote(session: Session, args: Arguments): Promise<void> {
-  const [name = ""] = args.operands;
-  const cluster = await clusterOf(session, name);
-  const ready = findCondition(cluster.status?.conditions, "Ready");
-  if (ready?.reason !== "Frozen" && !follows(cluster))
-    throw usageError(
-      `no other cluster has taken over from ${name}: run kubectl quorate switch for that one first`,
-    );
-  if (args.to !== null) await setFollowed(session, name, args.to);
-  else if (cluster.spec.follow?.cluster === undefined)
-    throw usageError(
-      "name the cluster that has taken over: --to CLUSTER. If it is elsewhere, set spec.follow.cluster",
-    );
-  if (args.wait) await awaitFollowing(session, args);
-  session.out(args.wait ? `${name} follows the other cluster\n` : `${name}\n`);
-}
+export const DEMOTE_COMMAND = command({
+  words: "demote",
+  usage: "CLUSTER [--to CLUSTER]",
+  help: "lets a cluster follow the one that has taken over from it, without a copy of the data",
+  flags: { to: NAMING_FLAGS.to },
+  async run(session, flags, [name]) {
+    const cluster = await clusterOf(session, name);
+    const ready = findCondition(cluster.status?.conditions, "Ready");
+    if (ready?.reason !== "Frozen" && !follows(cluster))
+      throw usageError(
+        `no other cluster has taken over from ${name}: run kubectl quorate switch for that one first`,
+      );
+    if (flags.to !== null) await setFollowed(session, name, flags.to);
+    else if (cluster.spec.follow?.cluster === undefined)
+      throw usageError(
+        "name the cluster that has taken over: --to CLUSTER. If it is elsewhere, set spec.follow.cluster",
+      );
+    if (!flags["no-wait"]) await awaitFollowing(session, name, flags.timeout);
+    session.out(flags["no-wait"] ? `${name}\n` : `${name} follows the other cluster\n`);
+  },
+});
 
 function follows({ status }: QuorateCluster): boolean {
   return findCondition(status?.conditions, "Following")?.status === "True";
@@ -39,10 +44,9 @@ async function setFollowed(session: Session, name: string, to: string): Promise<
   await session.api.mergePatch(QUORATE_CLUSTER, refOf(session, name), { spec: { follow } });
 }
 
-async function awaitFollowing(session: Session, args: Arguments): Promise<void> {
-  const [name = ""] = args.operands;
+async function awaitFollowing(session: Session, name: string, timeoutMs: number): Promise<void> {
   const { time, signal } = session;
-  const end = time.now() + args.timeoutMs;
+  const end = time.now() + timeoutMs;
   let printed = "";
   while (time.now() < end && !signal.aborted) {
     const cluster = await changedCluster(session, name);
@@ -52,6 +56,6 @@ async function awaitFollowing(session: Session, args: Arguments): Promise<void> 
     printed = message;
     await sleep(time, POLL_MS, signal);
   }
-  const why = signal.aborted ? "interrupted" : `not finished after ${args.timeoutMs / 1000} s`;
+  const why = signal.aborted ? "interrupted" : `not finished after ${timeoutMs / 1000} s`;
   throw new QuorateError("aborted", `${why}; the operator continues`);
 }

@@ -5,13 +5,33 @@ import { sleep } from "../../src/process/time.ts";
 import { FENCE_ANNOTATION, cannotFence, fencedMembers } from "../cluster/plan/fencing.ts";
 import { KubeError } from "../kube/api.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
-import type { Arguments } from "./arguments.ts";
+import { command, type Globals } from "./command.ts";
 import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
 
-export async function setFence(session: Session, args: Arguments, fenced: boolean): Promise<void> {
-  const [name = "", member = ""] = args.operands;
+export const FENCE_COMMANDS = [
+  command({
+    words: "fence",
+    usage: "CLUSTER MEMBER",
+    help: "stops the server of a member, while its pod and volume stay to be looked at",
+    run: (session, flags, [name, member]) => setFence(session, flags, name, member, true),
+  }),
+  command({
+    words: "unfence",
+    usage: "CLUSTER MEMBER",
+    help: "lets a fenced member serve again",
+    run: (session, flags, [name, member]) => setFence(session, flags, name, member, false),
+  }),
+];
+
+async function setFence(
+  session: Session,
+  flags: Globals,
+  name: string,
+  member: string,
+  fenced: boolean,
+): Promise<void> {
   const cluster = await clusterOf(session, name);
   // The annotation may name a member that is gone.
   const isStale = !fenced && fencedMembers(cluster.metadata.annotations).includes(member);
@@ -19,8 +39,8 @@ export async function setFence(session: Session, args: Arguments, fenced: boolea
     throw usageError(`${name} has no member ${member}`);
   await annotate(session, name, member, fenced);
   const done = fenced ? "is fenced: its pod and volume stay" : "serves again";
-  if (args.wait) await awaitMember(session, args, fenced);
-  session.out(args.wait ? `${member} ${done}\n` : `${member}\n`);
+  if (!flags["no-wait"]) await awaitMember(session, flags, name, member, fenced);
+  session.out(flags["no-wait"] ? `${member}\n` : `${member} ${done}\n`);
 }
 
 /** Repeated if somebody else changes the cluster at the same time, who may fence another member. */
@@ -47,10 +67,15 @@ async function annotate(
   }
 }
 
-async function awaitMember(session: Session, args: Arguments, fenced: boolean): Promise<void> {
-  const [name = "", member = ""] = args.operands;
+async function awaitMember(
+  session: Session,
+  flags: Globals,
+  name: string,
+  member: string,
+  fenced: boolean,
+): Promise<void> {
   const { time, signal } = session;
-  const end = time.now() + args.timeoutMs;
+  const end = time.now() + flags.timeout;
   while (time.now() < end && !signal.aborted) {
     const cluster = await changedCluster(session, name);
     const { phase, ready } = memberOf(cluster, member) ?? {};
@@ -62,7 +87,7 @@ async function awaitMember(session: Session, args: Arguments, fenced: boolean): 
     }
     await sleep(time, POLL_MS, signal);
   }
-  const why = signal.aborted ? "interrupted" : `not finished after ${args.timeoutMs / 1000} s`;
+  const why = signal.aborted ? "interrupted" : `not finished after ${flags.timeout / 1000} s`;
   throw new QuorateError("aborted", `${why}; see kubectl quorate status ${name}`);
 }
 

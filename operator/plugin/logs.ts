@@ -1,34 +1,44 @@
 /** `logs`: prints the members' logs, each line after its pod's name if there are several pods. */
 import { QuorateError } from "../../src/base/errors.ts";
+import * as flag from "../../src/process/flag.ts";
 import { POD } from "../kube/resources.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import { KubeError, type KubeObject, type LogOptions } from "../kube/api.ts";
-import type { Arguments } from "./arguments.ts";
+import { command } from "./command.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 
-export async function showLogs(session: Session, args: Arguments): Promise<void> {
-  const [cluster = "", member] = args.operands;
-  await clusterOf(session, cluster);
-  const pods = member === undefined ? await podsOf(session, cluster) : [member];
-  if (pods.length === 0) throw usageError(`${cluster} has no pods`);
-  const options: LogOptions = {
-    container: "quorate",
-    follow: args.follow,
-    previous: args.previous,
-    ...(args.tailLines === null ? {} : { tailLines: args.tailLines }),
-  };
-  const prefixed = pods.length > 1;
-  let failures = 0;
-  const one = async (pod: string): Promise<void> => {
-    const prefix = prefixed ? `${pod} ` : "";
-    for await (const line of logLines(session, pod, options, () => failures++))
-      session.out(`${prefix}${line}\n`);
-  };
-  if (args.follow) await Promise.all(pods.map(one));
-  else for (const pod of pods) await one(pod);
-  if (failures === pods.length)
-    throw new QuorateError("unavailable", "no log could be read to its end");
-}
+export const LOGS_COMMAND = command({
+  words: "logs",
+  usage: "CLUSTER [MEMBER] [--follow] [--previous] [--tail LINES]",
+  help: "prints the logs of the members",
+  flags: {
+    follow: flag.boolean(false, "keep printing new lines", { short: "f" }),
+    previous: flag.boolean(false, "the log before the last restart", { short: "p" }),
+    tail: flag.integer(null, "only this many of the last lines", { min: 1 }),
+  },
+  async run(session, flags, [cluster, member]) {
+    await clusterOf(session, cluster);
+    const pods = member === undefined ? await podsOf(session, cluster) : [member];
+    if (pods.length === 0) throw usageError(`${cluster} has no pods`);
+    const options: LogOptions = {
+      container: "quorate",
+      follow: flags.follow,
+      previous: flags.previous,
+      ...(flags.tail === null ? {} : { tailLines: flags.tail }),
+    };
+    const prefixed = pods.length > 1;
+    let failures = 0;
+    const one = async (pod: string): Promise<void> => {
+      const prefix = prefixed ? `${pod} ` : "";
+      for await (const line of logLines(session, pod, options, () => failures++))
+        session.out(`${prefix}${line}\n`);
+    };
+    if (flags.follow) await Promise.all(pods.map(one));
+    else for (const pod of pods) await one(pod);
+    if (failures === pods.length)
+      throw new QuorateError("unavailable", "no log could be read to its end");
+  },
+});
 
 /** Names of the cluster's pods, ordered by ordinal. */
 export async function podsOf(session: Session, cluster: string): Promise<string[]> {

@@ -28,7 +28,7 @@ async function main(): Promise<void> {
   let connection: ApiConnection | null = null;
   try {
     const args = readArguments(words);
-    connection = connectApi(args);
+    connection = connectApi(args.flags);
     const session = {
       api: connection.api,
       namespace: connection.namespace,

@@ -7,7 +7,7 @@ import { ARCHIVE_LABEL } from "../backup/names.ts";
 import * as resources from "../kube/resources.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import type { KubeObject, Resource } from "../kube/api.ts";
-import type { Arguments } from "./arguments.ts";
+import { command } from "./command.ts";
 import { logLines, podsOf } from "./logs.ts";
 import { redactObject, redactText } from "./redact.ts";
 import { type Session, clusterOf } from "./session.ts";
@@ -36,23 +36,27 @@ const IN_NAMESPACE: readonly Resource[] = [
 ];
 const OPERATOR_SELECTOR = "app.kubernetes.io/name=quorate-operator";
 
-export async function writeReport(session: Session, args: Arguments): Promise<void> {
-  const [name = ""] = args.operands;
-  const cluster = await clusterOf(session, name);
-  const report = new Report(session);
-  report.addObjects("cluster.yaml", [cluster]);
-  for (const resource of OF_CLUSTER)
-    await report.addList(resource, session.namespace, `${CLUSTER_LABEL}=${name}`);
-  for (const resource of IN_NAMESPACE) await report.addList(resource, session.namespace);
-  await report.addList(resources.NODE, null);
-  await report.addList(resources.STORAGE_CLASS, null);
-  for (const pod of await podsOf(session, name)) await report.addLogs(session, pod);
-  await report.addArchive(name);
-  await report.addOperator();
-  const path = args.output ?? `quorate-report-${name}.tar.gz`;
-  await session.writeFile(path, await report.archive());
-  session.out(`${path}\n`);
-}
+export const REPORT_COMMAND = command({
+  words: "report",
+  usage: "CLUSTER [--output FILE]",
+  help: "collects objects and logs for diagnosis in one archive, without Secrets",
+  async run(session, flags, [name]) {
+    const cluster = await clusterOf(session, name);
+    const report = new Report(session);
+    report.addObjects("cluster.yaml", [cluster]);
+    for (const resource of OF_CLUSTER)
+      await report.addList(resource, session.namespace, `${CLUSTER_LABEL}=${name}`);
+    for (const resource of IN_NAMESPACE) await report.addList(resource, session.namespace);
+    await report.addList(resources.NODE, null);
+    await report.addList(resources.STORAGE_CLASS, null);
+    for (const pod of await podsOf(session, name)) await report.addLogs(session, pod);
+    await report.addArchive(name);
+    await report.addOperator();
+    const path = flags.output ?? `quorate-report-${name}.tar.gz`;
+    await session.writeFile(path, await report.archive());
+    session.out(`${path}\n`);
+  },
+});
 
 class Report {
   readonly #session: Session;

@@ -4,37 +4,47 @@ import type { Condition, MemberStatus, OperationStatus, QuorateCluster } from ".
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { findOperation } from "../api/operations.ts";
 import { archiveText } from "./archive.ts";
-import type { Arguments } from "./arguments.ts";
+import { command, type Globals } from "./command.ts";
 import { type OperatorState, operatorOf } from "./operator-state.ts";
 import { type Session, clusterOf } from "./session.ts";
 import { age, columns, size } from "./table.ts";
 
-export async function showStatus(session: Session, args: Arguments): Promise<void> {
-  const [name] = args.operands;
-  if (name === undefined) {
-    await listClusters(session, args);
-    return;
-  }
-  const cluster = await clusterOf(session, name);
-  session.out(
-    args.json
-      ? json(cluster)
-      : describeCluster(session, cluster, await operatorOf(session, cluster)),
-  );
-}
+export const SHOW_COMMANDS = [
+  command({
+    words: "status",
+    usage: "[CLUSTER]",
+    help: "shows the state of one cluster, or of all in a namespace",
+    async run(session, flags, [name]) {
+      if (name === undefined) {
+        await listClusters(session, flags);
+        return;
+      }
+      const cluster = await clusterOf(session, name);
+      session.out(
+        flags.output === "json"
+          ? json(cluster)
+          : describeCluster(session, cluster, await operatorOf(session, cluster)),
+      );
+    },
+  }),
+  command({
+    words: "members",
+    usage: "CLUSTER",
+    help: "shows the role, phase and health of each member",
+    async run(session, flags, [name]) {
+      const cluster = await clusterOf(session, name);
+      const members = cluster.status?.members ?? [];
+      const operator = await operatorOf(session, cluster);
+      if (operator.isAbsent) session.note(`operator: ${operator.text}`);
+      session.out(flags.output === "json" ? json(members) : memberTable(members, session.columns));
+    },
+  }),
+];
 
-export async function showMembers(session: Session, args: Arguments): Promise<void> {
-  const cluster = await clusterOf(session, args.operands[0] ?? "");
-  const members = cluster.status?.members ?? [];
-  const operator = await operatorOf(session, cluster);
-  if (operator.isAbsent) session.note(`operator: ${operator.text}`);
-  session.out(args.json ? json(members) : memberTable(members, session.columns));
-}
-
-async function listClusters(session: Session, args: Arguments): Promise<void> {
-  const namespace = args.allNamespaces ? null : session.namespace;
+async function listClusters(session: Session, flags: Globals): Promise<void> {
+  const namespace = flags["all-namespaces"] ? null : session.namespace;
   const { items } = await session.api.list<QuorateCluster>(QUORATE_CLUSTER, { namespace });
-  if (args.json) {
+  if (flags.output === "json") {
     session.out(json(items));
     return;
   }
@@ -58,10 +68,10 @@ async function listClusters(session: Session, args: Arguments): Promise<void> {
         : [status.operation.type, status.operation.member].filter(Boolean).join(" "),
       age(now - Date.parse(metadata.creationTimestamp ?? "")),
     ];
-    return args.allNamespaces ? [metadata.namespace ?? "", ...cells] : cells;
+    return flags["all-namespaces"] ? [metadata.namespace ?? "", ...cells] : cells;
   });
   session.out(
-    columns(args.allNamespaces ? ["NAMESPACE", ...titles] : titles, rows, session.columns),
+    columns(flags["all-namespaces"] ? ["NAMESPACE", ...titles] : titles, rows, session.columns),
   );
 }
 

@@ -1,35 +1,69 @@
-/** The commands of `quorate ctl`, and the context in which they run: flags, clients and output. */
+/** Declares a command of `quorate ctl`, and the context in which it runs: flags, clients and output. */
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { assert, assertDefined } from "../../../src/base/assert.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { Client } from "../../../src/client/client.ts";
+import type { Command, NoFlags, Operands } from "../../../src/process/command.ts";
+import type { FlagTable, FlagValues } from "../../../src/process/flag.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { badArgs, CtlError, Exit } from "./exit.ts";
-import type { Flag, Flags } from "./flags.ts";
-import { type Format, FORMATS, formatOf, openClient } from "./globals.ts";
+import { CtlError, Exit } from "./exit.ts";
+import type { Line } from "./flags.ts";
+import {
+  type Format,
+  FORMATS,
+  formatOf,
+  type GLOBAL_FLAGS,
+  type Globals,
+  openClient,
+} from "./globals.ts";
 import type * as Messages from "./go-json.ts";
 import { Input } from "./input.ts";
 import { drawTable } from "../base/table.ts";
 
-export interface CtlCommand {
-  /** Arguments in the synopsis. */
-  readonly usage: string;
-  /** One line. */
-  readonly help: string;
-  readonly flags: readonly Flag[];
+interface Declaration<Own extends FlagTable, Usage extends string, Args> extends Command<
+  Own,
+  Usage
+> {
   /**
    * The formats that the command passes to `show`. Any other is rejected before it runs, so that it has changed nothing. Absent
    * if the command prints the same text in every format.
    */
-  readonly formats?: readonly Format[] | ((flags: Flags) => readonly Format[] | undefined);
+  readonly formats?:
+    | readonly Format[]
+    | ((line: Line<Own & typeof GLOBAL_FLAGS>) => readonly Format[] | undefined);
   /**
    * By default a signal ends the process at once. With `cleansUp`, the command settles first. With `completes`, a signal is the
    * normal way to end the command, which then decides the exit code.
    */
   readonly atSignal?: "cleansUp" | "completes";
   /** Resolves with the exit code; nothing means 0. */
-  readonly run: (ctl: Context) => Promise<number | void>;
+  readonly run: (ctl: Context<Own>, args: Args) => Promise<number | void> | void;
 }
+
+export type CtlCommand = Declaration<FlagTable, string, readonly string[]> & {
+  readonly misuse?: string;
+};
+
+/**
+ * Declares a command. `misuse` is etcdctl's message for more or fewer arguments than `usage` names. A command without it gets
+ * whatever was typed, since etcdctl ignores further arguments of some commands, and has several messages for others.
+ */
+export function command<
+  Own extends FlagTable = NoFlags,
+  Usage extends string = "",
+  Misuse extends string = never,
+>(
+  declaration: Declaration<
+    Own,
+    Usage,
+    [Misuse] extends [never] ? readonly string[] : Operands<Usage>
+  > & { readonly misuse?: Misuse },
+): CtlCommand {
+  // `run` in ctl.ts reads the flags by this table, and counts the arguments.
+  return declaration as unknown as CtlCommand;
+}
+
+type FullLine = Line<FlagTable & typeof GLOBAL_FLAGS> & Pick<Context, "isSet">;
 
 export type Output = string | Uint8Array;
 
@@ -45,8 +79,12 @@ export interface Shown {
   readonly protobuf?: () => Uint8Array;
 }
 
-export class Context {
-  readonly flags: Flags;
+/** `Own`: the flags that may be read, beside those of all commands. */
+export class Context<Own extends FlagTable = NoFlags> {
+  readonly flags: FlagValues<Own> & Globals;
+  readonly args: readonly string[];
+  readonly argsBeforeDashes: number | null;
+  readonly isSet: (name: keyof Globals) => boolean;
   readonly io: CommandIo;
   readonly input: Input;
   readonly format: Format;
@@ -59,43 +97,36 @@ export class Context {
   #password: Promise<string> | null = null;
 
   /** Rejects if the flags ask for a format that is not among `formats`. */
-  static async open(flags: Flags, io: CommandIo, formats: CtlCommand["formats"]): Promise<Context> {
-    const context = new Context(flags, io, formats);
+  static async open(
+    line: FullLine,
+    io: CommandIo,
+    { formats }: CtlCommand,
+  ): Promise<Context<FlagTable>> {
+    const allowed = typeof formats === "function" ? formats(line) : formats;
+    const context = new Context<FlagTable>(line, io, allowed);
     // The description of all messages is the largest module of a command, and only these formats need it.
     if (context.format === "json" || context.format === "protobuf")
       context.#messages = await import("./go-json.ts");
     return context;
   }
 
-  private constructor(flags: Flags, io: CommandIo, formats: CtlCommand["formats"]) {
-    this.flags = flags;
+  private constructor(line: FullLine, io: CommandIo, formats: readonly Format[] | undefined) {
+    this.flags = line.flags as FlagValues<Own> & Globals;
+    this.args = line.args;
+    this.argsBeforeDashes = line.argsBeforeDashes;
+    this.isSet = line.isSet;
     this.io = io;
     this.input = new Input(io);
-    this.format = formatOf(flags);
-    this.isHex = flags.bool("hex");
-    this.#formats = typeof formats === "function" ? formats(flags) : formats;
-    if (this.#formats?.includes(this.format) === false)
+    this.format = formatOf(line.flags);
+    this.isHex = line.flags.hex;
+    this.#formats = formats;
+    if (formats?.includes(this.format) === false)
       throw new CtlError(Exit.badFeature, `${this.format} not supported as output format`);
-  }
-
-  get args(): readonly string[] {
-    return this.flags.args;
-  }
-
-  /** The only positional argument. Throws `message` if there are none or several. */
-  onlyArgument(message: string): string {
-    const [text] = this.args;
-    if (text === undefined || this.args.length > 1) throw badArgs(message);
-    return text;
-  }
-
-  noArguments(message: string): void {
-    if (this.args.length > 0) throw badArgs(message);
   }
 
   /** Those of --discovery-srv or --endpoints. */
   async endpoints(): Promise<string[]> {
-    if (this.flags.string("discovery-srv") === "") return this.flags.list("endpoints");
+    if (this.flags["discovery-srv"] === "") return this.flags.endpoints;
     this.#endpoints ??= import("./discover.ts").then((module) => module.discoverEndpoints(this));
     return await unlessAborted(this.#endpoints, this.io.signal);
   }

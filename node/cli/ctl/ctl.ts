@@ -1,16 +1,22 @@
 /** `quorate ctl` has the commands, arguments, output and exit codes of etcdctl, so that an image needs no second tool. */
 import { ClientError } from "../../../src/client/client.ts";
+import { fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
+import { scanEnvironment } from "../../../src/process/flag-parser.ts";
+import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
 import type { Found } from "./commands.ts";
 import { Context, type CtlCommand, unlessAborted } from "./context.ts";
-import { CtlError, Exit, messageOf } from "./exit.ts";
-import { parseFlags, splitCommand } from "./flags.ts";
-import { GLOBAL_FLAGS, HELP_FLAG, readEnvironment } from "./globals.ts";
+import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
+import { parseLine, takeWord } from "./flags.ts";
+import { GLOBAL_FLAGS } from "./globals.ts";
 import { KV_COMMANDS } from "./kv.ts";
+
+/** Of the variables that stand in for the flags of all commands. The later one counts. */
+const PREFIXES = ["ETCDCTL_", "QUORATECTL_"];
 
 /** Resolves with etcdctl's exit code, or with ENDED_BY_SIGNAL. */
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
-  let context: Context | null = null;
+  let context: Context<FlagTable> | null = null;
   let atSignal: CtlCommand["atSignal"];
   try {
     const found = await findCommand(args);
@@ -18,18 +24,23 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
       printHelp(io, found);
       return Exit.success;
     }
-    const { name, command, rest } = found;
+    const { command, rest } = found;
     ({ atSignal } = command);
-    const flags = parseFlags([HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS], rest);
-    if (flags.bool("help")) {
-      printHelp(io, (await import("./commands.ts")).commandHelp(name, command));
+    const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS };
+    if (parseLine(table, rest).flags.help) {
+      printHelp(io, (await import("./commands.ts")).helpOf(command));
       return Exit.success;
     }
-    readEnvironment(flags, io.environment);
-    context = await Context.open(flags, io, command.formats);
+    const variables = PREFIXES.flatMap((prefix) => [
+      ...scanEnvironment(GLOBAL_FLAGS, io.environment, prefix),
+    ]);
+    const line = parseLine(table, rest, variables);
+    context = await Context.open(line, io, command);
+    if (command.misuse !== undefined && !fitsUsage(command, line.args))
+      throw badArgs(command.misuse);
     // A signal may have arrived while the modules were loaded.
     io.signal.throwIfAborted();
-    const running = command.run(context);
+    const running = Promise.resolve(command.run(context, line.args));
     const ended = atSignal === undefined ? unlessAborted(running, io.signal) : running;
     return (await ended) ?? Exit.success;
   } catch (thrown) {
@@ -51,9 +62,8 @@ function exitCodeOf(thrown: unknown): number {
 
 /** Scripts call get and put in loops, so these start without the modules of the other commands. */
 async function findCommand(args: readonly string[]): Promise<Found | string> {
-  const { words, rest } = splitCommand(GLOBAL_FLAGS, args, 1);
-  const [name = ""] = words;
-  const command = Object.hasOwn(KV_COMMANDS, name) ? KV_COMMANDS[name] : undefined;
-  if (command !== undefined) return { name, command, rest };
+  const { word, rest } = takeWord(GLOBAL_FLAGS, args);
+  const command = KV_COMMANDS.find(({ words }) => words === word);
+  if (command !== undefined) return { command, rest };
   return (await import("./commands.ts")).findCommand(args);
 }

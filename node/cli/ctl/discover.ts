@@ -5,12 +5,10 @@ import type { Context } from "./context.ts";
 /** As in etcdctl, the records replace --endpoints, unless none of them may be used. */
 export async function discoverEndpoints(ctl: Context): Promise<string[]> {
   const { flags } = ctl;
-  const [domain, suffix] = [flags.string("discovery-srv"), flags.string("discovery-srv-name")];
+  const [domain, suffix] = [flags["discovery-srv"], flags["discovery-srv-name"]];
   const found = await urlsByDns({ service: "etcd-client", suffix, domain }, searchSrv);
-  const usable = found.filter(
-    (url) => flags.bool("insecure-discovery") || url.startsWith("https:"),
-  );
+  const usable = found.filter((url) => flags["insecure-discovery"] || url.startsWith("https:"));
   for (const url of found)
     if (!usable.includes(url)) ctl.warn(`ignoring discovered insecure endpoint "${url}"`);
-  return usable.length > 0 ? usable : flags.list("endpoints");
+  return usable.length > 0 ? usable : flags.endpoints;
 }

@@ -8,9 +8,9 @@ import { KV, Maintenance } from "../../../src/api/gen/methods.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { ClientError } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
-import { type Context, type CtlCommand, headerFields } from "./context.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command, headerFields } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
-import type { Flag } from "./flags.ts";
 import type { Format } from "./globals.ts";
 import { messageJson, stringJson } from "./go-json.ts";
 import { sizeText } from "../base/size-text.ts";
@@ -18,15 +18,16 @@ import { durationText, quote } from "./go-text.ts";
 
 const ENDPOINT_FORMATS: readonly Format[] = ["simple", "fields", "json", "table"];
 
-export const CLUSTER_FLAG: Flag = {
-  name: "cluster",
-  kind: "bool",
-  help: "use the client URLs that the members advertise instead of --endpoints",
+export const CLUSTER_FLAG = {
+  cluster: flag.boolean(
+    false,
+    "use the client URLs that the members advertise instead of --endpoints",
+  ),
 };
 
 /** With --cluster, the client URLs of all members instead of --endpoints. */
-export async function endpointsOf(ctl: Context): Promise<string[]> {
-  if (!ctl.flags.bool("cluster")) return await ctl.endpoints();
+export async function endpointsOf(ctl: Context<typeof CLUSTER_FLAG>): Promise<string[]> {
+  if (!ctl.flags.cluster) return await ctl.endpoints();
   try {
     const members = await (await ctl.client()).cluster.list();
     return members.flatMap(({ clientUrls }) => clientUrls);
@@ -41,32 +42,6 @@ interface Health {
   readonly took: string;
   /** Empty if the member is healthy. */
   readonly error: string;
-}
-
-async function health(ctl: Context): Promise<void> {
-  const endpoints = await endpointsOf(ctl);
-  const found = await Promise.all(endpoints.map((endpoint) => healthOf(ctl, endpoint)));
-  const good = found.filter(({ error }) => error === "");
-  ctl.show({
-    simple: () => {
-      for (const { endpoint, error } of found) {
-        if (error !== "") ctl.warn(`${endpoint} is unhealthy: failed to commit proposal: ${error}`);
-      }
-      return good
-        .map(
-          ({ endpoint, took }) =>
-            `${endpoint} is healthy: successfully committed proposal: took = ${took}\n`,
-        )
-        .join("");
-    },
-    fields: () => found.map(healthFields).join(""),
-    table: [
-      ["endpoint", "health", "took", "error"],
-      found.map(({ endpoint, took, error }) => [endpoint, String(error === ""), took, error]),
-    ],
-    json: () => `[${found.map(healthJson).join(",")}]`,
-  });
-  if (good.length < found.length) throw new CtlError(Exit.error, "unhealthy cluster");
 }
 
 async function healthOf(ctl: Context, endpoint: string): Promise<Health> {
@@ -115,7 +90,7 @@ function healthJson({ endpoint, took, error }: Health): string {
 
 /** Calls each endpoint separately. Prints a warning for each that fails; `error` is that of the last one. */
 async function callEach<T>(
-  ctl: Context,
+  ctl: Context<typeof CLUSTER_FLAG>,
   what: string,
   call: (client: Awaited<ReturnType<Context["clientOf"]>>) => Promise<T>,
 ): Promise<{ readonly found: [string, T][]; readonly error: string | null }> {
@@ -150,20 +125,6 @@ const STATUS_HEADER = [
   "downgrade target version",
   "downgrade enabled",
 ];
-
-async function status(ctl: Context): Promise<number> {
-  const { found, error } = await callEach(ctl, "status", (client) =>
-    client.call(Maintenance.status, {}, "local"),
-  );
-  const rows = found.map(([endpoint, answer]) => statusRow(endpoint, answer));
-  ctl.show({
-    simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
-    fields: () => found.map((each) => statusFields(...each, ctl.isHex)).join(""),
-    table: [STATUS_HEADER, rows],
-    json: () => listJson(found, "Status", "StatusResponse"),
-  });
-  return error === null ? Exit.success : Exit.error;
-}
 
 function listJson(found: readonly [string, object][], name: string, message: string): string {
   if (found.length === 0) return "null";
@@ -216,58 +177,88 @@ function statusFields(endpoint: string, answer: StatusResponse, isHex: boolean):
   return headerFields(answer.header, isHex) + lines.join("\n");
 }
 
-async function hashKv(ctl: Context): Promise<void> {
-  const request = { revision: ctl.flags.int("rev") };
-  const { found, error } = await callEach(ctl, "hash", (client) =>
-    client.call(Maintenance.hashKv, request, "local"),
-  );
-  const rows = found.map(([endpoint, { hash, hashRevision }]) => [
-    endpoint,
-    String(hash),
-    String(hashRevision),
-  ]);
-  ctl.show({
-    simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
-    fields: () => found.map((each) => hashFields(...each, ctl.isHex)).join(""),
-    table: [["endpoint", "hash", "hash_revision"], rows],
-    json: () => listJson(found, "HashKV", "HashKVResponse"),
-  });
-  if (error !== null) throw new CtlError(Exit.error, error);
-}
-
 function hashFields(endpoint: string, answer: HashKVResponse, isHex: boolean): string {
   const own = `"Endpoint" : ${quote(endpoint)}\n"Hash" : ${answer.hash}\n"HashRevision" : ${answer.hashRevision}\n\n`;
   return headerFields(answer.header, isHex) + own;
 }
 
-export const ENDPOINT_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  health: {
-    usage: "",
+export const ENDPOINT_COMMANDS = [
+  command({
+    words: "endpoint health",
     help: "checks that each endpoint answers reads and that no alarm is raised",
-    flags: [CLUSTER_FLAG],
+    flags: CLUSTER_FLAG,
     formats: ENDPOINT_FORMATS,
-    run: health,
-  },
-  status: {
-    usage: "",
+    async run(ctl) {
+      const endpoints = await endpointsOf(ctl);
+      const found = await Promise.all(endpoints.map((endpoint) => healthOf(ctl, endpoint)));
+      const good = found.filter(({ error }) => error === "");
+      ctl.show({
+        simple: () => {
+          for (const { endpoint, error } of found) {
+            if (error !== "")
+              ctl.warn(`${endpoint} is unhealthy: failed to commit proposal: ${error}`);
+          }
+          return good
+            .map(
+              ({ endpoint, took }) =>
+                `${endpoint} is healthy: successfully committed proposal: took = ${took}\n`,
+            )
+            .join("");
+        },
+        fields: () => found.map(healthFields).join(""),
+        table: [
+          ["endpoint", "health", "took", "error"],
+          found.map(({ endpoint, took, error }) => [endpoint, String(error === ""), took, error]),
+        ],
+        json: () => `[${found.map(healthJson).join(",")}]`,
+      });
+      if (good.length < found.length) throw new CtlError(Exit.error, "unhealthy cluster");
+    },
+  }),
+  command({
+    words: "endpoint status",
     help: "prints version, database size, leader and log position of each endpoint",
-    flags: [CLUSTER_FLAG],
+    flags: CLUSTER_FLAG,
     formats: ENDPOINT_FORMATS,
-    run: status,
-  },
-  hashkv: {
-    usage: "",
+    async run(ctl) {
+      const { found, error } = await callEach(ctl, "status", (client) =>
+        client.call(Maintenance.status, {}, "local"),
+      );
+      const rows = found.map(([endpoint, answer]) => statusRow(endpoint, answer));
+      ctl.show({
+        simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
+        fields: () => found.map((each) => statusFields(...each, ctl.isHex)).join(""),
+        table: [STATUS_HEADER, rows],
+        json: () => listJson(found, "Status", "StatusResponse"),
+      });
+      return error === null ? Exit.success : Exit.error;
+    },
+  }),
+  command({
+    words: "endpoint hashkv",
     help: "prints the hash of the key history of each endpoint",
-    flags: [
-      CLUSTER_FLAG,
-      {
-        name: "rev",
-        kind: "int",
-        initial: "0",
-        help: "hash the history up to this revision; 0 is the newest",
-      },
-    ],
+    flags: {
+      ...CLUSTER_FLAG,
+      rev: flag.integer(0, "hash the history up to this revision; 0 is the newest"),
+    },
     formats: ENDPOINT_FORMATS,
-    run: hashKv,
-  },
-};
+    async run(ctl) {
+      const request = { revision: ctl.flags.rev };
+      const { found, error } = await callEach(ctl, "hash", (client) =>
+        client.call(Maintenance.hashKv, request, "local"),
+      );
+      const rows = found.map(([endpoint, { hash, hashRevision }]) => [
+        endpoint,
+        String(hash),
+        String(hashRevision),
+      ]);
+      ctl.show({
+        simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
+        fields: () => found.map((each) => hashFields(...each, ctl.isHex)).join(""),
+        table: [["endpoint", "hash", "hash_revision"], rows],
+        json: () => listJson(found, "HashKV", "HashKVResponse"),
+      });
+      if (error !== null) throw new CtlError(Exit.error, error);
+    },
+  }),
+];

@@ -34,7 +34,6 @@ interface Finding {
 }
 
 export async function check(ctl: Context): Promise<number> {
-  ctl.noArguments("follow check command accepts no arguments");
   const client = await ctl.client();
   const endpoints = await ctl.endpoints();
   const statuses = await Promise.all(

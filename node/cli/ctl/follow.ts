@@ -5,7 +5,8 @@ import { Follow } from "../../../src/api/gen/methods.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { ClientError } from "../../../src/client/client.ts";
-import type { Context, CtlCommand } from "./context.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { command } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
 import { check } from "./follow-check.ts";
 import { MESSAGE_FORMATS } from "./globals.ts";
@@ -14,13 +15,6 @@ import { durationText } from "./go-text.ts";
 /** After a lost connection, the next leader decides about a switch within this time. */
 const OUTCOME_MS_MAX = 60_000;
 const OUTCOME_EVERY_MS = 500;
-
-async function status(ctl: Context): Promise<number> {
-  ctl.noArguments("follow status command accepts no arguments");
-  const answer = await statusOf(await ctl.client());
-  ctl.show({ message: ["FollowStatusResponse", answer], simple: () => describe(answer) });
-  return answer.problem === "" ? Exit.success : Exit.error;
-}
 
 async function statusOf(client: Client): Promise<FollowStatusResponse> {
   return await client.call(Follow.status, {}, "read");
@@ -49,29 +43,6 @@ function describe(answer: FollowStatusResponse): string {
   return `${lines.join(", ")}\n${remarks}`;
 }
 
-async function switchOver(ctl: Context): Promise<void> {
-  ctl.noArguments("follow switch command accepts no arguments");
-  const client = await ctl.client();
-  const maxFreezeMs = ctl.flags.duration("max-freeze");
-  const options = { ...ctl.unlimited, attemptTimeoutMs: Number.POSITIVE_INFINITY };
-  try {
-    const answer = await client.call(Follow.switch, { maxFreezeMs }, "write", options);
-    const { revision, refusedMs } = answer;
-    ctl.show({
-      message: ["FollowSwitchResponse", answer],
-      simple: () =>
-        `This cluster takes writes, from revision ${revision + 1} on. Both clusters refused them for ${durationText(refusedMs)}.\nThe other one stays frozen: send its clients here.\n`,
-    });
-    for (const warning of answer.warnings) ctl.warn(warning);
-  } catch (thrown) {
-    if (!(thrown instanceof ClientError) || !thrown.outcomeUnknown) throw thrown;
-    ctl.warn(
-      `The connection was lost during the switch (${messageOf(thrown)}). Waiting for a leader.`,
-    );
-    ctl.print(await outcomeOf(client));
-  }
-}
-
 /** What has become of a switch whose leader was lost. */
 async function outcomeOf(client: Client): Promise<string> {
   const end = performance.now() + OUTCOME_MS_MAX;
@@ -98,27 +69,6 @@ async function outcomeOf(client: Client): Promise<string> {
   );
 }
 
-async function promote(ctl: Context): Promise<void> {
-  ctl.noArguments("follow promote command accepts no arguments");
-  if (!ctl.flags.bool("acknowledge-data-loss")) {
-    throw new CtlError(
-      Exit.badArgs,
-      "the last writes of the other cluster may be missing here, and it goes on taking writes if it runs. Use 'follow switch' if it does, or add --acknowledge-data-loss",
-    );
-  }
-  const answer = await (await ctl.client()).call(Follow.promote, {}, "write");
-  const { revision, raisedRevision, warnings } = answer;
-  const next = Math.max(revision, raisedRevision) + 1;
-  const raised =
-    raisedRevision === 0 ? "" : " Earlier revisions are compacted, so watches start again.";
-  ctl.show({
-    message: ["FollowPromoteResponse", answer],
-    simple: () =>
-      `This cluster takes writes, from revision ${next} on.${raised}\n${lossOf(answer)}\n`,
-  });
-  for (const warning of warnings) ctl.warn(warning);
-}
-
 /** What the other cluster may have had beyond this one. */
 function lossOf({ asOfUnixMs, revision, sourceRevision }: FollowPromoteResponse): string {
   const missing = sourceRevision - revision;
@@ -128,68 +78,106 @@ function lossOf({ asOfUnixMs, revision, sourceRevision }: FollowPromoteResponse)
   return `It has everything that the other one had at ${time}. Later writes there may be lost.${known}`;
 }
 
-async function begin(ctl: Context): Promise<void> {
-  ctl.noArguments("follow begin command accepts no arguments");
-  const answer = await (
-    await ctl.client()
-  ).call(Follow.begin, {}, "write", {
-    ...ctl.unlimited,
-    attemptTimeoutMs: Number.POSITIVE_INFINITY,
-  });
-  const { clusterId } = assertDefined(answer.follow, "an answer tells which cluster it is");
-  ctl.show({
-    message: ["FollowBeginResponse", answer],
-    simple: () => `This cluster follows the cluster ${clusterId.toString(16)}.\n`,
-  });
-}
-
-export const FOLLOW_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  check: {
-    usage: "",
+export const FOLLOW_COMMANDS = [
+  command({
+    words: "follow check",
     help: "checks whether another cluster can follow the one at --endpoints",
-    flags: [],
     formats: ["simple", "json"],
+    misuse: "follow check command accepts no arguments",
     run: check,
-  },
-  status: {
-    usage: "",
+  }),
+  command({
+    words: "follow status",
     help: "prints which cluster this one follows, and how far it is behind",
-    flags: [],
     formats: MESSAGE_FORMATS,
-    run: status,
-  },
-  switch: {
-    usage: "",
+    misuse: "follow status command accepts no arguments",
+    async run(ctl) {
+      const answer = await statusOf(await ctl.client());
+      ctl.show({ message: ["FollowStatusResponse", answer], simple: () => describe(answer) });
+      return answer.problem === "" ? Exit.success : Exit.error;
+    },
+  }),
+  command({
+    words: "follow switch",
     help: "makes this cluster take writes instead of the one that it follows",
-    flags: [
-      {
-        name: "max-freeze",
-        kind: "duration",
-        initial: "10s",
-        help: "give the switch up if both clusters have refused writes for so long",
-      },
-    ],
+    flags: {
+      "max-freeze": flag.duration(
+        "10s",
+        "give the switch up if both clusters have refused writes for so long",
+      ),
+    },
     formats: MESSAGE_FORMATS,
-    run: switchOver,
-  },
-  promote: {
-    usage: "",
+    misuse: "follow switch command accepts no arguments",
+    async run(ctl) {
+      const client = await ctl.client();
+      const maxFreezeMs = ctl.flags["max-freeze"];
+      const options = { ...ctl.unlimited, attemptTimeoutMs: Number.POSITIVE_INFINITY };
+      try {
+        const answer = await client.call(Follow.switch, { maxFreezeMs }, "write", options);
+        const { revision, refusedMs } = answer;
+        ctl.show({
+          message: ["FollowSwitchResponse", answer],
+          simple: () =>
+            `This cluster takes writes, from revision ${revision + 1} on. Both clusters refused them for ${durationText(refusedMs)}.\nThe other one stays frozen: send its clients here.\n`,
+        });
+        for (const warning of answer.warnings) ctl.warn(warning);
+      } catch (thrown) {
+        if (!(thrown instanceof ClientError) || !thrown.outcomeUnknown) throw thrown;
+        ctl.warn(
+          `The connection was lost during the switch (${messageOf(thrown)}). Waiting for a leader.`,
+        );
+        ctl.print(await outcomeOf(client));
+      }
+    },
+  }),
+  command({
+    words: "follow promote",
     help: "makes this cluster take writes although the one that it follows cannot be reached",
-    flags: [
-      {
-        name: "acknowledge-data-loss",
-        kind: "bool",
-        help: "the last writes of the other cluster may be lost",
-      },
-    ],
+    flags: {
+      "acknowledge-data-loss": flag.boolean(
+        false,
+        "the last writes of the other cluster may be lost",
+      ),
+    },
     formats: MESSAGE_FORMATS,
-    run: promote,
-  },
-  begin: {
-    usage: "",
+    misuse: "follow promote command accepts no arguments",
+    async run(ctl) {
+      if (!ctl.flags["acknowledge-data-loss"]) {
+        throw new CtlError(
+          Exit.badArgs,
+          "the last writes of the other cluster may be missing here, and it goes on taking writes if it runs. Use 'follow switch' if it does, or add --acknowledge-data-loss",
+        );
+      }
+      const answer = await (await ctl.client()).call(Follow.promote, {}, "write");
+      const { revision, raisedRevision, warnings } = answer;
+      const next = Math.max(revision, raisedRevision) + 1;
+      const raised =
+        raisedRevision === 0 ? "" : " Earlier revisions are compacted, so watches start again.";
+      ctl.show({
+        message: ["FollowPromoteResponse", answer],
+        simple: () =>
+          `This cluster takes writes, from revision ${next} on.${raised}\n${lossOf(answer)}\n`,
+      });
+      for (const warning of warnings) ctl.warn(warning);
+    },
+  }),
+  command({
+    words: "follow begin",
     help: "makes this cluster follow the one that has taken over from it by a switch",
-    flags: [],
     formats: MESSAGE_FORMATS,
-    run: begin,
-  },
-};
+    misuse: "follow begin command accepts no arguments",
+    async run(ctl) {
+      const answer = await (
+        await ctl.client()
+      ).call(Follow.begin, {}, "write", {
+        ...ctl.unlimited,
+        attemptTimeoutMs: Number.POSITIVE_INFINITY,
+      });
+      const { clusterId } = assertDefined(answer.follow, "an answer tells which cluster it is");
+      ctl.show({
+        message: ["FollowBeginResponse", answer],
+        simple: () => `This cluster follows the cluster ${clusterId.toString(16)}.\n`,
+      });
+    },
+  }),
+];

@@ -1,99 +1,49 @@
 /** The flags that every command of `quorate ctl` takes: endpoints, credentials, output format. */
 import { Client, type ClientOptions, type TlsOptions } from "../../../src/client/client.ts";
+import * as flag from "../../../src/process/flag.ts";
 import { machineAuthorities } from "../../tls/machine-authorities.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
-import { type Flag, type Flags } from "./flags.ts";
 
-export const HELP_FLAG: Flag = { name: "help", short: "h", kind: "bool", help: "print this" };
-
-export const GLOBAL_FLAGS: readonly Flag[] = [
-  {
-    name: "endpoints",
-    kind: "list",
-    initial: "127.0.0.1:2379",
-    help: "addresses of the members, comma-separated",
-  },
-  {
-    name: "write-out",
+export const GLOBAL_FLAGS = {
+  // Unlike other lists, it keeps repeated items.
+  endpoints: flag.map(
+    flag.text("127.0.0.1:2379", "addresses of the members, comma-separated"),
+    (text) => text.split(",").map((item) => item.trim()),
+  ),
+  "write-out": flag.text("simple", "output format: fields, json, protobuf, simple or table", {
     short: "w",
-    kind: "string",
-    initial: "simple",
-    help: "output format: fields, json, protobuf, simple or table",
-  },
-  { name: "hex", kind: "bool", help: "print keys and values as hex encoded strings" },
-  {
-    name: "user",
-    kind: "string",
-    help: "name[:password]; the command asks for a missing password",
-  },
-  { name: "password", kind: "string", help: "the password of --user" },
-  {
-    name: "auth-jwt-token",
-    kind: "string",
-    help: "JSON Web Token, instead of --user and --password",
-  },
-  {
-    name: "cacert",
-    kind: "string",
-    help: "file with the certificate authorities of the members (PEM)",
-  },
-  { name: "cert", kind: "string", help: "file with the client certificate (PEM)" },
-  { name: "key", kind: "string", help: "file with the key of --cert (PEM)" },
-  {
-    name: "insecure-skip-tls-verify",
-    kind: "bool",
-    help: "accept any certificate of a member; for tests only",
-  },
-  {
-    name: "insecure-transport",
-    kind: "bool",
-    initial: "true",
-    help: "false: use TLS for endpoints without https:// too",
-  },
-  {
-    name: "command-timeout",
-    kind: "duration",
-    initial: "5s",
-    help: "timeout of commands that do not run until they are stopped",
-  },
-  {
-    name: "dial-timeout",
-    kind: "duration",
-    initial: "2s",
-    help: "accepted; connections are tried until --command-timeout",
-  },
-  { name: "keepalive-time", kind: "duration", initial: "2s", help: "accepted, without effect" },
-  { name: "keepalive-timeout", kind: "duration", initial: "6s", help: "accepted, without effect" },
-  { name: "max-request-bytes", kind: "int", initial: "0", help: "accepted; the server decides" },
-  { name: "max-recv-bytes", kind: "int", initial: "0", help: "accepted, without effect" },
-  {
-    name: "insecure-discovery",
-    kind: "bool",
-    initial: "true",
-    help: "false: use only SRV records with TLS, and require the domain in certificates",
-  },
-  { name: "debug", kind: "bool", help: "accepted, without effect" },
-  {
-    name: "discovery-srv",
-    short: "d",
-    kind: "string",
-    help: "domain with SRV records that name the endpoints",
-  },
-  { name: "discovery-srv-name", kind: "string", help: "suffix of the names of the SRV records" },
-];
+  }),
+  hex: flag.boolean(false, "print keys and values as hex encoded strings"),
+  user: flag.text("", "name[:password]; the command asks for a missing password"),
+  password: flag.text("", "the password of --user"),
+  "auth-jwt-token": flag.text("", "JSON Web Token, instead of --user and --password"),
+  cacert: flag.text(null, "file with the certificate authorities of the members (PEM)"),
+  cert: flag.text(null, "file with the client certificate (PEM)"),
+  key: flag.text(null, "file with the key of --cert (PEM)"),
+  "insecure-skip-tls-verify": flag.boolean(
+    false,
+    "accept any certificate of a member; for tests only",
+  ),
+  "insecure-transport": flag.boolean(true, "false: use TLS for endpoints without https:// too"),
+  "command-timeout": flag.duration(
+    "5s",
+    "timeout of commands that do not run until they are stopped",
+  ),
+  "dial-timeout": flag.duration("2s", "accepted; connections are tried until --command-timeout"),
+  "keepalive-time": flag.duration("2s", "accepted, without effect"),
+  "keepalive-timeout": flag.duration("6s", "accepted, without effect"),
+  "max-request-bytes": flag.integer(0, "accepted; the server decides"),
+  "max-recv-bytes": flag.integer(0, "accepted, without effect"),
+  "insecure-discovery": flag.boolean(
+    true,
+    "false: use only SRV records with TLS, and require the domain in certificates",
+  ),
+  debug: flag.boolean(false, "accepted, without effect"),
+  "discovery-srv": flag.text("", "domain with SRV records that name the endpoints", { short: "d" }),
+  "discovery-srv-name": flag.text("", "suffix of the names of the SRV records"),
+};
 
-/** Sets flags that are not on the command line from `QUORATECTL_<NAME>` or else `ETCDCTL_<NAME>`. */
-export function readEnvironment(
-  flags: Flags,
-  environment: Readonly<Record<string, string | undefined>>,
-): void {
-  for (const flag of GLOBAL_FLAGS) {
-    if (flags.isSet(flag.name)) continue;
-    const name = flag.name.toUpperCase().replaceAll("-", "_");
-    const value = environment[`QUORATECTL_${name}`] ?? environment[`ETCDCTL_${name}`] ?? "";
-    if (value !== "") flags.set(flag, value);
-  }
-}
+export type Globals = flag.FlagValues<typeof GLOBAL_FLAGS>;
 
 export const FORMATS = ["simple", "fields", "json", "protobuf", "table"] as const;
 export type Format = (typeof FORMATS)[number];
@@ -102,8 +52,8 @@ export type Format = (typeof FORMATS)[number];
 export const MESSAGE_FORMATS: readonly Format[] = ["simple", "json", "protobuf"];
 export const FIELD_FORMATS: readonly Format[] = [...MESSAGE_FORMATS, "fields"];
 
-export function formatOf(flags: Flags): Format {
-  const wanted = flags.string("write-out");
+export function formatOf(flags: Globals): Format {
+  const wanted = flags["write-out"];
   const format = FORMATS.find((each) => each === wanted);
   if (format === undefined) throw new CtlError(Exit.badFeature, "unsupported output format");
   return format;
@@ -111,12 +61,12 @@ export function formatOf(flags: Flags): Format {
 
 /** `askPassword` is called if there is a user without a password. */
 export async function openClient(
-  flags: Flags,
+  flags: Globals,
   endpoints: readonly string[],
   askPassword: (user: string) => Promise<string>,
 ): Promise<Client> {
-  const timeoutMs = flags.duration("command-timeout");
-  const token = flags.string("auth-jwt-token");
+  const timeoutMs = flags["command-timeout"];
+  const token = flags["auth-jwt-token"];
   const options: ClientOptions = {
     endpoints,
     timeoutMs,
@@ -131,31 +81,27 @@ export async function openClient(
   }
 }
 
-export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | undefined {
-  for (const name of ["cert", "key", "cacert"]) {
-    if (flags.isSet(name) && flags.string(name) === "")
-      throw badArgs(`empty string is passed to --${name} option`);
-  }
-  const file = (name: string): { readonly file: string } | undefined =>
-    flags.isSet(name) ? { file: flags.string(name) } : undefined;
-  const [ca, cert, key] = [file("cacert"), file("cert"), file("key")];
-  const insecureSkipVerify = flags.bool("insecure-skip-tls-verify");
+export function tlsOf(flags: Globals, endpoints: readonly string[]): TlsOptions | undefined {
+  const [cert, key, ca] = (["cert", "key", "cacert"] as const).map((name) => {
+    const file = flags[name];
+    if (file === "") throw badArgs(`empty string is passed to --${name} option`);
+    return file === null ? undefined : { file };
+  });
+  const insecureSkipVerify = flags["insecure-skip-tls-verify"];
   const isRequired =
-    !flags.bool("insecure-transport") || endpoints.some((one) => one.startsWith("https:"));
+    !flags["insecure-transport"] || endpoints.some((one) => one.startsWith("https:"));
   if (!isRequired && ca === undefined && cert === undefined && key === undefined) return undefined;
   // A forged record could name any host, so a certificate for that host would prove nothing.
-  const domain = flags.bool("insecure-discovery") ? "" : flags.string("discovery-srv");
+  const domain = flags["insecure-discovery"] ? "" : flags["discovery-srv"];
   const named = domain === "" ? {} : { serverName: domain };
   return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify, ...named };
 }
 
 async function userOf(
-  flags: Flags,
+  { user, password }: Globals,
   askPassword: (user: string) => Promise<string>,
 ): Promise<{ readonly name: string; readonly password: string } | undefined> {
-  const user = flags.string("user");
   if (user === "") return undefined;
-  const password = flags.string("password");
   if (password !== "") return { name: user, password };
   const colon = user.indexOf(":");
   if (colon >= 0) return { name: user.slice(0, colon), password: user.slice(colon + 1) };

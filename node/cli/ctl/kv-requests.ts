@@ -11,82 +11,51 @@ import {
 } from "../../../src/api/gen/kv.ts";
 import { EMPTY } from "../../../src/base/bytes.ts";
 import { type WireRange, toWireRange } from "../../../src/client/bytes.ts";
+import * as flag from "../../../src/process/flag.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
-import type { Flag, Flags } from "./flags.ts";
+import type { Line } from "./flags.ts";
 import { bytesOfWord, parseInt64 } from "./go-text.ts";
 
-const PREFIX: Flag = { name: "prefix", kind: "bool", help: "all keys with this prefix" };
-const FROM_KEY: Flag = { name: "from-key", kind: "bool", help: "all keys from this one on" };
+export const RANGE_FLAGS = {
+  prefix: flag.boolean(false, "all keys with this prefix"),
+  "from-key": flag.boolean(false, "all keys from this one on"),
+};
+export const CONSISTENCY = {
+  consistency: flag.text("l", "l: linearizable; s: serializable, from this member alone"),
+};
 
-export const GET_FLAGS: readonly Flag[] = [
-  {
-    name: "consistency",
-    kind: "string",
-    initial: "l",
-    help: "l: linearizable; s: serializable, from this member alone",
-  },
-  { name: "order", kind: "string", help: "ASCEND or DESCEND" },
-  { name: "sort-by", kind: "string", help: "CREATE, KEY, MODIFY, VALUE or VERSION" },
-  { name: "limit", kind: "int", initial: "0", help: "largest number of keys; 0 is no limit" },
-  PREFIX,
-  FROM_KEY,
-  { name: "rev", kind: "int", initial: "0", help: "read at this revision; 0 is the newest" },
-  { name: "keys-only", kind: "bool", help: "print keys without values" },
-  { name: "count-only", kind: "bool", help: "print the number of keys only" },
-  { name: "print-value-only", kind: "bool", help: 'print values only, in the format "simple"' },
-  {
-    name: "stream",
-    kind: "bool",
-    help: "read with RangeStream; fails if the member does not know it",
-  },
-  {
-    name: "min-create-rev",
-    kind: "int",
-    initial: "0",
-    help: "only keys created at this revision or later",
-  },
-  {
-    name: "max-create-rev",
-    kind: "int",
-    initial: "0",
-    help: "only keys created at this revision or earlier",
-  },
-  {
-    name: "min-mod-rev",
-    kind: "int",
-    initial: "0",
-    help: "only keys changed at this revision or later",
-  },
-  {
-    name: "max-mod-rev",
-    kind: "int",
-    initial: "0",
-    help: "only keys changed at this revision or earlier",
-  },
-];
+export const GET_FLAGS = {
+  ...CONSISTENCY,
+  order: flag.text("", "ASCEND or DESCEND"),
+  "sort-by": flag.text("", "CREATE, KEY, MODIFY, VALUE or VERSION"),
+  limit: flag.integer(0, "largest number of keys; 0 is no limit"),
+  ...RANGE_FLAGS,
+  rev: flag.integer(0, "read at this revision; 0 is the newest"),
+  "keys-only": flag.boolean(false, "print keys without values"),
+  "count-only": flag.boolean(false, "print the number of keys only"),
+  "print-value-only": flag.boolean(false, 'print values only, in the format "simple"'),
+  stream: flag.boolean(false, "read with RangeStream; fails if the member does not know it"),
+  "min-create-rev": flag.integer(0, "only keys created at this revision or later"),
+  "max-create-rev": flag.integer(0, "only keys created at this revision or earlier"),
+  "min-mod-rev": flag.integer(0, "only keys changed at this revision or later"),
+  "max-mod-rev": flag.integer(0, "only keys changed at this revision or earlier"),
+};
 
-export const PUT_FLAGS: readonly Flag[] = [
-  {
-    name: "lease",
-    kind: "string",
-    initial: "0",
-    help: "ID of the lease to attach the key to, in hexadecimal",
-  },
-  { name: "prev-kv", kind: "bool", help: "print the previous value" },
-  { name: "ignore-value", kind: "bool", help: "keep the current value" },
-  { name: "ignore-lease", kind: "bool", help: "keep the current lease" },
-];
+export const PUT_FLAGS = {
+  lease: flag.text("0", "ID of the lease to attach the key to, in hexadecimal"),
+  "prev-kv": flag.boolean(false, "print the previous value"),
+  "ignore-value": flag.boolean(false, "keep the current value"),
+  "ignore-lease": flag.boolean(false, "keep the current lease"),
+};
 
-export const DEL_FLAGS: readonly Flag[] = [
-  PREFIX,
-  { name: "prev-kv", kind: "bool", help: "print the deleted keys and values" },
-  FROM_KEY,
-  {
-    name: "range",
-    kind: "bool",
-    help: "delete the range at once, without the warning and the pause of two seconds",
-  },
-];
+export const DEL_FLAGS = {
+  ...RANGE_FLAGS,
+  "prev-kv": flag.boolean(false, "print the deleted keys and values"),
+  range: flag.boolean(
+    false,
+    "delete the range at once, without the warning and the pause of two seconds",
+  ),
+};
 
 const ONE_OF_TWO = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
 const TOO_MANY =
@@ -106,20 +75,19 @@ const ORDERS: Readonly<Record<string, number>> = {
   "": SortOrder.none,
 };
 
-export function isSerializable(flags: Flags): boolean {
-  const consistency = flags.string("consistency");
+export function isSerializable({ consistency }: flag.FlagValues<typeof CONSISTENCY>): boolean {
   if (consistency === "s" || consistency === "l") return consistency === "s";
   throw new CtlError(Exit.badFeature, `unknown consistency flag "${consistency}"`);
 }
 
-function keyRange(flags: Flags, what: string): WireRange {
-  const [key, end] = flags.args;
+function keyRange({ flags, args }: Line<typeof RANGE_FLAGS>, what: string): WireRange {
+  const [key, end] = args;
   if (key === undefined) {
     throw badArgs(
       `${what} command needs one argument as key and an optional argument as range_end`,
     );
   }
-  const [isPrefix, isFrom] = [flags.bool("prefix"), flags.bool("from-key")];
+  const [isPrefix, isFrom] = [flags.prefix, flags["from-key"]];
   if (isPrefix && isFrom) throw badArgs(ONE_OF_TWO);
   if (end !== undefined && (isPrefix || isFrom)) throw badArgs(TOO_MANY);
   if (isPrefix) return toWireRange({ prefix: bytesOfWord(key) });
@@ -127,27 +95,27 @@ function keyRange(flags: Flags, what: string): WireRange {
   return { key: bytesOfWord(key), rangeEnd: bytesOfWord(end ?? "") };
 }
 
-export function getRequest(flags: Flags): RangeRequest {
-  const range = keyRange(flags, "get");
-  if (flags.bool("keys-only") && flags.bool("count-only")) {
+export function getRequest(line: Line<typeof GET_FLAGS>): RangeRequest {
+  const { flags } = line;
+  const range = keyRange(line, "get");
+  if (flags["keys-only"] && flags["count-only"]) {
     throw badArgs("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   }
   const serializable = isSerializable(flags);
-  const sortOrder = ORDERS[flags.string("order").toUpperCase()];
-  if (sortOrder === undefined)
-    throw new CtlError(Exit.badFeature, `bad sort order ${flags.string("order")}`);
-  const sortTarget = TARGETS[flags.string("sort-by").toUpperCase()];
+  const sortOrder = ORDERS[flags.order.toUpperCase()];
+  if (sortOrder === undefined) throw new CtlError(Exit.badFeature, `bad sort order ${flags.order}`);
+  const sortTarget = TARGETS[flags["sort-by"].toUpperCase()];
   if (sortTarget === undefined)
-    throw new CtlError(Exit.badFeature, `bad sort target ${flags.string("sort-by")}`);
+    throw new CtlError(Exit.badFeature, `bad sort target ${flags["sort-by"]}`);
   return rangeRequest({
     ...range,
-    limit: flags.int("limit"),
-    revision: Math.max(0, flags.int("rev")),
+    limit: flags.limit,
+    revision: Math.max(0, flags.rev),
     serializable,
-    keysOnly: flags.bool("keys-only"),
-    countOnly: flags.bool("count-only"),
-    ...bounds(flags, "create", "Create"),
-    ...bounds(flags, "mod", "Mod"),
+    keysOnly: flags["keys-only"],
+    countOnly: flags["count-only"],
+    ...bounds("Create", flags["min-create-rev"], flags["max-create-rev"]),
+    ...bounds("Mod", flags["min-mod-rev"], flags["max-mod-rev"]),
     // Like etcd's client library, since keys are ascending without a sort order.
     ...(sortTarget === SortTarget.key && sortOrder === SortOrder.ascend
       ? { sortOrder: SortOrder.none, sortTarget }
@@ -155,8 +123,7 @@ export function getRequest(flags: Flags): RangeRequest {
   });
 }
 
-function bounds(flags: Flags, flag: string, field: "Create" | "Mod"): Partial<RangeRequest> {
-  const [min, max] = [flags.int(`min-${flag}-rev`), flags.int(`max-${flag}-rev`)];
+function bounds(field: "Create" | "Mod", min: number, max: number): Partial<RangeRequest> {
   if (max > 0 && min > max) {
     const [a, b] = [`getMin${field}Rev`, `getMax${field}Rev`];
     throw new CtlError(Exit.badFeature, `${a}(=${min}) > ${b}(=${max})`);
@@ -169,13 +136,13 @@ function bounds(flags: Flags, flag: string, field: "Create" | "Mod"): Partial<Ra
 
 /** Calls `readValue` if the value is not an argument. */
 export async function putRequestOf(
-  flags: Flags,
+  { flags, args }: Line<typeof PUT_FLAGS>,
   readValue: () => Promise<Uint8Array>,
 ): Promise<PutRequest> {
-  const [key, given] = flags.args;
+  const [key, given] = args;
   const needs = "put command needs 1 argument and input from stdin or 2 arguments";
   if (key === undefined) throw badArgs(needs);
-  const ignoreValue = flags.bool("ignore-value");
+  const ignoreValue = flags["ignore-value"];
   if (ignoreValue && given !== undefined)
     throw badArgs("put command needs only 1 argument when 'ignore-value' is set");
   let value = EMPTY;
@@ -186,10 +153,10 @@ export async function putRequestOf(
   return putRequest({
     key: bytesOfWord(key),
     value,
-    lease: leaseOf(flags.string("lease"), "bad lease ID"),
-    prevKv: flags.bool("prev-kv"),
+    lease: leaseOf(flags.lease, "bad lease ID"),
+    prevKv: flags["prev-kv"],
     ignoreValue,
-    ignoreLease: flags.bool("ignore-lease"),
+    ignoreLease: flags["ignore-lease"],
   });
 }
 
@@ -203,10 +170,9 @@ export function leaseOf(text: string, message: string): bigint {
   }
 }
 
-export function delRequest(flags: Flags): DeleteRangeRequest {
-  if (flags.args.length > 2) {
+export function delRequest(line: Line<typeof DEL_FLAGS>): DeleteRangeRequest {
+  if (line.args.length > 2) {
     throw badArgs("del command needs one argument as key and an optional argument as range_end");
   }
-  const prevKv = flags.bool("prev-kv");
-  return deleteRangeRequest({ ...keyRange(flags, "del"), prevKv });
+  return deleteRangeRequest({ ...keyRange(line, "del"), prevKv: line.flags["prev-kv"] });
 }

@@ -6,10 +6,10 @@ import {
   type RangeResponse,
   rangeRequest,
 } from "../../../src/api/gen/kv.ts";
-import type { Context, CtlCommand } from "./context.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
-import type { Flag, Flags } from "./flags.ts";
-import { FIELD_FORMATS, type Format, formatOf } from "./globals.ts";
+import { FIELD_FORMATS, formatOf } from "./globals.ts";
 import { parseInt64, quote } from "./go-text.ts";
 import {
   DEL_FLAGS,
@@ -30,12 +30,6 @@ import {
 } from "./kv-text.ts";
 
 const PAUSE_MS = 2_000;
-/** Not among DEL_FLAGS: a transaction must reject it, and not delete the keys. */
-const DRY_RUN: Flag = {
-  name: "dry-run",
-  kind: "bool",
-  help: "print the number of keys and their names, and delete nothing",
-};
 
 export function showRange(ctl: Context, answer: RangeResponse, isValueOnly = false): void {
   ctl.show({
@@ -43,55 +37,6 @@ export function showRange(ctl: Context, answer: RangeResponse, isValueOnly = fal
     simple: () => bytesOf(simpleRange(answer, { isHex: ctl.isHex, isValueOnly })),
     fields: () => fieldsRange(answer, ctl.isHex),
   });
-}
-
-/** Two flags allow only one format each. */
-function getFormats(flags: Flags): readonly Format[] {
-  const format = formatOf(flags);
-  if (getRequest(flags).countOnly && format !== "fields")
-    throw badArgs("--count-only is only for `--write-out=fields`");
-  if (flags.bool("print-value-only") && format !== "simple")
-    throw badArgs("print-value-only is only for `--write-out=simple`");
-  return FIELD_FORMATS;
-}
-
-async function get(ctl: Context): Promise<void> {
-  const request = getRequest(ctl.flags);
-  const { kv } = await ctl.client();
-  const answer = ctl.flags.bool("stream")
-    ? await kv.streamedAnswer(request)
-    : await kv.answer(request);
-  showRange(ctl, answer, ctl.flags.bool("print-value-only"));
-}
-
-async function put(ctl: Context): Promise<void> {
-  const request = await putRequestOf(ctl.flags, () => ctl.input.all());
-  // Like etcdctl, which says nothing about them.
-  if (ctl.args.length > 2 && ctl.io.isTerminal)
-    ctl.warn("Warning: arguments after the value are ignored. Quote a value that has spaces.");
-  const answer = await (await ctl.client()).call(KV.put, request, "write");
-  ctl.show({
-    message: ["PutResponse", answer],
-    simple: () => bytesOf(simplePut(answer, { isHex: ctl.isHex, isValueOnly: false })),
-    fields: () => fieldsPut(answer, ctl.isHex),
-  });
-}
-
-async function del(ctl: Context): Promise<void> {
-  const request = delRequest(ctl.flags);
-  const [key = "", end] = ctl.args;
-  if (ctl.flags.bool("dry-run")) {
-    await previewDelete(ctl, request);
-    return;
-  }
-  if (end !== undefined && !ctl.flags.bool("range")) {
-    ctl.warn(
-      `Warning: Keys between ${quote(key)} and ${quote(end)} will be deleted. Please interrupt the command within ` +
-        "next 2 seconds to cancel. You can provide `--range` flag to avoid the delay.",
-    );
-    await pause(ctl);
-  }
-  showDelete(ctl, await (await ctl.client()).call(KV.deleteRange, request, "write"));
 }
 
 /** Prints what the deletion would print with --prev-kv, but the values only if that is set. */
@@ -125,45 +70,90 @@ async function pause(ctl: Context): Promise<void> {
   if (ctl.io.signal.aborted) throw new CtlError(Exit.interrupted, "interrupted");
 }
 
-async function compaction(ctl: Context): Promise<void> {
-  const revision = Number(parseInt64(ctl.onlyArgument("compaction command needs 1 argument"), 10));
-  const request = { revision, physical: ctl.flags.bool("physical") };
-  await (await ctl.client()).call(KV.compact, request, "write");
-  ctl.print(`compacted revision ${revision}\n`);
-}
-
-export const KV_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  get: {
+export const KV_COMMANDS = [
+  command({
+    words: "get",
     usage: "KEY [RANGE_END]",
     help: "reads a key or a range",
     flags: GET_FLAGS,
-    formats: getFormats,
-    run: get,
-  },
-  put: {
+    formats(line) {
+      // Two flags allow only one format each.
+      const format = formatOf(line.flags);
+      if (getRequest(line).countOnly && format !== "fields")
+        throw badArgs("--count-only is only for `--write-out=fields`");
+      if (line.flags["print-value-only"] && format !== "simple")
+        throw badArgs("print-value-only is only for `--write-out=simple`");
+      return FIELD_FORMATS;
+    },
+    async run(ctl) {
+      const request = getRequest(ctl);
+      const { kv } = await ctl.client();
+      const answer = ctl.flags.stream ? await kv.streamedAnswer(request) : await kv.answer(request);
+      showRange(ctl, answer, ctl.flags["print-value-only"]);
+    },
+  }),
+  command({
+    words: "put",
     usage: "KEY [VALUE]",
     help: "writes a key; the value may come from standard input",
     flags: PUT_FLAGS,
     formats: FIELD_FORMATS,
-    run: put,
-  },
-  del: {
+    async run(ctl) {
+      const request = await putRequestOf(ctl, () => ctl.input.all());
+      // Like etcdctl, which says nothing about them.
+      if (ctl.args.length > 2 && ctl.io.isTerminal)
+        ctl.warn("Warning: arguments after the value are ignored. Quote a value that has spaces.");
+      const answer = await (await ctl.client()).call(KV.put, request, "write");
+      ctl.show({
+        message: ["PutResponse", answer],
+        simple: () => bytesOf(simplePut(answer, { isHex: ctl.isHex, isValueOnly: false })),
+        fields: () => fieldsPut(answer, ctl.isHex),
+      });
+    },
+  }),
+  command({
+    words: "del",
     usage: "KEY [RANGE_END]",
     help: "deletes a key or a range",
-    flags: [...DEL_FLAGS, DRY_RUN],
+    flags: {
+      ...DEL_FLAGS,
+      // Not among DEL_FLAGS: a transaction must reject it, and not delete the keys.
+      "dry-run": flag.boolean(
+        false,
+        "print the number of keys and their names, and delete nothing",
+      ),
+    },
     formats: FIELD_FORMATS,
-    run: del,
-  },
-  compaction: {
+    async run(ctl) {
+      const request = delRequest(ctl);
+      const [key = "", end] = ctl.args;
+      if (ctl.flags["dry-run"]) {
+        await previewDelete(ctl, request);
+        return;
+      }
+      if (end !== undefined && !ctl.flags.range) {
+        ctl.warn(
+          `Warning: Keys between ${quote(key)} and ${quote(end)} will be deleted. Please interrupt the command within ` +
+            "next 2 seconds to cancel. You can provide `--range` flag to avoid the delay.",
+        );
+        await pause(ctl);
+      }
+      showDelete(ctl, await (await ctl.client()).call(KV.deleteRange, request, "write"));
+    },
+  }),
+  command({
+    words: "compaction",
     usage: "REVISION",
     help: "removes the history before a revision",
-    flags: [
-      {
-        name: "physical",
-        kind: "bool",
-        help: "wait until the history is removed from the members' disks",
-      },
-    ],
-    run: compaction,
-  },
-};
+    flags: {
+      physical: flag.boolean(false, "wait until the history is removed from the members' disks"),
+    },
+    misuse: "compaction command needs 1 argument",
+    async run(ctl, [text]) {
+      const revision = Number(parseInt64(text, 10));
+      const request = { revision, physical: ctl.flags.physical };
+      await (await ctl.client()).call(KV.compact, request, "write");
+      ctl.print(`compacted revision ${revision}\n`);
+    },
+  }),
+];

@@ -3,7 +3,8 @@ import { Lease } from "../../../src/api/gen/methods.ts";
 import type { LeaseKeepAliveResponse } from "../../../src/api/gen/lease.ts";
 import { encodeResponseHeader } from "../../../src/api/gen/header.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
-import { type Context, type CtlCommand, headerFields } from "./context.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command, headerFields } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { bytesJson, headerJson, stringJson } from "./go-json.ts";
@@ -11,14 +12,10 @@ import { hex16, parseInt64, quote } from "./go-text.ts";
 import { leaseOf } from "./kv-requests.ts";
 import { bytesOf, latin } from "./kv-text.ts";
 
-const NO_FLAGS = { flags: [] } as const;
+const BAD_ID = "bad lease ID arg";
 
 function idField(id: bigint, isHex: boolean): string {
   return `"ID" : ${isHex ? hex16(id) : id}\n`;
-}
-
-function idArgument(ctl: Context, message: string): bigint {
-  return leaseOf(ctl.onlyArgument(message), "bad lease ID arg");
 }
 
 /** Like etcdctl: the JSON has the header's fields next to `fields`, and protobuf output is the header only. */
@@ -33,106 +30,6 @@ function headed(
     json: () => `{${headerJson(header)},${fields}}`,
     protobuf: () => encodeResponseHeader(assertDefined(header, "an answer has a header")),
   };
-}
-
-async function grant(ctl: Context): Promise<void> {
-  const text = ctl.onlyArgument("lease grant command needs TTL argument");
-  let ttl: number;
-  try {
-    ttl = Number(parseInt64(text, 10));
-  } catch (thrown) {
-    throw badArgs(`bad TTL (${messageOf(thrown)})`);
-  }
-  const client = await ctl.client();
-  const answer = await client
-    .call(Lease.leaseGrant, { ttl, id: 0n }, "write")
-    .catch((thrown: unknown) => {
-      throw new CtlError(Exit.error, `failed to grant lease (${messageOf(thrown)})`);
-    });
-  const { header, id, error } = answer;
-  ctl.show({
-    simple: () => `lease ${hex16(id)} granted with TTL(${answer.ttl}s)\n`,
-    fields: () =>
-      `${headerFields(header, ctl.isHex)}${idField(id, ctl.isHex)}"TTL" : ${answer.ttl}\n`,
-    ...headed(header, `"ID":${id},"TTL":${answer.ttl},"Error":${stringJson(error)}`),
-  });
-}
-
-async function revoke(ctl: Context): Promise<void> {
-  const id = idArgument(ctl, "lease revoke command needs 1 argument");
-  const client = await ctl.client();
-  const answer = await client.call(Lease.leaseRevoke, { id }, "write").catch((thrown: unknown) => {
-    throw new CtlError(Exit.error, `failed to revoke lease (${messageOf(thrown)})`);
-  });
-  ctl.show({
-    message: ["LeaseRevokeResponse", answer],
-    simple: () => `lease ${hex16(id)} revoked\n`,
-    fields: () => headerFields(answer.header, ctl.isHex),
-  });
-}
-
-async function timeToLive(ctl: Context): Promise<void> {
-  const id = idArgument(ctl, "lease timetolive command needs lease ID as argument");
-  const wantsKeys = ctl.flags.bool("keys");
-  const client = await ctl.client();
-  const request = { id, keys: wantsKeys };
-  const answer = await connectionErrors(client.call(Lease.leaseTimeToLive, request, "read"));
-  const { header, ttl, grantedTtl, keys } = answer;
-  const keysJson = keys.length === 0 ? "null" : `[${keys.map(bytesJson).join(",")}]`;
-  ctl.show({
-    simple: () => {
-      if (grantedTtl === 0 && ttl === -1) return `lease ${hex16(answer.id)} already expired\n`;
-      const texts = keys.map((key) => Buffer.from(key).toString("latin1")).join(" ");
-      const attached = wantsKeys ? `, attached keys([${texts}])` : "";
-      return bytesOf(
-        latin(`lease ${hex16(answer.id)} granted with TTL(${grantedTtl}s), remaining(${ttl}s)`) +
-          `${attached}\n`,
-      );
-    },
-    fields: () => {
-      const lines = keys.map((key) => `"Key" : ${quote(key)}\n`).join("");
-      const times = `"TTL" : ${ttl}\n"GrantedTTL" : ${grantedTtl}\n`;
-      return `${headerFields(header, ctl.isHex)}${idField(answer.id, ctl.isHex)}${times}${lines}`;
-    },
-    ...headed(
-      header,
-      `"id":${answer.id},"ttl":${ttl},"granted-ttl":${grantedTtl},"keys":${keysJson}`,
-    ),
-  });
-}
-
-async function list(ctl: Context): Promise<void> {
-  const client = await ctl.client();
-  const { header, leases } = await connectionErrors(client.call(Lease.leaseLeases, {}, "read"));
-  ctl.show({
-    simple: () =>
-      `found ${leases.length} leases\n${leases.map(({ id }) => `${hex16(id)}\n`).join("")}`,
-    fields: () =>
-      headerFields(header, ctl.isHex) + leases.map(({ id }) => idField(id, ctl.isHex)).join(""),
-    ...headed(header, `"leases":[${leases.map(({ id }) => `{"id":${id}}`).join(",")}]`),
-  });
-}
-
-async function keepAlive(ctl: Context): Promise<void> {
-  const id = idArgument(ctl, "lease keep-alive command needs lease ID as argument");
-  const client = await ctl.client();
-  const show = (answer: LeaseKeepAliveResponse): void => showRenewal(ctl, answer);
-  if (ctl.flags.bool("once")) {
-    show(await connectionErrors(client.leases.renew(id)));
-    return;
-  }
-  for (;;) {
-    const answer = await client.leases.renew(id, ctl.unlimited).catch((thrown: unknown) => {
-      if (ctl.io.signal.aborted) return null;
-      if (messageOf(thrown) === "etcdserver: requested lease not found") return null;
-      throw new CtlError(Exit.badConnection, messageOf(thrown));
-    });
-    if (answer === null) break;
-    show(answer);
-    await sleep((answer.ttl * 1000) / 3, ctl.io.signal);
-  }
-  if (ctl.format === "simple" && !ctl.io.signal.aborted)
-    ctl.print(`lease ${hex16(id)} expired or revoked.\n`);
 }
 
 function showRenewal(ctl: Context, { header, id, ttl }: LeaseKeepAliveResponse): void {
@@ -164,34 +61,137 @@ async function connectionErrors<T>(answer: Promise<T>): Promise<T> {
   }
 }
 
-export const LEASE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  grant: {
+export const LEASE_COMMANDS = [
+  command({
+    words: "lease grant",
     usage: "TTL",
     help: "creates a lease of TTL seconds",
-    ...NO_FLAGS,
     formats: FIELD_FORMATS,
-    run: grant,
-  },
-  revoke: {
+    misuse: "lease grant command needs TTL argument",
+    async run(ctl, [text]) {
+      let ttl: number;
+      try {
+        ttl = Number(parseInt64(text, 10));
+      } catch (thrown) {
+        throw badArgs(`bad TTL (${messageOf(thrown)})`);
+      }
+      const client = await ctl.client();
+      const answer = await client
+        .call(Lease.leaseGrant, { ttl, id: 0n }, "write")
+        .catch((thrown: unknown) => {
+          throw new CtlError(Exit.error, `failed to grant lease (${messageOf(thrown)})`);
+        });
+      const { header, id, error } = answer;
+      ctl.show({
+        simple: () => `lease ${hex16(id)} granted with TTL(${answer.ttl}s)\n`,
+        fields: () =>
+          `${headerFields(header, ctl.isHex)}${idField(id, ctl.isHex)}"TTL" : ${answer.ttl}\n`,
+        ...headed(header, `"ID":${id},"TTL":${answer.ttl},"Error":${stringJson(error)}`),
+      });
+    },
+  }),
+  command({
+    words: "lease revoke",
     usage: "LEASE",
     help: "ends a lease and deletes its keys",
-    ...NO_FLAGS,
     formats: FIELD_FORMATS,
-    run: revoke,
-  },
-  timetolive: {
+    misuse: "lease revoke command needs 1 argument",
+    async run(ctl, [text]) {
+      const id = leaseOf(text, BAD_ID);
+      const client = await ctl.client();
+      const answer = await client
+        .call(Lease.leaseRevoke, { id }, "write")
+        .catch((thrown: unknown) => {
+          throw new CtlError(Exit.error, `failed to revoke lease (${messageOf(thrown)})`);
+        });
+      ctl.show({
+        message: ["LeaseRevokeResponse", answer],
+        simple: () => `lease ${hex16(id)} revoked\n`,
+        fields: () => headerFields(answer.header, ctl.isHex),
+      });
+    },
+  }),
+  command({
+    words: "lease timetolive",
     usage: "LEASE",
     help: "prints the remaining time of a lease",
-    flags: [{ name: "keys", kind: "bool", help: "print the attached keys too" }],
+    flags: { keys: flag.boolean(false, "print the attached keys too") },
     formats: FIELD_FORMATS,
-    run: timeToLive,
-  },
-  list: { usage: "", help: "lists all leases", ...NO_FLAGS, formats: FIELD_FORMATS, run: list },
-  "keep-alive": {
+    misuse: "lease timetolive command needs lease ID as argument",
+    async run(ctl, [text]) {
+      const id = leaseOf(text, BAD_ID);
+      const wantsKeys = ctl.flags.keys;
+      const client = await ctl.client();
+      const request = { id, keys: wantsKeys };
+      const answer = await connectionErrors(client.call(Lease.leaseTimeToLive, request, "read"));
+      const { header, ttl, grantedTtl, keys } = answer;
+      const keysJson = keys.length === 0 ? "null" : `[${keys.map(bytesJson).join(",")}]`;
+      ctl.show({
+        simple: () => {
+          if (grantedTtl === 0 && ttl === -1) return `lease ${hex16(answer.id)} already expired\n`;
+          const texts = keys.map((key) => Buffer.from(key).toString("latin1")).join(" ");
+          const attached = wantsKeys ? `, attached keys([${texts}])` : "";
+          return bytesOf(
+            latin(
+              `lease ${hex16(answer.id)} granted with TTL(${grantedTtl}s), remaining(${ttl}s)`,
+            ) + `${attached}\n`,
+          );
+        },
+        fields: () => {
+          const lines = keys.map((key) => `"Key" : ${quote(key)}\n`).join("");
+          const times = `"TTL" : ${ttl}\n"GrantedTTL" : ${grantedTtl}\n`;
+          return `${headerFields(header, ctl.isHex)}${idField(answer.id, ctl.isHex)}${times}${lines}`;
+        },
+        ...headed(
+          header,
+          `"id":${answer.id},"ttl":${ttl},"granted-ttl":${grantedTtl},"keys":${keysJson}`,
+        ),
+      });
+    },
+  }),
+  command({
+    words: "lease list",
+    help: "lists all leases",
+    formats: FIELD_FORMATS,
+    async run(ctl) {
+      const client = await ctl.client();
+      const { header, leases } = await connectionErrors(client.call(Lease.leaseLeases, {}, "read"));
+      ctl.show({
+        simple: () =>
+          `found ${leases.length} leases\n${leases.map(({ id }) => `${hex16(id)}\n`).join("")}`,
+        fields: () =>
+          headerFields(header, ctl.isHex) + leases.map(({ id }) => idField(id, ctl.isHex)).join(""),
+        ...headed(header, `"leases":[${leases.map(({ id }) => `{"id":${id}}`).join(",")}]`),
+      });
+    },
+  }),
+  command({
+    words: "lease keep-alive",
     usage: "LEASE",
     help: "renews a lease until the command is stopped",
-    flags: [{ name: "once", kind: "bool", help: "renew it once" }],
+    flags: { once: flag.boolean(false, "renew it once") },
     formats: FIELD_FORMATS,
-    run: keepAlive,
-  },
-};
+    misuse: "lease keep-alive command needs lease ID as argument",
+    async run(ctl, [text]) {
+      const id = leaseOf(text, BAD_ID);
+      const client = await ctl.client();
+      const show = (answer: LeaseKeepAliveResponse): void => showRenewal(ctl, answer);
+      if (ctl.flags.once) {
+        show(await connectionErrors(client.leases.renew(id)));
+        return;
+      }
+      for (;;) {
+        const answer = await client.leases.renew(id, ctl.unlimited).catch((thrown: unknown) => {
+          if (ctl.io.signal.aborted) return null;
+          if (messageOf(thrown) === "etcdserver: requested lease not found") return null;
+          throw new CtlError(Exit.badConnection, messageOf(thrown));
+        });
+        if (answer === null) break;
+        show(answer);
+        await sleep((answer.ttl * 1000) / 3, ctl.io.signal);
+      }
+      if (ctl.format === "simple" && !ctl.io.signal.aborted)
+        ctl.print(`lease ${hex16(id)} expired or revoked.\n`);
+    },
+  }),
+];

@@ -4,44 +4,12 @@ import { decodeLines } from "../../../src/base/text.ts";
 import { descriptorOf, isPipe, streamUserBytes } from "../../../src/base/user-file.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { type KeyLine, parseKeyLine } from "../base/key-lines.ts";
-import type { Context, CtlCommand } from "./context.ts";
+import { type Context, command } from "./context.ts";
 import { badArgs } from "./exit.ts";
 
 /** Puts at the same time. */
 const PARALLEL = 32;
 const PIPE_BYTES_MAX = 1024 ** 3;
-
-async function load(ctl: Context): Promise<void> {
-  const path = ctl.onlyArgument(
-    "load needs one argument, the file with the keys, or - for standard input",
-  );
-  const where = descriptorOf(path) === 0 ? "standard input" : path;
-  const kept = await keepPiped(ctl, path, where);
-  const keys = (): AsyncIterable<KeyLine> => keysOf(where, kept ?? streamUserBytes(path));
-  // A mistake in the file is found before anything is written.
-  let total = 0;
-  for await (const _ of keys()) total++;
-  if (total === 0) throw new QuorateError("configuration", `${where} has no keys`);
-  const client = await ctl.client();
-  let written = 0;
-  let batch: KeyLine[] = [];
-  const write = async (): Promise<void> => {
-    await Promise.all(batch.map((line) => put(client, line)));
-    written += batch.length;
-    batch = [];
-  };
-  try {
-    for await (const line of keys()) {
-      if (batch.push(line) === PARALLEL) await write();
-    }
-    await write();
-    if (written !== total) throw new QuorateError("aborted", `${where} changed while it was read`);
-  } catch (thrown) {
-    ctl.warn(`${written} of ${total} keys were written. The command can be repeated.`);
-    throw thrown;
-  }
-  ctl.print(`${written} keys written\n`);
-}
 
 async function put(client: Client, { key, value }: KeyLine): Promise<void> {
   await client.kv.put(key, value);
@@ -84,9 +52,38 @@ async function* keysOf(
   }
 }
 
-export const LOAD_COMMAND: CtlCommand = {
+export const LOAD_COMMAND = command({
+  words: "load",
   usage: "FILE",
   help: "writes the keys that 'quorate snapshot extract' has printed; - is standard input",
-  flags: [],
-  run: load,
-};
+  misuse: "load needs one argument, the file with the keys, or - for standard input",
+  async run(ctl, [path]) {
+    const where = descriptorOf(path) === 0 ? "standard input" : path;
+    const kept = await keepPiped(ctl, path, where);
+    const keys = (): AsyncIterable<KeyLine> => keysOf(where, kept ?? streamUserBytes(path));
+    // A mistake in the file is found before anything is written.
+    let total = 0;
+    for await (const _ of keys()) total++;
+    if (total === 0) throw new QuorateError("configuration", `${where} has no keys`);
+    const client = await ctl.client();
+    let written = 0;
+    let batch: KeyLine[] = [];
+    const write = async (): Promise<void> => {
+      await Promise.all(batch.map((line) => put(client, line)));
+      written += batch.length;
+      batch = [];
+    };
+    try {
+      for await (const line of keys()) {
+        if (batch.push(line) === PARALLEL) await write();
+      }
+      await write();
+      if (written !== total)
+        throw new QuorateError("aborted", `${where} changed while it was read`);
+    } catch (thrown) {
+      ctl.warn(`${written} of ${total} keys were written. The command can be repeated.`);
+      throw thrown;
+    }
+    ctl.print(`${written} keys written\n`);
+  },
+});

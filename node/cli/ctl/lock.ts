@@ -4,35 +4,14 @@ import type { Writable } from "node:stream";
 import { KV } from "../../../src/api/gen/methods.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
-import type { Context, CtlCommand } from "./context.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { showRange } from "./kv.ts";
 
 /** As in etcdctl. */
 const ELECT_TTL_SECONDS = 60;
-
-async function lock(ctl: Context): Promise<number> {
-  const [name, program, ...args] = ctl.args;
-  if (name === undefined)
-    throw badArgs("lock takes a lock name argument and an optional command to execute");
-  const client = await ctl.client();
-  const { signal } = ctl.io;
-  const held = await client.lock(name, { ttl: ctl.flags.int("ttl"), signal });
-  if (program !== undefined) {
-    const environment = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.revision) };
-    const { code, state } = await runProgram(ctl, [program, ...args], environment).finally(() =>
-      held.unlock(),
-    );
-    if (code !== 0) throw new CtlError(code, state);
-    return Exit.success;
-  }
-  await showKey(ctl, client, held.key, "lock lost on init");
-  await aborted(signal, held.lost);
-  if (!signal.aborted) throw new CtlError(Exit.error, "session expired");
-  await held.unlock();
-  return Exit.success;
-}
 
 async function showKey(ctl: Context, client: Client, key: string, missing: string): Promise<void> {
   const answer = await client.call(KV.range, toRangeRequest(key), "read");
@@ -100,20 +79,6 @@ function descriptorOf(stream: Writable): number | "pipe" {
   return "fd" in stream && typeof stream.fd === "number" ? stream.fd : "pipe";
 }
 
-async function elect(ctl: Context): Promise<number> {
-  const [name, proposal] = ctl.args;
-  if (name === undefined || ctl.args.length > 2) {
-    throw badArgs("elect takes one election name argument and an optional proposal argument");
-  }
-  const isListener = ctl.flags.bool("listen");
-  if (proposal === undefined && !isListener) throw badArgs("no proposal argument but -l not set");
-  if (proposal !== undefined && isListener) throw badArgs("proposal given but -l is set");
-  const client = await ctl.client();
-  if (proposal === undefined) await observe(ctl, client, name);
-  else await campaign(ctl, client, name, proposal);
-  return Exit.success;
-}
-
 async function observe(ctl: Context, client: Client, name: string): Promise<void> {
   const { signal } = ctl.io;
   for await (const { key } of client.election(name).observe({ signal })) {
@@ -138,30 +103,57 @@ async function campaign(
   await leadership.resign();
 }
 
-export const LOCK_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  lock: {
+export const LOCK_COMMANDS = [
+  command({
+    words: "lock",
     usage: "NAME [-- PROGRAM ARGUMENTS]",
     help: "holds a lock until Ctrl-C, or while a program runs",
-    flags: [
-      {
-        name: "ttl",
-        kind: "int",
-        initial: "10",
-        help: "seconds after which a holder that is gone loses the lock",
-      },
-    ],
+    flags: {
+      ttl: flag.integer(10, "seconds after which a holder that is gone loses the lock"),
+    },
     atSignal: "completes",
     formats: ({ args }) => (args.length > 1 ? undefined : FIELD_FORMATS),
-    run: lock,
-  },
-  elect: {
+    async run(ctl) {
+      const [name, program, ...args] = ctl.args;
+      if (name === undefined)
+        throw badArgs("lock takes a lock name argument and an optional command to execute");
+      const client = await ctl.client();
+      const { signal } = ctl.io;
+      const held = await client.lock(name, { ttl: ctl.flags.ttl, signal });
+      if (program !== undefined) {
+        const environment = { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(held.revision) };
+        const { code, state } = await runProgram(ctl, [program, ...args], environment).finally(() =>
+          held.unlock(),
+        );
+        if (code !== 0) throw new CtlError(code, state);
+        return Exit.success;
+      }
+      await showKey(ctl, client, held.key, "lock lost on init");
+      await aborted(signal, held.lost);
+      if (!signal.aborted) throw new CtlError(Exit.error, "session expired");
+      await held.unlock();
+      return Exit.success;
+    },
+  }),
+  command({
+    words: "elect",
     usage: "NAME [PROPOSAL]",
     help: "takes part in an election, or with --listen prints the leaders",
-    flags: [
-      { name: "listen", short: "l", kind: "bool", help: "print the leaders without taking part" },
-    ],
+    flags: {
+      listen: flag.boolean(false, "print the leaders without taking part", { short: "l" }),
+    },
     atSignal: "completes",
     formats: FIELD_FORMATS,
-    run: elect,
-  },
-};
+    misuse: "elect takes one election name argument and an optional proposal argument",
+    async run(ctl, [name, proposal]) {
+      const isListener = ctl.flags.listen;
+      if (proposal === undefined && !isListener)
+        throw badArgs("no proposal argument but -l not set");
+      if (proposal !== undefined && isListener) throw badArgs("proposal given but -l is set");
+      const client = await ctl.client();
+      if (proposal === undefined) await observe(ctl, client, name);
+      else await campaign(ctl, client, name, proposal);
+      return Exit.success;
+    },
+  }),
+];

@@ -8,7 +8,7 @@ import {
 } from "../../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../../src/api/gen/methods.ts";
 import { QUORATE_VERSION } from "../../runtime/version.ts";
-import { type Context, type CtlCommand, headerFields } from "./context.ts";
+import { type Context, command, headerFields } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
 import { badArgs, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
@@ -42,70 +42,12 @@ function showAlarms(ctl: Context, answer: AlarmResponse): void {
   });
 }
 
-async function alarmList(ctl: Context): Promise<void> {
-  ctl.noArguments("alarm list command accepts no arguments");
-  showAlarms(ctl, await alarms(ctl));
-}
-
 async function alarms(ctl: Context): Promise<AlarmResponse> {
   const request = { action: AlarmAction.get, memberId: 0n, alarm: AlarmType.none };
   return await (await ctl.client()).call(Maintenance.alarm, request, "read");
 }
 
-async function alarmDisarm(ctl: Context): Promise<void> {
-  ctl.noArguments("alarm disarm command accepts no arguments");
-  const active = await alarms(ctl);
-  const client = await ctl.client();
-  const disarmed: AlarmMember[] = [];
-  for (const alarm of active.alarms) disarmed.push(...(await client.maintenance.disarm(alarm)));
-  // No header, since this combines several responses.
-  showAlarms(ctl, { header: null, alarms: disarmed });
-}
-
-async function defrag(ctl: Context): Promise<number> {
-  let failures = 0;
-  for (const endpoint of await endpointsOf(ctl)) {
-    const from = performance.now();
-    const took = (): string => durationText(performance.now() - from);
-    try {
-      const timeoutMs = ctl.flags.duration("command-timeout");
-      const client = await ctl.clientOf([endpoint]);
-      await client.maintenance.defragment({ endpoint, timeoutMs });
-      ctl.print(`Finished defragmenting etcd member[${endpoint}]. took ${took()}\n`);
-    } catch (thrown) {
-      failures++;
-      const why = messageOf(thrown);
-      ctl.warn(`Failed to defragment etcd member[${endpoint}]. took ${took()}. (${why})`);
-    }
-  }
-  return failures === 0 ? Exit.success : Exit.error;
-}
-
-async function moveLeader(ctl: Context): Promise<void> {
-  const text = ctl.onlyArgument("move-leader command needs 1 argument");
-  let targetId: bigint;
-  try {
-    targetId = parseUint64(text, 16);
-  } catch (thrown) {
-    throw badArgs(messageOf(thrown));
-  }
-  const endpoints = await ctl.endpoints();
-  for (const endpoint of endpoints) {
-    const client = await ctl.clientOf([endpoint]);
-    const { header, leader } = await client.maintenance.status({ endpoint });
-    if (header?.memberId !== leader) continue;
-    const answer = await client.call(Maintenance.moveLeader, { targetId }, "write");
-    ctl.show({
-      message: ["MoveLeaderResponse", answer],
-      simple: () =>
-        `Leadership transferred from ${leader.toString(16)} to ${targetId.toString(16)}\n`,
-    });
-    return;
-  }
-  throw badArgs(`no leader endpoint given at [${endpoints.join(" ")}]`);
-}
-
-function downgrade(action: keyof typeof DowngradeAction): CtlCommand["run"] {
+function downgrade(action: keyof typeof DowngradeAction): (ctl: Context) => Promise<void> {
   return async (ctl) => {
     const [version = "", ...more] = ctl.args;
     if (action !== "cancel") {
@@ -126,59 +68,107 @@ function downgrade(action: keyof typeof DowngradeAction): CtlCommand["run"] {
   };
 }
 
-function version(ctl: Context): Promise<void> {
-  ctl.print(`quorate ctl version: ${QUORATE_VERSION}\nAPI version: 3.7\n`);
-  return Promise.resolve();
-}
-
-export const ALARM_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  list: { usage: "", help: "lists the alarms", flags: [], formats: FIELD_FORMATS, run: alarmList },
-  disarm: {
-    usage: "",
-    help: "disarms all alarms",
-    flags: [],
+export const MAINTENANCE_COMMANDS = [
+  command({
+    words: "alarm list",
+    help: "lists the alarms",
     formats: FIELD_FORMATS,
-    run: alarmDisarm,
-  },
-};
-
-export const DOWNGRADE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  validate: {
+    misuse: "alarm list command accepts no arguments",
+    async run(ctl) {
+      showAlarms(ctl, await alarms(ctl));
+    },
+  }),
+  command({
+    words: "alarm disarm",
+    help: "disarms all alarms",
+    formats: FIELD_FORMATS,
+    misuse: "alarm disarm command accepts no arguments",
+    async run(ctl) {
+      const active = await alarms(ctl);
+      const client = await ctl.client();
+      const disarmed: AlarmMember[] = [];
+      for (const alarm of active.alarms) disarmed.push(...(await client.maintenance.disarm(alarm)));
+      // No header, since this combines several responses.
+      showAlarms(ctl, { header: null, alarms: disarmed });
+    },
+  }),
+  command({
+    words: "downgrade validate",
     usage: "VERSION",
     help: "checks whether the cluster can be downgraded to a version",
-    flags: [],
     formats: MESSAGE_FORMATS,
     run: downgrade("validate"),
-  },
-  enable: {
+  }),
+  command({
+    words: "downgrade enable",
     usage: "VERSION",
     help: "starts a downgrade to a version",
-    flags: [],
     formats: MESSAGE_FORMATS,
     run: downgrade("enable"),
-  },
-  cancel: {
-    usage: "",
+  }),
+  command({
+    words: "downgrade cancel",
     help: "cancels a downgrade",
-    flags: [],
     formats: MESSAGE_FORMATS,
     run: downgrade("cancel"),
-  },
-};
-
-export const MAINTENANCE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  defrag: {
-    usage: "",
+  }),
+  command({
+    words: "defrag",
     help: "returns the space of deleted data to the file system",
-    flags: [CLUSTER_FLAG],
-    run: defrag,
-  },
-  "move-leader": {
+    flags: CLUSTER_FLAG,
+    async run(ctl) {
+      let failures = 0;
+      for (const endpoint of await endpointsOf(ctl)) {
+        const from = performance.now();
+        const took = (): string => durationText(performance.now() - from);
+        try {
+          const timeoutMs = ctl.flags["command-timeout"];
+          const client = await ctl.clientOf([endpoint]);
+          await client.maintenance.defragment({ endpoint, timeoutMs });
+          ctl.print(`Finished defragmenting etcd member[${endpoint}]. took ${took()}\n`);
+        } catch (thrown) {
+          failures++;
+          const why = messageOf(thrown);
+          ctl.warn(`Failed to defragment etcd member[${endpoint}]. took ${took()}. (${why})`);
+        }
+      }
+      return failures === 0 ? Exit.success : Exit.error;
+    },
+  }),
+  command({
+    words: "move-leader",
     usage: "MEMBER",
     help: "transfers leadership to a member",
-    flags: [],
     formats: MESSAGE_FORMATS,
-    run: moveLeader,
-  },
-  version: { usage: "", help: "prints the version of this tool", flags: [], run: version },
-};
+    misuse: "move-leader command needs 1 argument",
+    async run(ctl, [text]) {
+      let targetId: bigint;
+      try {
+        targetId = parseUint64(text, 16);
+      } catch (thrown) {
+        throw badArgs(messageOf(thrown));
+      }
+      const endpoints = await ctl.endpoints();
+      for (const endpoint of endpoints) {
+        const client = await ctl.clientOf([endpoint]);
+        const { header, leader } = await client.maintenance.status({ endpoint });
+        if (header?.memberId !== leader) continue;
+        const answer = await client.call(Maintenance.moveLeader, { targetId }, "write");
+        ctl.show({
+          message: ["MoveLeaderResponse", answer],
+          simple: () =>
+            `Leadership transferred from ${leader.toString(16)} to ${targetId.toString(16)}\n`,
+        });
+        return;
+      }
+      throw badArgs(`no leader endpoint given at [${endpoints.join(" ")}]`);
+    },
+  }),
+  command({
+    words: "version",
+    help: "prints the version of this tool",
+    run(ctl) {
+      ctl.print(`quorate ctl version: ${QUORATE_VERSION}\nAPI version: 3.7\n`);
+    },
+  }),
+];

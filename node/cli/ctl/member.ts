@@ -3,19 +3,16 @@ import type { Member, MemberListResponse } from "../../../src/api/gen/cluster.ts
 import { Cluster } from "../../../src/api/gen/methods.ts";
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
-import { type Context, type CtlCommand, headerFields } from "./context.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command, headerFields } from "./context.ts";
 import { badArgs } from "./exit.ts";
-import type { Flag } from "./flags.ts";
 import { FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { headerJson, stringJson } from "./go-json.ts";
 import { parseUint64, quote } from "./go-text.ts";
-import { isSerializable } from "./kv-requests.ts";
+import { CONSISTENCY, isSerializable } from "./kv-requests.ts";
 
-const PEER_URLS: Flag = {
-  name: "peer-urls",
-  kind: "string",
-  help: "peer URLs of the member, comma-separated",
-};
+const PEER_URLS = { "peer-urls": flag.text("", "peer URLs of the member, comma-separated") };
+const NO_ID = "member ID is not provided";
 const HEADER = ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"];
 
 /** Go's `%16x`: padded with spaces. */
@@ -27,8 +24,7 @@ function clusterOf(header: ResponseHeader | null): string {
   return wideHex(assertDefined(header, "an answer has a header").clusterId);
 }
 
-function memberArgument(ctl: Context): bigint {
-  const text = ctl.onlyArgument("member ID is not provided");
+function memberId(text: string): bigint {
   try {
     return parseUint64(text, 16);
   } catch (thrown) {
@@ -37,32 +33,10 @@ function memberArgument(ctl: Context): bigint {
   }
 }
 
-function peerUrls(ctl: Context): string[] {
-  const text = ctl.flags.string("peer-urls");
+function peerUrls(ctl: Context<typeof PEER_URLS>): string[] {
+  const text = ctl.flags["peer-urls"];
   if (text === "") throw badArgs("member peer urls not provided");
   return text.split(",");
-}
-
-async function add(ctl: Context): Promise<void> {
-  const [name, ...more] = ctl.args;
-  if (name === undefined) throw badArgs("member name not provided");
-  if (more.length > 0) {
-    const urls = ctl.args.filter((arg) => /^http/i.test(arg));
-    const hints = urls.map((url) => `, did you mean --peer-urls=${url}`).join("");
-    throw badArgs(`too many arguments${hints}`);
-  }
-  const request = { peerUrls: peerUrls(ctl), isLearner: ctl.flags.bool("learner") };
-  const client = await ctl.client();
-  const answer = await client.call(Cluster.memberAdd, request, "write");
-  const member = assertDefined(answer.member, "the answer names the member that was added");
-  ctl.show({
-    message: ["MemberAddResponse", answer],
-    simple: () => {
-      const how = member.isLearner ? " as learner " : " ";
-      const added = `Member ${wideHex(member.id)} added${how}to cluster ${clusterOf(answer.header)}\n`;
-      return `${added}\n${startEnvironment(name, member, answer.members, ctl.flags.string("peer-urls"))}`;
-    },
-  });
 }
 
 /** Environment variables to start the new member with. */
@@ -81,48 +55,6 @@ function startEnvironment(
     `ETCD_INITIAL_ADVERTISE_PEER_URLS=${quote(advertised)}`,
     'ETCD_INITIAL_CLUSTER_STATE="existing"\n',
   ].join("\n");
-}
-
-async function remove(ctl: Context): Promise<void> {
-  const id = memberArgument(ctl);
-  const answer = await (await ctl.client()).call(Cluster.memberRemove, { id }, "write");
-  ctl.show({
-    message: ["MemberRemoveResponse", answer],
-    simple: () => `Member ${wideHex(id)} removed from cluster ${clusterOf(answer.header)}\n`,
-  });
-}
-
-async function update(ctl: Context): Promise<void> {
-  const id = memberArgument(ctl);
-  const request = { id, peerUrls: peerUrls(ctl) };
-  const answer = await (await ctl.client()).call(Cluster.memberUpdate, request, "write");
-  ctl.show({
-    message: ["MemberUpdateResponse", answer],
-    simple: () => `Member ${wideHex(id)} updated in cluster ${clusterOf(answer.header)}\n`,
-  });
-}
-
-async function promote(ctl: Context): Promise<void> {
-  const id = memberArgument(ctl);
-  const answer = await (await ctl.client()).call(Cluster.memberPromote, { id }, "write");
-  ctl.show({
-    message: ["MemberPromoteResponse", answer],
-    simple: () => `Member ${wideHex(id)} promoted in cluster ${clusterOf(answer.header)}\n`,
-  });
-}
-
-async function list(ctl: Context): Promise<void> {
-  const linearizable = !isSerializable(ctl.flags);
-  const kind = linearizable ? "read" : "local";
-  const answer = await (await ctl.client()).call(Cluster.memberList, { linearizable }, kind);
-  const rows = answer.members.map(tableRow);
-  ctl.show({
-    message: ["MemberListResponse", answer],
-    simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
-    fields: () => listFields(answer, ctl.isHex),
-    table: [HEADER, rows],
-    ...(ctl.isHex ? { json: () => hexJson(answer) } : {}),
-  });
 }
 
 function tableRow(member: Member): string[] {
@@ -165,50 +97,102 @@ function hexJson(answer: MemberListResponse): string {
   return `{"header":{${hex(headerJson(answer.header))}}${all}}`;
 }
 
-export const MEMBER_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  add: {
+export const MEMBER_COMMANDS = [
+  command({
+    words: "member add",
     usage: "NAME --peer-urls=URLS",
     help: "adds a member; start its process afterwards",
-    flags: [
-      PEER_URLS,
-      { name: "learner", kind: "bool", help: "add it as a learner, which has no vote" },
-    ],
+    flags: {
+      ...PEER_URLS,
+      learner: flag.boolean(false, "add it as a learner, which has no vote"),
+    },
     formats: MESSAGE_FORMATS,
-    run: add,
-  },
-  remove: {
+    async run(ctl) {
+      const [name, ...more] = ctl.args;
+      if (name === undefined) throw badArgs("member name not provided");
+      if (more.length > 0) {
+        const urls = ctl.args.filter((arg) => /^http/i.test(arg));
+        const hints = urls.map((url) => `, did you mean --peer-urls=${url}`).join("");
+        throw badArgs(`too many arguments${hints}`);
+      }
+      const request = { peerUrls: peerUrls(ctl), isLearner: ctl.flags.learner };
+      const client = await ctl.client();
+      const answer = await client.call(Cluster.memberAdd, request, "write");
+      const member = assertDefined(answer.member, "the answer names the member that was added");
+      ctl.show({
+        message: ["MemberAddResponse", answer],
+        simple: () => {
+          const how = member.isLearner ? " as learner " : " ";
+          const added = `Member ${wideHex(member.id)} added${how}to cluster ${clusterOf(answer.header)}\n`;
+          return `${added}\n${startEnvironment(name, member, answer.members, ctl.flags["peer-urls"])}`;
+        },
+      });
+    },
+  }),
+  command({
+    words: "member remove",
     usage: "MEMBER",
     help: "removes a member",
-    flags: [],
     formats: MESSAGE_FORMATS,
-    run: remove,
-  },
-  update: {
+    misuse: NO_ID,
+    async run(ctl, [text]) {
+      const id = memberId(text);
+      const answer = await (await ctl.client()).call(Cluster.memberRemove, { id }, "write");
+      ctl.show({
+        message: ["MemberRemoveResponse", answer],
+        simple: () => `Member ${wideHex(id)} removed from cluster ${clusterOf(answer.header)}\n`,
+      });
+    },
+  }),
+  command({
+    words: "member update",
     usage: "MEMBER --peer-urls=URLS",
     help: "changes the peer URLs of a member",
-    flags: [PEER_URLS],
+    flags: PEER_URLS,
     formats: MESSAGE_FORMATS,
-    run: update,
-  },
-  promote: {
+    misuse: NO_ID,
+    async run(ctl, [text]) {
+      const id = memberId(text);
+      const request = { id, peerUrls: peerUrls(ctl) };
+      const answer = await (await ctl.client()).call(Cluster.memberUpdate, request, "write");
+      ctl.show({
+        message: ["MemberUpdateResponse", answer],
+        simple: () => `Member ${wideHex(id)} updated in cluster ${clusterOf(answer.header)}\n`,
+      });
+    },
+  }),
+  command({
+    words: "member promote",
     usage: "MEMBER",
     help: "makes a learner a voting member",
-    flags: [],
     formats: MESSAGE_FORMATS,
-    run: promote,
-  },
-  list: {
-    usage: "",
+    misuse: NO_ID,
+    async run(ctl, [text]) {
+      const id = memberId(text);
+      const answer = await (await ctl.client()).call(Cluster.memberPromote, { id }, "write");
+      ctl.show({
+        message: ["MemberPromoteResponse", answer],
+        simple: () => `Member ${wideHex(id)} promoted in cluster ${clusterOf(answer.header)}\n`,
+      });
+    },
+  }),
+  command({
+    words: "member list",
     help: "lists the members",
-    flags: [
-      {
-        name: "consistency",
-        kind: "string",
-        initial: "l",
-        help: "l: linearizable; s: serializable, from this member alone",
-      },
-    ],
+    flags: CONSISTENCY,
     formats: FORMATS,
-    run: list,
-  },
-};
+    async run(ctl) {
+      const linearizable = !isSerializable(ctl.flags);
+      const kind = linearizable ? "read" : "local";
+      const answer = await (await ctl.client()).call(Cluster.memberList, { linearizable }, kind);
+      const rows = answer.members.map(tableRow);
+      ctl.show({
+        message: ["MemberListResponse", answer],
+        simple: () => rows.map((row) => `${row.join(", ")}\n`).join(""),
+        fields: () => listFields(answer, ctl.isHex),
+        table: [HEADER, rows],
+        ...(ctl.isHex ? { json: () => hexJson(answer) } : {}),
+      });
+    },
+  }),
+];

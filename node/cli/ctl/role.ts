@@ -3,58 +3,15 @@ import type { AuthRoleGetResponse } from "../../../src/api/gen/auth-service.ts";
 import { type Permission, PermissionType } from "../../../src/api/gen/auth.ts";
 import { Auth } from "../../../src/api/gen/methods.ts";
 import { toWireRange, type WireRange } from "../../../src/client/bytes.ts";
-import { type Context, type CtlCommand, headerFields, type Shown } from "./context.ts";
+import { type Context, command, headerFields, type Shown } from "./context.ts";
 import { badArgs } from "./exit.ts";
-import type { Flag } from "./flags.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { quote } from "./go-text.ts";
+import { RANGE_FLAGS } from "./kv-requests.ts";
 import { bytesOf, latin } from "./kv-text.ts";
 
-const RANGE_FLAGS: readonly Flag[] = [
-  { name: "prefix", kind: "bool", help: "all keys with this prefix" },
-  { name: "from-key", kind: "bool", help: "all keys from this one on" },
-];
 const TYPE_NAMES = ["READ", "WRITE", "READWRITE"];
 const ROOT = "root";
-
-async function add(ctl: Context): Promise<void> {
-  const name = ctl.onlyArgument("role add command requires role name as its argument");
-  const answer = await (await ctl.client()).call(Auth.roleAdd, { name }, "write");
-  ctl.show({
-    message: ["AuthRoleAddResponse", answer],
-    simple: () => `Role ${name} created\n`,
-    fields: () => headerFields(answer.header, ctl.isHex),
-  });
-}
-
-async function remove(ctl: Context): Promise<void> {
-  const role = ctl.onlyArgument("role delete command requires role name as its argument");
-  const answer = await (await ctl.client()).call(Auth.roleDelete, { role }, "write");
-  ctl.show({
-    message: ["AuthRoleDeleteResponse", answer],
-    simple: () => `Role ${role} deleted\n`,
-    fields: () => headerFields(answer.header, ctl.isHex),
-  });
-}
-
-async function get(ctl: Context): Promise<void> {
-  const role = ctl.onlyArgument("role get command requires role name as its argument");
-  const answer = await (await ctl.client()).call(Auth.roleGet, { role }, "read");
-  ctl.show(roleText(role, answer, ctl.isHex));
-}
-
-async function list(ctl: Context): Promise<void> {
-  ctl.noArguments("role list command requires no arguments");
-  const answer = await (await ctl.client()).call(Auth.roleList, {}, "read");
-  ctl.show({
-    message: ["AuthRoleListResponse", answer],
-    simple: () => answer.roles.map((role) => `${role}\n`).join(""),
-    fields: () => {
-      const roles = answer.roles.map((role) => ` ${quote(role)}`).join("");
-      return `${headerFields(answer.header, ctl.isHex)}"Roles" :${roles}\n`;
-    },
-  });
-}
 
 /** A role and its permissions. */
 export function roleText(role: string, answer: AuthRoleGetResponse, isHex: boolean): Shown {
@@ -95,9 +52,9 @@ function rangeText({ key, rangeEnd }: Permission): string {
 }
 
 /** `args` are the key and, if there is one, the range end. */
-function permissionRange(ctl: Context, args: readonly string[]): WireRange {
+function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string[]): WireRange {
   const [key = "", end] = args;
-  const [isPrefix, isFrom] = [ctl.flags.bool("prefix"), ctl.flags.bool("from-key")];
+  const [isPrefix, isFrom] = [ctl.flags.prefix, ctl.flags["from-key"]];
   if (isPrefix && isFrom && (key === "" || end === undefined))
     throw badArgs("--from-key and --prefix flags are mutually exclusive");
   if (key !== "" && end !== undefined) {
@@ -110,42 +67,6 @@ function permissionRange(ctl: Context, args: readonly string[]): WireRange {
   return { key: Buffer.from(key), rangeEnd: Buffer.from(end ?? "") };
 }
 
-async function grant(ctl: Context): Promise<void> {
-  const [name, type, ...range] = ctl.args;
-  if (name === undefined || type === undefined || range.length === 0) {
-    throw badArgs(
-      "role grant command requires role name, permission type, and key [endkey] as its argument",
-    );
-  }
-  const permType = TYPE_NAMES.indexOf(type.toUpperCase());
-  if (permType < 0) throw badArgs(`invalid permission type: ${type}`);
-  const request = { name, perm: { permType, ...permissionRange(ctl, range) } };
-  const answer = await (await ctl.client()).call(Auth.roleGrantPermission, request, "write");
-  ctl.show({
-    message: ["AuthRoleGrantPermissionResponse", answer],
-    simple: () => `Role ${name} updated\n`,
-    fields: () => headerFields(answer.header, ctl.isHex),
-  });
-}
-
-async function revoke(ctl: Context): Promise<void> {
-  const [role, key, ...more] = ctl.args;
-  if (role === undefined || key === undefined) {
-    throw badArgs(
-      "role revoke-permission command requires role name and key [endkey] as its argument",
-    );
-  }
-  const range = permissionRange(ctl, [key, ...more]);
-  const answer = await (
-    await ctl.client()
-  ).call(Auth.roleRevokePermission, { role, ...range }, "write");
-  ctl.show({
-    message: ["AuthRoleRevokePermissionResponse", answer],
-    simple: () => bytesOf(revokedText(role, key, range)),
-    fields: () => headerFields(answer.header, ctl.isHex),
-  });
-}
-
 function revokedText(role: string, key: string, { rangeEnd }: WireRange): string {
   const from = latin(`${key}`);
   const rest = latin(` is revoked from role ${role}\n`);
@@ -155,29 +76,111 @@ function revokedText(role: string, key: string, { rangeEnd }: WireRange): string
   return `Permission of range [${from}, ${end})${rest}`;
 }
 
-export const ROLE_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  add: { usage: "ROLE", help: "adds a role", flags: [], formats: FIELD_FORMATS, run: add },
-  delete: { usage: "ROLE", help: "deletes a role", flags: [], formats: FIELD_FORMATS, run: remove },
-  get: {
+export const ROLE_COMMANDS = [
+  command({
+    words: "role add",
+    usage: "ROLE",
+    help: "adds a role",
+    formats: FIELD_FORMATS,
+    misuse: "role add command requires role name as its argument",
+    async run(ctl, [name]) {
+      const answer = await (await ctl.client()).call(Auth.roleAdd, { name }, "write");
+      ctl.show({
+        message: ["AuthRoleAddResponse", answer],
+        simple: () => `Role ${name} created\n`,
+        fields: () => headerFields(answer.header, ctl.isHex),
+      });
+    },
+  }),
+  command({
+    words: "role delete",
+    usage: "ROLE",
+    help: "deletes a role",
+    formats: FIELD_FORMATS,
+    misuse: "role delete command requires role name as its argument",
+    async run(ctl, [role]) {
+      const answer = await (await ctl.client()).call(Auth.roleDelete, { role }, "write");
+      ctl.show({
+        message: ["AuthRoleDeleteResponse", answer],
+        simple: () => `Role ${role} deleted\n`,
+        fields: () => headerFields(answer.header, ctl.isHex),
+      });
+    },
+  }),
+  command({
+    words: "role get",
     usage: "ROLE",
     help: "prints the permissions of a role",
-    flags: [],
     formats: FIELD_FORMATS,
-    run: get,
-  },
-  list: { usage: "", help: "lists the roles", flags: [], formats: FIELD_FORMATS, run: list },
-  "grant-permission": {
+    misuse: "role get command requires role name as its argument",
+    async run(ctl, [role]) {
+      const answer = await (await ctl.client()).call(Auth.roleGet, { role }, "read");
+      ctl.show(roleText(role, answer, ctl.isHex));
+    },
+  }),
+  command({
+    words: "role list",
+    help: "lists the roles",
+    formats: FIELD_FORMATS,
+    misuse: "role list command requires no arguments",
+    async run(ctl) {
+      const answer = await (await ctl.client()).call(Auth.roleList, {}, "read");
+      ctl.show({
+        message: ["AuthRoleListResponse", answer],
+        simple: () => answer.roles.map((role) => `${role}\n`).join(""),
+        fields: () => {
+          const roles = answer.roles.map((role) => ` ${quote(role)}`).join("");
+          return `${headerFields(answer.header, ctl.isHex)}"Roles" :${roles}\n`;
+        },
+      });
+    },
+  }),
+  command({
+    words: "role grant-permission",
     usage: "ROLE read|write|readwrite KEY [END]",
     help: "grants a role a permission on a key or a range",
     flags: RANGE_FLAGS,
     formats: FIELD_FORMATS,
-    run: grant,
-  },
-  "revoke-permission": {
+    async run(ctl) {
+      const [name, type, ...range] = ctl.args;
+      if (name === undefined || type === undefined || range.length === 0) {
+        throw badArgs(
+          "role grant command requires role name, permission type, and key [endkey] as its argument",
+        );
+      }
+      const permType = TYPE_NAMES.indexOf(type.toUpperCase());
+      if (permType < 0) throw badArgs(`invalid permission type: ${type}`);
+      const request = { name, perm: { permType, ...permissionRange(ctl, range) } };
+      const answer = await (await ctl.client()).call(Auth.roleGrantPermission, request, "write");
+      ctl.show({
+        message: ["AuthRoleGrantPermissionResponse", answer],
+        simple: () => `Role ${name} updated\n`,
+        fields: () => headerFields(answer.header, ctl.isHex),
+      });
+    },
+  }),
+  command({
+    words: "role revoke-permission",
     usage: "ROLE KEY [END]",
     help: "revokes a permission from a role",
     flags: RANGE_FLAGS,
     formats: FIELD_FORMATS,
-    run: revoke,
-  },
-};
+    async run(ctl) {
+      const [role, key, ...more] = ctl.args;
+      if (role === undefined || key === undefined) {
+        throw badArgs(
+          "role revoke-permission command requires role name and key [endkey] as its argument",
+        );
+      }
+      const range = permissionRange(ctl, [key, ...more]);
+      const answer = await (
+        await ctl.client()
+      ).call(Auth.roleRevokePermission, { role, ...range }, "write");
+      ctl.show({
+        message: ["AuthRoleRevokePermissionResponse", answer],
+        simple: () => bytesOf(revokedText(role, key, range)),
+        fields: () => headerFields(answer.header, ctl.isHex),
+      });
+    },
+  }),
+];

@@ -2,27 +2,11 @@
 import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import type { Client } from "../../../src/client/client.ts";
-import type { Context, CtlCommand } from "./context.ts";
+import { type Context, command } from "./context.ts";
 import { CtlError, Exit, fileMessage, messageOf } from "./exit.ts";
 
 const HASH_BYTES = 32;
 const OWNER_ONLY = 0o600;
-
-async function save(ctl: Context): Promise<void> {
-  const path = ctl.onlyArgument("snapshot save expects one argument <filename>");
-  const endpoints = await ctl.endpoints();
-  try {
-    if (endpoints.length !== 1) {
-      const all = endpoints.join(" ");
-      throw new Error(`snapshot must be requested to one selected node, not multiple [${all}]`);
-    }
-    const version = await download(ctl, path);
-    ctl.print(`Snapshot saved at ${path}\n`);
-    if (version !== "") ctl.print(`Server version ${version}\n`);
-  } catch (thrown) {
-    throw new CtlError(Exit.interrupted, messageOf(thrown));
-  }
-}
 
 /** Resolves with the storage version of the snapshot. */
 async function download(ctl: Context, path: string): Promise<string> {
@@ -46,8 +30,8 @@ async function download(ctl: Context, path: string): Promise<string> {
 }
 
 async function copy(ctl: Context, client: Client, file: FileHandle): Promise<string> {
-  const limited = ctl.flags.isSet("command-timeout");
-  const deadline = limited ? [AbortSignal.timeout(ctl.flags.duration("command-timeout"))] : [];
+  const limited = ctl.isSet("command-timeout");
+  const deadline = limited ? [AbortSignal.timeout(ctl.flags["command-timeout"])] : [];
   const signal = AbortSignal.any([ctl.io.signal, ...deadline]);
   const hash = createHash("sha256");
   let tail = Buffer.alloc(0);
@@ -68,12 +52,24 @@ async function copy(ctl: Context, client: Client, file: FileHandle): Promise<str
   return version;
 }
 
-export const SNAPSHOT_COMMANDS: Readonly<Record<string, CtlCommand>> = {
-  save: {
-    usage: "FILE",
-    help: "saves a member's database to a file",
-    flags: [],
-    atSignal: "cleansUp",
-    run: save,
+export const SNAPSHOT_COMMAND = command({
+  words: "snapshot save",
+  usage: "FILE",
+  help: "saves a member's database to a file",
+  atSignal: "cleansUp",
+  misuse: "snapshot save expects one argument <filename>",
+  async run(ctl, [path]) {
+    const endpoints = await ctl.endpoints();
+    try {
+      if (endpoints.length !== 1) {
+        const all = endpoints.join(" ");
+        throw new Error(`snapshot must be requested to one selected node, not multiple [${all}]`);
+      }
+      const version = await download(ctl, path);
+      ctl.print(`Snapshot saved at ${path}\n`);
+      if (version !== "") ctl.print(`Server version ${version}\n`);
+    } catch (thrown) {
+      throw new CtlError(Exit.interrupted, messageOf(thrown));
+    }
   },
-};
+});

@@ -8,9 +8,10 @@ import {
 } from "../../../src/api/gen/kv.ts";
 import { KV } from "../../../src/api/gen/methods.ts";
 import { EMPTY } from "../../../src/base/bytes.ts";
-import type { Context, CtlCommand } from "./context.ts";
-import { badArgs, CtlError, Exit } from "./exit.ts";
-import { parseFlags } from "./flags.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command } from "./context.ts";
+import { CtlError, Exit } from "./exit.ts";
+import { type Line, parseLine } from "./flags.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { parseInt64, quote, splitLine, unquote } from "./go-text.ts";
 import {
@@ -33,26 +34,6 @@ const RESULTS: Readonly<Record<string, number>> = {
 /** Scripts get only the first word, as from etcdctl. */
 const CUT_OFF =
   "EOF: standard input needs compares, success requests and failure requests, and an empty line after each of the three";
-
-async function txn(ctl: Context): Promise<void> {
-  if (ctl.args.length > 0) throw badArgs("txn command does not accept argument");
-  const client = await ctl.client();
-  const prompt = (text: string): void => {
-    if (ctl.flags.bool("interactive")) ctl.print(`${text}\n`);
-  };
-  prompt("compares:");
-  const compare = (await readList(ctl)).map(parseCompare);
-  prompt("success requests (get, put, del):");
-  const success = await readOps(ctl);
-  prompt("failure requests (get, put, del):");
-  const failure = await readOps(ctl);
-  const answer = await client.call(KV.txn, { compare, success, failure }, kindOf(success, failure));
-  ctl.show({
-    message: ["TxnResponse", answer],
-    simple: () => bytesOf(simpleTxn(answer, { isHex: ctl.isHex, isValueOnly: false })),
-    fields: () => fieldsTxn(answer, ctl.isHex),
-  });
-}
 
 function kindOf(...lists: readonly (readonly RequestOp[])[]): "read" | "write" {
   const isRead = lists.flat().every(({ request }) => request?.kind === "requestRange");
@@ -79,9 +60,9 @@ async function parseOp(line: string): Promise<RequestOp> {
   const [name, ...args] = splitLine(line);
   if (args.length === 0)
     throw new CtlError(Exit.invalidInput, `invalid txn compare request: ${line}`);
-  const parse = (known: typeof GET_FLAGS): ReturnType<typeof parseFlags> => {
+  const parse = <Table extends flag.FlagTable>(table: Table): Line<Table> => {
     try {
-      return parseFlags(known, args);
+      return parseLine(table, args);
     } catch {
       throw new CtlError(Exit.invalidInput, `invalid txn request: ${line}`);
     }
@@ -157,10 +138,32 @@ function targetOf(
   }
 }
 
-export const TXN_COMMAND: CtlCommand = {
-  usage: "",
+export const TXN_COMMAND = command({
+  words: "txn",
   help: "runs one transaction, read from standard input",
-  flags: [{ name: "interactive", short: "i", kind: "bool", help: "print a prompt for each part" }],
+  flags: { interactive: flag.boolean(false, "print a prompt for each part", { short: "i" }) },
   formats: FIELD_FORMATS,
-  run: txn,
-};
+  misuse: "txn command does not accept argument",
+  async run(ctl) {
+    const client = await ctl.client();
+    const prompt = (text: string): void => {
+      if (ctl.flags.interactive) ctl.print(`${text}\n`);
+    };
+    prompt("compares:");
+    const compare = (await readList(ctl)).map(parseCompare);
+    prompt("success requests (get, put, del):");
+    const success = await readOps(ctl);
+    prompt("failure requests (get, put, del):");
+    const failure = await readOps(ctl);
+    const answer = await client.call(
+      KV.txn,
+      { compare, success, failure },
+      kindOf(success, failure),
+    );
+    ctl.show({
+      message: ["TxnResponse", answer],
+      simple: () => bytesOf(simpleTxn(answer, { isHex: ctl.isHex, isValueOnly: false })),
+      fields: () => fieldsTxn(answer, ctl.isHex),
+    });
+  },
+});

@@ -4,31 +4,23 @@ import { EventType } from "../../../src/api/gen/mvcc.ts";
 import type { Event, KeyValue as WireKeyValue } from "../../../src/api/gen/mvcc.ts";
 import { encodeWatchResponse, watchResponse } from "../../../src/api/gen/watch.ts";
 import type { Client, KeyRange, Watch, WatchBatch } from "../../../src/client/client.ts";
-import { type Context, type CtlCommand, headerFields } from "./context.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command, headerFields } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
-import { type Flag, type Flags, parseFlags } from "./flags.ts";
+import { type Line, parseLine } from "./flags.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { messageJson } from "./go-json.ts";
 import { quote, splitLine } from "./go-text.ts";
 import { bytesOf, fieldsRow, simpleRow } from "./kv-text.ts";
 import { runProgram } from "./lock.ts";
 
-const WATCH_FLAGS: readonly Flag[] = [
-  {
-    name: "interactive",
-    short: "i",
-    kind: "bool",
-    help: "read watch commands from standard input",
-  },
-  { name: "prefix", kind: "bool", help: "all keys with this prefix" },
-  { name: "rev", kind: "int", initial: "0", help: "start at this revision; 0 is now" },
-  { name: "prev-kv", kind: "bool", help: "print previous values too" },
-  {
-    name: "progress-notify",
-    kind: "bool",
-    help: "print the revision of the server from time to time",
-  },
-];
+const WATCH_FLAGS = {
+  interactive: flag.boolean(false, "read watch commands from standard input", { short: "i" }),
+  prefix: flag.boolean(false, "all keys with this prefix"),
+  rev: flag.integer(0, "start at this revision; 0 is now"),
+  "prev-kv": flag.boolean(false, "print previous values too"),
+  "progress-notify": flag.boolean(false, "print the revision of the server from time to time"),
+};
 
 const BAD_NUMBER = "bad number of arguments";
 
@@ -36,20 +28,6 @@ interface WatchArguments {
   readonly range: KeyRange;
   /** Run for each event, unless empty. */
   readonly program: readonly string[];
-}
-
-async function watch(ctl: Context): Promise<number> {
-  const { environment } = ctl.io;
-  const key = fromEnvironment(environment, "WATCH_KEY");
-  const end = fromEnvironment(environment, "WATCH_RANGE_END");
-  if (key === "" && end !== "")
-    throw badArgs(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quote(end)}`);
-  const given = key === "" ? [] : end === "" ? [key] : [key, end];
-  if (ctl.flags.bool("interactive")) return await interact(ctl, given);
-  const { range, program } = argumentsOf(ctl.flags, given);
-  const client = await ctl.client();
-  await follow(ctl, begin(client, range, ctl.flags), program);
-  throw new CtlError(Exit.interrupted, "watch is canceled by the server");
 }
 
 function fromEnvironment(
@@ -60,28 +38,28 @@ function fromEnvironment(
 }
 
 /** `given` is the key and range end from the environment. */
-function argumentsOf(flags: Flags, given: readonly string[]): WatchArguments {
-  const { argsBeforeDashes } = flags;
-  const ranges = flags.args.slice(0, argsBeforeDashes ?? flags.args.length);
-  const program = argsBeforeDashes === null ? [] : flags.args.slice(argsBeforeDashes);
+function argumentsOf(line: Line<typeof WATCH_FLAGS>, given: readonly string[]): WatchArguments {
+  const { flags, args, argsBeforeDashes } = line;
+  const ranges = args.slice(0, argsBeforeDashes ?? args.length);
+  const program = argsBeforeDashes === null ? [] : args.slice(argsBeforeDashes);
   if (argsBeforeDashes !== null && program.length === 0)
     throw badArgs(`${BAD_NUMBER} (found separator --, but no commands)`);
   if (given.length > 0 && ranges.length > 0)
     throw badArgs(`${BAD_NUMBER} (found conflicting environment key)`);
   const [key, end] = given.length > 0 ? given : ranges;
   if (key === undefined) throw badArgs(BAD_NUMBER);
-  const isPrefix = flags.bool("prefix");
+  const isPrefix = flags.prefix;
   if (end !== undefined && isPrefix)
     throw badArgs("`range_end` and `--prefix` are mutually exclusive");
   if (isPrefix) return { range: { prefix: key }, program };
   return { range: end === undefined ? key : { from: key, end }, program };
 }
 
-function begin(client: Client, range: KeyRange, flags: Flags): Watch {
+function begin(client: Client, range: KeyRange, { flags }: Line<typeof WATCH_FLAGS>): Watch {
   return client.watch(range, {
-    fromRevision: flags.int("rev"),
-    previous: flags.bool("prev-kv"),
-    progress: flags.bool("progress-notify"),
+    fromRevision: flags.rev,
+    previous: flags["prev-kv"],
+    progress: flags["progress-notify"],
   });
 }
 
@@ -181,9 +159,9 @@ async function interact(ctl: Context, given: readonly string[]): Promise<number>
     else if (args.length === 0 && given.length === 0)
       ctl.warn(`Invalid command ${line} (command type or key is not provided)`);
     else {
-      const flags = parseFlags(WATCH_FLAGS, args);
-      const { range, program } = argumentsOf(flags, given);
-      const one = begin(client, range, flags);
+      const parsed = parseLine(WATCH_FLAGS, args);
+      const { range, program } = argumentsOf(parsed, given);
+      const one = begin(client, range, parsed);
       watches.push(one);
       void follow(ctl, one, program);
       // The next line may request the progress of this watch.
@@ -192,10 +170,23 @@ async function interact(ctl: Context, given: readonly string[]): Promise<number>
   }
 }
 
-export const WATCH_COMMAND: CtlCommand = {
+export const WATCH_COMMAND = command({
+  words: "watch",
   usage: "KEY [RANGE_END] [-- PROGRAM ARGUMENTS]",
   help: "prints changes as they happen",
   flags: WATCH_FLAGS,
   formats: FIELD_FORMATS,
-  run: watch,
-};
+  async run(ctl) {
+    const { environment } = ctl.io;
+    const key = fromEnvironment(environment, "WATCH_KEY");
+    const end = fromEnvironment(environment, "WATCH_RANGE_END");
+    if (key === "" && end !== "")
+      throw badArgs(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quote(end)}`);
+    const given = key === "" ? [] : end === "" ? [key] : [key, end];
+    if (ctl.flags.interactive) return await interact(ctl, given);
+    const { range, program } = argumentsOf(ctl, given);
+    const client = await ctl.client();
+    await follow(ctl, begin(client, range, ctl), program);
+    throw new CtlError(Exit.interrupted, "watch is canceled by the server");
+  },
+});

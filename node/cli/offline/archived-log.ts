@@ -21,7 +21,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import { timeText } from "../../../src/base/time-text.ts";
 import type { EtcdFacts } from "../../etcd-database/import.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { usageError } from "./arguments.ts";
+import { usageError } from "./command.ts";
 import { Progress } from "./output.ts";
 
 interface SegmentFile extends IndexRange {

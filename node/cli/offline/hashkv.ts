@@ -2,61 +2,60 @@
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { HistoryHasher, type HistoryHash, keptBelow } from "../../../src/mvcc/hash.ts";
 import { FIRST_REVISION } from "../../../src/mvcc/revision.ts";
+import * as flag from "../../../src/process/flag.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { EtcdFile } from "../../etcd-database/import.ts";
 import { indexOf } from "../../etcd-database/key-index.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
-import { type Arguments, readArguments, usageError, type Usage } from "./arguments.ts";
+import { command, usageError } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
-import { FORMAT_OPTIONS, formatOf, printResult, Progress } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
 
-export const USAGE: Usage = {
-  line: "hashkv FILE | hashkv --data-dir DIR",
+export const COMMAND = command({
+  usage: "[FILE] [--data-dir DIR]",
   about:
     "Prints the hash of all keys and their history up to a revision, of a snapshot of Quorate or etcd, or of a stopped member.\nIt equals that of 'etcdctl endpoint hashkv' at the same revision and compact revision if the data is the same.",
-  options: {
-    "data-dir": { type: "string", value: "DIR", help: "data directory of a stopped member" },
-    "wal-dir": {
-      type: "string",
-      value: "DIR",
-      help: "directory of its write-ahead log, if not below the data directory",
-    },
-    rev: { type: "string", value: "N", help: "up to this revision (default: the last)" },
-    "compact-revision": {
-      type: "string",
-      value: "N",
-      help: "hash as after a compaction at this revision, to compare with a member that has compacted more",
-    },
-    ...FORMAT_OPTIONS,
+  flags: {
+    "data-dir": flag.text(null, "data directory of a stopped member", { placeholder: "DIR" }),
+    "wal-dir": flag.text(
+      null,
+      "directory of its write-ahead log, if not below the data directory",
+      { placeholder: "DIR" },
+    ),
+    rev: flag.integer(0, "up to this revision; 0 is the last", { min: 0 }),
+    "compact-revision": flag.integer(
+      0,
+      "hash as after a compaction at this revision, to compare with a member that has compacted more",
+      { min: 0 },
+    ),
+    ...FORMAT_FLAGS,
   },
-};
+  async run(flags, io, [path]) {
+    const { rev, "compact-revision": compactedAt, "data-dir": dataDir, "wal-dir": walDir } = flags;
+    if (rev > 0 && compactedAt > rev)
+      throw usageError(`--compact-revision=${compactedAt} is after --rev=${rev}`);
+    if (dataDir !== null && path !== undefined) throw usageError(`unexpected argument '${path}'`);
+    const { hash, revision, compactRevision } =
+      dataDir === null
+        ? await hashOfFile(path, rev, compactedAt, io)
+        : await hashOfMember({ dataDir, walDir, revision: rev, compactedAt, io });
+    printResult(io, formatOf(flags), {
+      header: ["hash", "hash revision", "compact revision"],
+      rows: [[`${hash}`, `${revision}`, `${compactRevision}`]],
+      json: { hash, hashRevision: revision, compactRevision },
+    });
+  },
+});
 
-export async function run(args: readonly string[], io: CommandIo): Promise<number> {
-  const parsed = readArguments(args, USAGE, io);
-  if (parsed === null) return 0;
-  const format = formatOf(parsed);
-  const { hash, revision, compactRevision } = await hashOf(parsed, io);
-  printResult(io, format, {
-    header: ["hash", "hash revision", "compact revision"],
-    rows: [[`${hash}`, `${revision}`, `${compactRevision}`]],
-    json: { hash, hashRevision: revision, compactRevision },
-  });
-  return 0;
-}
-
-async function hashOf(parsed: Arguments, io: CommandIo): Promise<HistoryHash> {
-  const revision = parsed.count("rev");
-  const compactedAt = parsed.count("compact-revision");
-  if (revision > 0 && compactedAt > revision)
-    throw usageError(`--compact-revision=${compactedAt} is after --rev=${revision}`);
-  const dataDir = parsed.text("data-dir");
-  if (dataDir !== null) {
-    parsed.none();
-    const walDir = parsed.text("wal-dir");
-    return await hashOfMember({ dataDir, walDir, revision, compactedAt, io });
-  }
-  const file = await SnapshotFile.open(parsed.only("FILE or --data-dir"));
+async function hashOfFile(
+  path: string | undefined,
+  revision: number,
+  compactedAt: number,
+  io: CommandIo,
+): Promise<HistoryHash> {
+  if (path === undefined) throw usageError("missing argument: FILE or --data-dir");
+  const file = await SnapshotFile.open(path);
   try {
     await file.checkDigest(io, "ifPresent");
     return await file.use(

@@ -18,7 +18,7 @@ import { bump as bumpRevision } from "../../etcd-database/bump.ts";
 import { ClusterKey } from "../../etcd-database/layout.ts";
 import { applyEntry } from "../../storage/replay-log.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { usageError } from "./arguments.ts";
+import { usageError } from "./command.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";
 import { type CheckedFile, copyRecords, openChecked } from "./file-source.ts";

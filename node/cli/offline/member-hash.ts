@@ -5,7 +5,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { loadConfig } from "../../config/config.ts";
 import { DataDir } from "../../storage/data-dir.ts";
 import { openMember } from "../../boot/open-member.ts";
-import { usageError } from "./arguments.ts";
+import { usageError } from "./command.ts";
 import { quietOptions } from "./quiet-options.ts";
 
 export interface MemberHashOptions {

@@ -1,28 +1,24 @@
 /** Results on standard output in one of three formats, and progress on standard error. */
 import { columnsOf } from "../../../src/base/terminal-text.ts";
+import * as flag from "../../../src/process/flag.ts";
 import { CLEAR_LINE, type CommandIo } from "../base/command-io.ts";
 import { drawTable } from "../base/table.ts";
 import { sizeText } from "../base/size-text.ts";
-import { type Arguments, type Option, usageError } from "./arguments.ts";
 
-export type Format = "simple" | "table" | "json";
-const FORMATS: ReadonlySet<string> = new Set(["simple", "table", "json"]);
+const FORMATS = ["simple", "table", "json"] as const;
+export type Format = (typeof FORMATS)[number];
 
 /** The names that etcd's tools use. */
-export const FORMAT_OPTIONS: Readonly<Record<string, Option>> = {
-  "write-out": {
-    type: "string",
+export const FORMAT_FLAGS = {
+  "write-out": flag.choice(FORMATS, "simple", "output format: simple, table or json", {
     short: "w",
-    value: "FORM",
-    help: "output format: simple, table or json",
-  },
-  output: { type: "string", short: "o", value: "FORM", help: "same as --write-out" },
+    placeholder: "FORM",
+  }),
+  output: flag.choice(FORMATS, null, "same as --write-out", { short: "o", placeholder: "FORM" }),
 };
 
-export function formatOf(args: Arguments): Format {
-  const text = args.text("output") ?? args.text("write-out") ?? "simple";
-  if (FORMATS.has(text)) return text as Format;
-  throw usageError(`--write-out=${text} is not one of ${[...FORMATS].join(", ")}`);
+export function formatOf(flags: flag.FlagValues<typeof FORMAT_FLAGS>): Format {
+  return flags.output ?? flags["write-out"];
 }
 
 export interface Result {

@@ -14,26 +14,21 @@ import { type ErrorCode, QuorateError } from "../../../src/base/errors.ts";
 import { readUserPem } from "../../../src/base/user-file.ts";
 import { type Route, routeTo } from "../../../src/client/route.ts";
 import { secureChannel } from "../../../src/client/tls.ts";
+import * as flag from "../../../src/process/flag.ts";
 import { machineAuthorities } from "../../tls/machine-authorities.ts";
-import { type Arguments, type Option, usageError } from "./arguments.ts";
+import { usageError } from "./command.ts";
 
 /** The names that etcd's tools use. */
-export const REMOTE_OPTIONS: Readonly<Record<string, Option>> = {
-  endpoints: {
-    type: "string",
-    value: "HOST:PORT",
-    help: "address of the member (default: 127.0.0.1:2379)",
-  },
-  cacert: {
-    type: "string",
-    value: "FILE",
-    help: "certificate authorities of the member (PEM)",
-  },
-  cert: { type: "string", value: "FILE", help: "client certificate (PEM)" },
-  key: { type: "string", value: "FILE", help: "key of --cert (PEM)" },
-  user: { type: "string", value: "NAME:PASSWORD", help: "user, if authentication is enabled" },
-  password: { type: "string", help: "password, if not given with --user" },
+export const REMOTE_FLAGS = {
+  endpoints: flag.text("127.0.0.1:2379", "address of the member", { placeholder: "HOST:PORT" }),
+  cacert: flag.text(null, "certificate authorities of the member (PEM)", { placeholder: "FILE" }),
+  cert: flag.text(null, "client certificate (PEM)", { placeholder: "FILE" }),
+  key: flag.text(null, "key of --cert (PEM)", { placeholder: "FILE" }),
+  user: flag.text(null, "user, if authentication is enabled", { placeholder: "NAME:PASSWORD" }),
+  password: flag.text(null, "password, if not given with --user"),
 };
+
+type RemoteFlags = flag.FlagValues<typeof REMOTE_FLAGS>;
 
 const CONNECT_MS = 5_000;
 /** Without pings, the command would wait forever for a silent member. etcd rejects more than one in five seconds. */
@@ -46,14 +41,14 @@ export class Remote {
   readonly #metadata = new Metadata();
 
   /** Connects, and logs in if there is a --user. */
-  static async open(parsed: Arguments): Promise<Remote> {
-    const endpoint = endpointOf(parsed);
+  static async open(flags: RemoteFlags): Promise<Remote> {
+    const endpoint = endpointOf(flags);
     const route = routeOf(endpoint);
-    const remote = new Remote(endpoint, route, credentialsOf(parsed, route));
+    const remote = new Remote(endpoint, route, credentialsOf(flags, route));
     try {
       await remote.#connect();
-      const user = parsed.text("user");
-      if (user !== null) await remote.#authenticate(user, parsed.text("password"));
+      const user = flags.user;
+      if (user !== null) await remote.#authenticate(user, flags.password);
       return remote;
     } catch (error) {
       remote.close();
@@ -162,8 +157,7 @@ export class Remote {
 const CODES: readonly ErrorCode[] = Object.keys(GRPC_STATUS) as ErrorCode[];
 const AUTH_IS_OFF = "etcdserver: authentication is not enabled";
 
-function endpointOf(parsed: Arguments): string {
-  const text = parsed.text("endpoints") ?? "127.0.0.1:2379";
+function endpointOf({ endpoints: text }: RemoteFlags): string {
   if (!text.includes(",")) return text;
   throw usageError(
     `--endpoints=${text}: a snapshot is taken from one member, so give only one endpoint`,
@@ -178,9 +172,9 @@ function routeOf(endpoint: string): Route {
   }
 }
 
-function credentialsOf(parsed: Arguments, { secure }: Route): ChannelCredentials {
-  const [authorities, key, certificate] = ["cacert", "key", "cert"].map((name) => {
-    const path = parsed.text(name);
+function credentialsOf(flags: RemoteFlags, { secure }: Route): ChannelCredentials {
+  const [authorities, key, certificate] = (["cacert", "key", "cert"] as const).map((name) => {
+    const path = flags[name];
     return path === null ? null : readUserPem(path, `--${name}=${path}`);
   });
   const isTls = secure === true || authorities != null || certificate != null;

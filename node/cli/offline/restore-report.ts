@@ -3,7 +3,6 @@ import { type HostUrl, hostUrl } from "../../../src/base/urls.ts";
 import type { Config } from "../../config/config.ts";
 import { portOf } from "../../config/flag-reader.ts";
 import { commandLine } from "../base/greeting.ts";
-import type { Arguments } from "./arguments.ts";
 
 export interface Restored {
   readonly config: Config;
@@ -13,20 +12,30 @@ export interface Restored {
   readonly memberId: string;
 }
 
+type Reported =
+  | "name"
+  | "data-dir"
+  | "wal-dir"
+  | "initial-advertise-peer-urls"
+  | "initial-cluster"
+  | "initial-cluster-token"
+  | "follow";
+
 const LABEL_COLUMNS = 17;
 /** By default, clients use port 2379 and peers use port 2380. */
 const CLIENT_PORT_DISTANCE = 1;
 
-export function restoreReport(parsed: Arguments, restored: Restored): string {
+export function restoreReport(
+  restored: Restored,
+  flags: Readonly<Record<Reported, string | null>>,
+): string {
   const { config, revision, clusterId, memberId } = restored;
-  const isFollowing = parsed.text("follow") !== null;
+  const isFollowing = flags.follow !== null;
   const members = [...config.initialCluster].flatMap(([name, urls]) =>
     urls.map((url) => `${name}=${url}`),
   );
-  const line = (label: string, value: string, ...flags: readonly string[]): string => {
-    const isDefault = flags.length > 0 && flags.every((flag) => parsed.text(flag) === null);
-    return `  ${label.padEnd(LABEL_COLUMNS)}${value}${isDefault ? " (default)" : ""}\n`;
-  };
+  const line = (label: string, value: string, flag: Reported): string =>
+    `  ${label.padEnd(LABEL_COLUMNS)}${value}${flags[flag] === null ? " (default)" : ""}\n`;
   return [
     `Restored revision ${revision} for member ${memberId} of the new cluster ${clusterId}:\n\n`,
     line("name", config.name, "name"),

@@ -3,76 +3,77 @@ import { statSync } from "node:fs";
 import { FollowSource } from "../../../src/api/gen/command.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import { parseTime } from "../../../src/base/time-text.ts";
+import * as flag from "../../../src/process/flag.ts";
 import type { Config } from "../../config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
-import { type Arguments, type Usage, usageError } from "./arguments.ts";
+import { usageError } from "./command.ts";
 import type { MemberSource } from "./build-member.ts";
 import { DirectorySource } from "./directory-source.ts";
 import { FileSource } from "./file-source.ts";
 import { LogSource } from "./log-source.ts";
 
-export const SOURCE_OPTIONS: Usage["options"] = {
-  log: {
-    type: "string",
-    value: "DIR",
-    help: "folder with the archived log (*.qlog): also restore what was written after the snapshot",
-  },
-  "to-time": {
-    type: "string",
-    value: "TIME",
-    help: "with --log, restore the data of this time, such as 2026-12-19T10:14:59Z",
-  },
-  "to-revision": {
-    type: "string",
-    value: "N",
-    help: "with --log, restore the data of this revision",
-  },
-  "skip-hash-check": {
-    type: "boolean",
-    help: "accept a file without checksum, such as the database in etcd's data directory",
-  },
+export const SOURCE_FLAGS = {
+  log: flag.text(
+    null,
+    "folder with the archived log (*.qlog): also restore what was written after the snapshot",
+    { placeholder: "DIR" },
+  ),
+  "to-time": flag.text(
+    null,
+    "with --log, restore the data of this time, such as 2026-12-19T10:14:59Z",
+    { placeholder: "TIME" },
+  ),
+  "to-revision": flag.integer(null, "with --log, restore the data of this revision", { min: 0 }),
+  "skip-hash-check": flag.boolean(
+    false,
+    "accept a file without checksum, such as the database in etcd's data directory",
+  ),
+};
+
+/** Only a restore has the last two. */
+type SourceFlags = flag.FlagValues<typeof SOURCE_FLAGS> & {
+  readonly follow?: string | null;
+  readonly "bump-revision"?: number | null;
 };
 
 /** `config`: of the new member. The whole source is checked, so that a problem is reported before anything is written. */
 export async function openRestoreSource(
   path: string,
-  parsed: Arguments,
+  flags: SourceFlags,
   config: Config,
   io: CommandIo,
 ): Promise<MemberSource> {
-  const target = targetOf(parsed);
-  const folder = parsed.text("log");
+  const target = targetOf(flags);
+  const folder = flags.log;
   if (folder === null && target.kind !== "end")
     throw usageError("--to-time and --to-revision need --log, the folder with the archived log");
   const isDirectory = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
   if (isDirectory && folder !== null)
     throw usageError(`--log needs a snapshot file, but ${path} is a directory`);
-  const other = ["log", "bump-revision"].find((name) => parsed.text(name) !== null);
-  if (followOf(parsed) !== null && (isDirectory || other !== undefined))
+  const other = (["log", "bump-revision"] as const).find((name) => (flags[name] ?? null) !== null);
+  if (followOf(flags) !== null && (isDirectory || other !== undefined))
     throw usageError(
       isDirectory
         ? `--follow needs a snapshot file, but ${path} is a directory`
         : `--follow goes on from the snapshot as it is: remove --${other}`,
     );
   if (isDirectory) return await DirectorySource.open(path, io, config);
-  const skipHashCheck = parsed.has("skip-hash-check");
-  if (folder === null) return await FileSource.open(path, io, skipHashCheck, followOf(parsed));
+  const skipHashCheck = flags["skip-hash-check"];
+  if (folder === null) return await FileSource.open(path, io, skipHashCheck, followOf(flags));
   return await LogSource.open(path, { folder, target, skipHashCheck, config, io });
 }
 
-function followOf(parsed: Arguments): number | null {
-  const kind = parsed.text("follow");
+function followOf(flags: SourceFlags): number | null {
+  const kind = flags.follow ?? null;
   if (kind === null) return null;
   if (kind === "etcd" || kind === "quorate") return FollowSource[kind];
   throw usageError(`--follow=${kind} must be etcd or quorate`);
 }
 
-function targetOf(parsed: Arguments): RestoreTarget {
-  const [time, revision] = [parsed.text("to-time"), parsed.text("to-revision")];
+function targetOf(flags: SourceFlags): RestoreTarget {
+  const [time, revision] = [flags["to-time"], flags["to-revision"]];
   if (time !== null && revision !== null)
     throw usageError("--to-time and --to-revision exclude each other: leave one out");
   if (time !== null) return { kind: "time", unixMs: parseTime("--to-time", time) };
-  return revision === null
-    ? { kind: "end" }
-    : { kind: "revision", revision: parsed.count("to-revision") };
+  return revision === null ? { kind: "end" } : { kind: "revision", revision };
 }

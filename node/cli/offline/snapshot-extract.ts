@@ -13,54 +13,49 @@ import { keyOf, valueOf } from "../../../src/mvcc/record.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
+import * as flag from "../../../src/process/flag.ts";
 import { openStateMachine } from "../../boot/open-member.ts";
 import { loadConfig } from "../../config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { toKeyLine } from "../base/key-lines.ts";
-import { readArguments, type Usage } from "./arguments.ts";
+import { command } from "./command.ts";
 import { quietOptions } from "./quiet-options.ts";
-import { openRestoreSource, SOURCE_OPTIONS } from "./restore-source.ts";
-
-export const USAGE: Usage = {
-  line: "snapshot extract FILE [flags]",
-  about:
-    "Prints the keys of a snapshot with their values, each as a line of JSON. 'quorate ctl load' writes such lines to a cluster.\nLeases are left out. FILE and --log are as for 'snapshot restore'. The data are unpacked in the folder for temporary files\n(TMPDIR).",
-  options: {
-    prefix: {
-      type: "string",
-      value: "PREFIX",
-      help: "only keys that begin with this (default: all)",
-    },
-    ...SOURCE_OPTIONS,
-  },
-};
+import { openRestoreSource, SOURCE_FLAGS } from "./restore-source.ts";
 
 const ROWS = 500;
 
-export async function run(args: readonly string[], io: CommandIo): Promise<number> {
-  const parsed = readArguments(args, USAGE, io);
-  if (parsed === null) return 0;
-  const config = loadConfig([], {});
-  const prefix = toKey(Buffer.from(parsed.text("prefix") ?? ""));
-  const source = await openRestoreSource(parsed.only("FILE"), parsed, config, io);
-  const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
-  try {
-    const path = join(folder, "store");
-    const member = storedMember({ id: 1n });
-    await source.fill(path, [member], 0);
-    const { options, failed } = quietOptions(config);
-    const machine = await openStateMachine(options, path, { memberId: member.id as MemberId });
+export const COMMAND = command({
+  usage: "FILE",
+  about:
+    "Prints the keys of a snapshot with their values, each as a line of JSON. 'quorate ctl load' writes such lines to a cluster.\nLeases are left out. FILE and --log are as for 'snapshot restore'. The data are unpacked in the folder for temporary files\n(TMPDIR).",
+  flags: {
+    prefix: flag.text("", "only keys that begin with this (default: all)", {
+      placeholder: "PREFIX",
+    }),
+    ...SOURCE_FLAGS,
+  },
+  async run(flags, io, [path]) {
+    const config = loadConfig([], {});
+    const prefix = toKey(Buffer.from(flags.prefix));
+    const source = await openRestoreSource(path, flags, config, io);
+    const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
     try {
-      await Promise.race([print(machine.store, prefix, io), failed]);
+      const path = join(folder, "store");
+      const member = storedMember({ id: 1n });
+      await source.fill(path, [member], 0);
+      const { options, failed } = quietOptions(config);
+      const machine = await openStateMachine(options, path, { memberId: member.id as MemberId });
+      try {
+        await Promise.race([print(machine.store, prefix, io), failed]);
+      } finally {
+        await machine.close();
+      }
     } finally {
-      await machine.close();
+      await source.close();
+      await rm(folder, { recursive: true, force: true });
     }
-    return 0;
-  } finally {
-    await source.close();
-    await rm(folder, { recursive: true, force: true });
-  }
-}
+  },
+});
 
 async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
   const end = prefixEnd(prefix) ?? OPEN_END;

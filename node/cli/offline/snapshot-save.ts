@@ -6,37 +6,32 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { explainDisk } from "../../storage/disk-error.ts";
 import { syncDirectory } from "../../../src/process/sync-directory.ts";
-import { readArguments, type Usage } from "./arguments.ts";
+import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
-import { FORMAT_OPTIONS, formatOf, printResult, Progress } from "./output.ts";
-import { Remote, REMOTE_OPTIONS } from "./remote.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
+import { Remote, REMOTE_FLAGS } from "./remote.ts";
 
-export const USAGE: Usage = {
-  line: "snapshot save FILE [flags]",
-  about:
-    "Writes the whole state of one member to FILE, with its checksum. FILE appears once it is complete.",
-  options: { ...REMOTE_OPTIONS, ...FORMAT_OPTIONS },
-};
 const DIGEST_BYTES = 32;
 
-export async function run(args: readonly string[], io: CommandIo): Promise<number> {
-  const parsed = readArguments(args, USAGE, io);
-  if (parsed === null) return 0;
-  const format = formatOf(parsed);
-  const path = parsed.only("FILE");
-  const remote = await Remote.open(parsed);
-  try {
-    const { bytes, version } = await save(remote, path, io);
-    printResult(io, format, {
-      header: ["file", "size", "version"],
-      rows: [[path, sizeText(bytes), version]],
-      json: { file: path, totalSize: bytes, version },
-    });
-    return 0;
-  } finally {
-    remote.close();
-  }
-}
+export const COMMAND = command({
+  usage: "FILE",
+  about:
+    "Writes the whole state of one member to FILE, with its checksum. FILE appears once it is complete.",
+  flags: { ...REMOTE_FLAGS, ...FORMAT_FLAGS },
+  async run(flags, io, [path]) {
+    const remote = await Remote.open(flags);
+    try {
+      const { bytes, version } = await save(remote, path, io);
+      printResult(io, formatOf(flags), {
+        header: ["file", "size", "version"],
+        rows: [[path, sizeText(bytes), version]],
+        json: { file: path, totalSize: bytes, version },
+      });
+    } finally {
+      remote.close();
+    }
+  },
+});
 
 interface Saved {
   /** Size without the checksum. */

@@ -1,60 +1,46 @@
 /** docs/reference/commands.md: every command beside the member, with its flags. */
-import { ctlCommands } from "../../cli/ctl/commands.ts";
-import type { Flag } from "../../cli/ctl/flags.ts";
+import { type Command, placeholderOf, synopsis } from "../../../src/process/command.ts";
+import { loadCommands } from "../../cli/commands.ts";
+import { CTL_COMMANDS } from "../../cli/ctl/commands.ts";
 import { GLOBAL_FLAGS } from "../../cli/ctl/globals.ts";
-import { USAGES } from "../../cli/completion.ts";
-import type { Usage } from "../../cli/offline/arguments.ts";
 import { code, GENERATED, page, prose, table } from "./markdown.ts";
 
 const INTRODUCTION = `What \`--help\` prints for each command. [The command line](../command-line.md) shows how to use them, and lists the
 exit codes. \`quorate\` without a command runs a member, with [these flags](flags.md).`;
 
-export function commandsPage(): string {
-  const ctl = ctlCommands();
+export async function commandsPage(): Promise<string> {
   return page(
     "# Commands",
     GENERATED,
     INTRODUCTION,
-    ...USAGES.flatMap(offlineSection),
+    ...(await loadCommands()).flatMap(({ about, ...command }) => {
+      if (about === undefined) return [];
+      const usage = `\`\`\`text\nquorate ${synopsis(command)}\n\`\`\``;
+      return [`## quorate ${command.words}`, usage, about, ...flagTable(command)];
+    }),
     "## quorate ctl",
     table(
       ["command", "what it does"],
-      ctl.map(([name, { usage, help }]) => [code(`${name} ${usage}`.trimEnd()), prose(help)]),
+      CTL_COMMANDS.map((command) => [code(synopsis(command)), prose(command.help)]),
     ),
     "Every command takes these flags, also as `QUORATECTL_NAME` or `ETCDCTL_NAME` in the environment:",
-    flagTable(GLOBAL_FLAGS),
-    ...ctl
-      .filter(([, { flags }]) => flags.length > 0)
-      .flatMap(([name, { flags }]) => [`### ctl ${name}`, flagTable(flags)]),
+    ...flagTable({ flags: GLOBAL_FLAGS }),
+    ...CTL_COMMANDS.flatMap((command) =>
+      command.flags === undefined ? [] : [`### ctl ${command.words}`, ...flagTable(command)],
+    ),
   );
 }
 
-function synopsis(text: string): string {
-  return `\`\`\`text\n${text.trimEnd()}\n\`\`\``;
-}
-
-function offlineSection({ line, about, options }: Usage): string[] {
-  const [words = ""] = /^[a-z]+( [a-z]+)*/.exec(line) ?? [];
-  const rows = Object.entries(options).map(([name, { short, type, value = "VALUE", help }]) => {
-    const both = short === undefined ? `--${name}` : `-${short}, --${name}`;
-    return [code(type === "boolean" ? both : `${both} ${value}`), prose(help)];
+/** None for a command without flags. */
+function flagTable({ flags = {} }: Pick<Command, "flags">): string[] {
+  const rows = Object.entries(flags).map(([name, flag]) => {
+    const short = flag.short === undefined ? "" : `-${flag.short}, `;
+    const initial = flag.default === "false" ? null : flag.default;
+    return [
+      code(`${short}--${name} ${placeholderOf(flag) ?? ""}`.trimEnd()),
+      code(initial ?? ""),
+      prose(flag.help),
+    ];
   });
-  const lines = line.split(" | ").map((each) => `quorate ${each}`);
-  return [
-    `## quorate ${words}`,
-    synopsis(lines.join("\n")),
-    about,
-    table(["flag", "meaning"], rows),
-  ];
-}
-
-function flagTable(flags: readonly Flag[]): string {
-  return table(
-    ["flag", "default", "meaning"],
-    flags.map(({ name, short, kind, initial = "", help }) => {
-      const value = kind === "bool" ? "" : `=${kind.toUpperCase()}`;
-      const both = `${short === undefined ? "" : `-${short}, `}--${name}${value}`;
-      return [code(both), code(initial), prose(help)];
-    }),
-  );
+  return rows.length === 0 ? [] : [table(["flag", "default", "meaning"], rows)];
 }

@@ -2,6 +2,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { completeCommand } from "../../../src/base/command-completion.ts";
+import { commandWords, operandsOf } from "../../../src/process/command.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi, Resource } from "../../kube/api.ts";
 import {
@@ -11,15 +12,16 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../../kube/resources.ts";
-import { commandWords, takesMembers } from "../arguments.ts";
+import { ALL_FLAGS, COMMANDS } from "../arguments.ts";
+import { GLOBAL_FLAGS } from "../command.ts";
 import { PROGRAM } from "../ctl.ts";
 
-/** The objects that a flag names. */
+/** The objects that a flag names, by its placeholder. */
 const NAMED: Readonly<Record<string, Resource>> = {
-  namespace: NAMESPACE,
-  store: QUORATE_BACKUP_STORE,
-  claim: PERSISTENT_VOLUME_CLAIM,
-  backup: QUORATE_BACKUP,
+  NAMESPACE,
+  STORE: QUORATE_BACKUP_STORE,
+  CLAIM: PERSISTENT_VOLUME_CLAIM,
+  BACKUP: QUORATE_BACKUP,
 };
 /** The last line tells kubectl whether to offer files if there is nothing else. The numbers are those of the library Cobra. */
 const NO_FILES = ":4\n";
@@ -35,7 +37,10 @@ export async function completePlugin(
   words: readonly string[],
   connect: () => Cluster,
 ): Promise<string> {
-  const found = completeCommand(commandWords(), words);
+  const commands = [{ words: "", help: "", flags: {} }, ...COMMANDS].map((each) =>
+    commandWords({ ...each, flags: { ...GLOBAL_FLAGS, ...each.flags } }),
+  );
+  const found = completeCommand(commands, words);
   const typed = words.at(-1) ?? "";
   const offer = (names: readonly string[]): string =>
     names
@@ -54,12 +59,14 @@ export async function completePlugin(
     case "operand": {
       const [cluster] = found.before;
       if (cluster === undefined) return offer(await objectNames(connect(), QUORATE_CLUSTER));
-      return offer(takesMembers(found.command) ? await memberNames(connect(), cluster) : []);
+      const { max } = operandsOf(COMMANDS.find((each) => each.words === found.command) ?? {});
+      return offer(max > 1 ? await memberNames(connect(), cluster) : []);
     }
     default: {
       const { flag, prefix, before } = found;
-      const resource = NAMED[flag];
-      if (resource === undefined && flag !== "survivor") return FILES;
+      const { placeholder = "" } = ALL_FLAGS[flag] ?? {};
+      const resource = NAMED[placeholder];
+      if (resource === undefined && placeholder !== "MEMBER") return FILES;
       const names =
         resource === undefined
           ? await memberNames(connect(), before[0] ?? "")

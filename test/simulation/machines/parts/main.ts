@@ -2,7 +2,8 @@
 import { Writable } from "node:stream";
 import { machine } from "simulated:machine";
 import { setVerifying } from "../../../../src/base/assert.ts";
-import { run as runRestore } from "../../../../node/cli/offline/snapshot-restore.ts";
+import { runOffline } from "../../../../node/cli/offline/command.ts";
+import { COMMAND as RESTORE } from "../../../../node/cli/offline/snapshot-restore.ts";
 import { main as runMember } from "../../../../node/member-process.ts";
 
 export async function main(flags: readonly string[]): Promise<void> {
@@ -27,6 +28,7 @@ export async function restoreSnapshot(args: readonly string[]): Promise<string> 
   });
   const { signal } = new AbortController();
   const { stdin } = process;
-  await runRestore(args, { stdin, stdout, stderr, isTerminal: false, environment: {}, signal });
+  const io = { stdin, stdout, stderr, isTerminal: false, environment: {}, signal };
+  await runOffline("snapshot restore", RESTORE, args, io);
   return printed;
 }

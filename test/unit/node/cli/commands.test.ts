@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { commandLines } from "../../../../node/cli/commands.ts";
+import { COMMANDS } from "../../../../node/cli/commands.ts";
 import { isCommand } from "../../../../node/cli/is-command.ts";
 import { helpText } from "../../../../node/cli/help.ts";
 import { QUORATE_VERSION } from "../../../../node/runtime/version.ts";
@@ -29,7 +29,7 @@ describe("commands", () => {
   });
 
   it("--help lists every command", () => {
-    assert.ok(helpText().includes(commandLines()));
+    for (const { words } of COMMANDS) assert.ok(helpText().includes(`\n  ${words}  `), words);
   });
 
   it("version prints the version", async () => {

@@ -163,7 +163,7 @@ describe("a command of the plugin for the operator", () => {
     await assert.rejects(stage.run("status", "--color"), /--color/);
     await assert.rejects(
       stage.run("logs", "kv", "--tail", "some"),
-      /--tail must be a whole number/,
+      /--tail=some must be a whole number/,
     );
   });
 });

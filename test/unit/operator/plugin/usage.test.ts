@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import { KubeError } from "../../../../operator/kube/api.ts";
 import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
-import { commandWords } from "../../../../operator/plugin/arguments.ts";
+import { COMMANDS } from "../../../../operator/plugin/arguments.ts";
 import { NAMESPACE, Stage } from "./stage.ts";
 
 const FROZEN = { type: "Ready", status: "False", reason: "Frozen", message: "not yet" };
@@ -20,7 +20,7 @@ describe("usage errors of kubectl quorate", () => {
     (await stage.admin.list(QUORATE_CLUSTER, { namespace: NAMESPACE })).resourceVersion;
 
   it("come before any change, in every command", async () => {
-    const names = commandWords().flatMap(({ name }) => (name === "" ? [] : [name]));
+    const names = COMMANDS.map(({ words }) => words);
     const wrong = ["absent", "absent kv-1", "kv --bogus", "kv kv-1 --timeout=soon"];
     const lines = [
       ...names.flatMap((name) => wrong.map((rest) => `${name} ${rest}`)),

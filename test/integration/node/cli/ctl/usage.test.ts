@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { ctlCommands } from "../../../../../node/cli/ctl/commands.ts";
+import { CTL_COMMANDS } from "../../../../../node/cli/ctl/commands.ts";
 import { Exit } from "../../../../../node/cli/ctl/exit.ts";
 import { FORMATS } from "../../../../../node/cli/ctl/globals.ts";
 import { QUICK } from "../../../../process/support.ts";
@@ -59,7 +59,9 @@ const ENDLESS = /^(watch|lock|elect) /;
 
 describe("quorate ctl with a member", () => {
   const folder = scratch();
-  const names = [...new Set([...Object.keys(ARGUMENTS), ...ctlCommands().map(([name]) => name)])];
+  const names = [
+    ...new Set([...Object.keys(ARGUMENTS), ...CTL_COMMANDS.map(({ words }) => words)]),
+  ];
   const lineOf = (name: string): string => `${name} ${ARGUMENTS[name] ?? ""}`.trimEnd();
   let cluster: Cluster;
 

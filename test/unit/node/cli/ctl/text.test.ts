@@ -2,8 +2,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { CompareResult, CompareTarget } from "../../../../../src/api/gen/kv.ts";
+import * as flag from "../../../../../src/process/flag.ts";
+import { GLOBAL_FLAGS } from "../../../../../node/cli/ctl/globals.ts";
 import { CtlError } from "../../../../../node/cli/ctl/exit.ts";
-import { type Flag, parseFlags, splitCommand } from "../../../../../node/cli/ctl/flags.ts";
+import { parseLine, takeWord } from "../../../../../node/cli/ctl/flags.ts";
 import { messageJson } from "../../../../../node/cli/ctl/go-json.ts";
 import {
   bytesOfWord,
@@ -145,30 +147,17 @@ describe("parseCompare", () => {
   });
 });
 
-describe("parseFlags", () => {
-  const known: readonly Flag[] = [
-    { name: "limit", kind: "int", initial: "5", help: "" },
-    { name: "write-out", short: "w", kind: "string", initial: "simple", help: "" },
-    { name: "prefix", kind: "bool", help: "" },
-    { name: "endpoints", kind: "list", initial: "a", help: "" },
-    { name: "timeout", kind: "duration", initial: "5s", help: "" },
-  ];
+describe("parseLine", () => {
+  const known = { ...GLOBAL_FLAGS, limit: flag.integer(5, ""), prefix: flag.boolean(false, "") };
 
   it("accepts flags in every spelling and between arguments, up to `--`", () => {
     const words = ["k", "--limit", "3", "-wjson", "--prefix=false", "--", "--limit=9"];
-    const flags = parseFlags(known, words);
-    assert.deepEqual(flags.args, ["k", "--limit=9"]);
-    assert.equal(flags.argsBeforeDashes, 1);
-    assert.deepEqual(
-      [flags.int("limit"), flags.string("write-out"), flags.bool("prefix")],
-      [3, "json", false],
-    );
-    const usual = parseFlags(known, ["-w", "table", "--prefix", "--endpoints=x, y"]);
-    assert.deepEqual(
-      [usual.string("write-out"), usual.bool("prefix"), usual.list("endpoints")],
-      ["table", true, ["x", "y"]],
-    );
-    assert.deepEqual([usual.int("limit"), usual.duration("timeout")], [5, 5000]);
+    const { flags, args, argsBeforeDashes } = parseLine(known, words);
+    assert.deepEqual([args, argsBeforeDashes], [["k", "--limit=9"], 1]);
+    assert.deepEqual([flags.limit, flags["write-out"], flags.prefix], [3, "json", false]);
+    const usual = parseLine(known, ["-w", "table", "--prefix", "--endpoints=x, y"]).flags;
+    assert.deepEqual([usual["write-out"], usual.prefix], ["table", true]);
+    assert.deepEqual([usual.endpoints, usual.limit, usual["dial-timeout"]], [["x", "y"], 5, 2000]);
   });
 
   it("rejects unknown flags and invalid values with the messages of etcdctl", () => {
@@ -181,20 +170,16 @@ describe("parseFlags", () => {
         'invalid argument "q" for "--limit" flag: strconv.ParseInt: parsing "q": invalid syntax',
       ],
       [
-        ["--timeout=5"],
-        'invalid argument "5" for "--timeout" flag: time: missing unit in duration "5"',
+        ["--dial-timeout=5"],
+        'invalid argument "5" for "--dial-timeout" flag: time: missing unit in duration "5"',
       ],
     ];
     for (const [words, message] of refused)
-      assert.throws(() => parseFlags(known, words), { message, code: 1 });
+      assert.throws(() => parseLine(known, words), { message, code: 1 });
   });
 
   it("finds the command after flags with values", () => {
-    const { words, rest } = splitCommand(
-      known,
-      ["-w", "json", "--prefix", "get", "k", "-w", "x"],
-      1,
-    );
-    assert.deepEqual([words, rest], [["get"], ["-w", "json", "--prefix", "k", "-w", "x"]]);
+    const { word, rest } = takeWord(known, ["-w", "json", "--prefix", "get", "k", "-w", "x"]);
+    assert.deepEqual([word, rest], ["get", ["-w", "json", "--prefix", "k", "-w", "x"]]);
   });
 });

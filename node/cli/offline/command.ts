@@ -1,0 +1,63 @@
+/** Declares and runs the commands that work on files or on a single member. */
+import { QuorateError } from "../../../src/base/errors.ts";
+import {
+  type Command,
+  commandHelp,
+  HELP_FLAG,
+  type NoFlags,
+  type Operands,
+  operandsOf,
+} from "../../../src/process/command.ts";
+import { type Dialect, PLAIN, readFlags, scanFlags } from "../../../src/process/flag-parser.ts";
+import type { FlagTable, FlagValues } from "../../../src/process/flag.ts";
+import { type CommandIo, printHelp } from "../base/command-io.ts";
+
+/** Its words and its line in `quorate --help` are in the list of commands, which must know them without loading it. */
+interface Declaration<Own extends FlagTable, Usage extends string> extends Omit<
+  Command<Own, Usage>,
+  "words" | "help"
+> {
+  readonly about: string;
+  readonly run: (
+    flags: FlagValues<Own>,
+    io: CommandIo,
+    operands: Operands<Usage>,
+  ) => Promise<void> | void;
+}
+
+export type OfflineCommand = Declaration<FlagTable, "">;
+
+const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesDashedValues: true };
+
+export function command<Own extends FlagTable = NoFlags, Usage extends string = "">(
+  declaration: Declaration<Own, Usage>,
+): OfflineCommand {
+  // `runOffline` reads the flags by this table, and counts the operands.
+  return declaration as unknown as OfflineCommand;
+}
+
+export async function runOffline(
+  words: string,
+  declared: OfflineCommand,
+  args: readonly string[],
+  io: CommandIo,
+): Promise<number> {
+  const table = { ...declared.flags, help: { ...HELP_FLAG.help, isFinal: true } };
+  const { given, operands } = scanFlags(table, args, DIALECT);
+  if (given.has("help")) {
+    printHelp(io, `Usage: ${commandHelp("quorate", { ...declared, words }, declared.about)}`);
+    return 0;
+  }
+  const { values } = readFlags(table, given, DIALECT);
+  const { required, max } = operandsOf(declared);
+  const [missing, extra] = [required[operands.length], operands[max]];
+  if (missing !== undefined) throw usageError(`missing argument: ${missing}`);
+  if (extra !== undefined) throw usageError(`unexpected argument '${extra}'`);
+  await declared.run(values, io, operands);
+  return 0;
+}
+
+/** The arguments are wrong: the command exits with 2. */
+export function usageError(text: string): QuorateError {
+  return new QuorateError("configuration", text);
+}

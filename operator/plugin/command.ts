@@ -1,0 +1,73 @@
+/** Declares a command of `kubectl quorate`. */
+import { parseTime } from "../../src/base/time-text.ts";
+import type { Command, NoFlags, Operands } from "../../src/process/command.ts";
+import { parseDuration } from "../../src/process/duration.ts";
+import * as flag from "../../src/process/flag.ts";
+import type { Session } from "./session.ts";
+
+export const CONNECTION_FLAGS = {
+  namespace: flag.text(null, "instead of the context's namespace", {
+    short: "n",
+    placeholder: "NAMESPACE",
+  }),
+  kubeconfig: flag.text(null, "instead of $KUBECONFIG or ~/.kube/config", { placeholder: "FILE" }),
+  context: flag.text(null, "instead of the kubeconfig's current context"),
+};
+
+export const GLOBAL_FLAGS = {
+  ...CONNECTION_FLAGS,
+  "all-namespaces": flag.boolean(false, "status shows the clusters of all namespaces", {
+    short: "A",
+  }),
+  output: flag.text(null, "json for status, members and archive; the file of report", {
+    short: "o",
+  }),
+  "no-wait": flag.boolean(false, "return before the operator has finished"),
+  timeout: flag.map(
+    flag.text("10m", "how long to wait for the operator; a number means seconds", {
+      placeholder: "DURATION",
+    }),
+    (text, { reject }) => {
+      const ms = parseDuration(/^\d+$/.test(text) ? `${text}s` : text) ?? 0;
+      return ms > 0 ? ms : reject("a number of seconds or a duration such as 5m, above 0");
+    },
+  ),
+};
+export type Globals = flag.FlagValues<typeof GLOBAL_FLAGS>;
+
+/** These name a target, or data. */
+export const NAMING_FLAGS = {
+  to: flag.text(null, "the cluster to follow, instead of the one in the spec"),
+  backup: flag.text(null, "the QuorateBackup to restore", { placeholder: "BACKUP" }),
+  at: flag.map(flag.text(null, "the time in the archive to go back to"), (text) =>
+    new Date(parseTime("--at", text)).toISOString(),
+  ),
+  revision: flag.integer(null, "the revision in the archive to go back to", { min: 1 }),
+};
+
+export const DATA_LOSS_FLAG = {
+  "acknowledge-data-loss": flag.boolean(false, "confirm that writes may be lost"),
+};
+
+interface Declaration<Own extends flag.FlagTable, Usage extends string> extends Command<
+  Own,
+  Usage
+> {
+  /** Flags of other commands are ignored with a warning. These are errors: the command would not act on what they name. */
+  readonly rejects?: readonly (keyof typeof NAMING_FLAGS)[];
+  /** If the usage has `--`, the words after it follow the operands. */
+  readonly run: (
+    session: Session,
+    flags: flag.FlagValues<Own> & Globals,
+    operands: Operands<Usage>,
+  ) => Promise<void>;
+}
+
+export type PluginCommand = Declaration<flag.FlagTable, "">;
+
+export function command<Own extends flag.FlagTable = NoFlags, Usage extends string = "">(
+  declaration: Declaration<Own, Usage>,
+): PluginCommand {
+  // `readArguments` reads the flags by this table, and counts the operands.
+  return declaration as unknown as PluginCommand;
+}

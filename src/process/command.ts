@@ -1,0 +1,92 @@
+/** What the declarations of all commands have in common, and the help and completion that follow from it. */
+import type { CommandWords } from "../base/command-completion.ts";
+import { helpLine } from "../base/terminal-text.ts";
+import * as flag from "./flag.ts";
+
+export interface Command<
+  Own extends flag.FlagTable = flag.FlagTable,
+  Usage extends string = string,
+> {
+  /** The name, such as `lease grant`. */
+  readonly words: string;
+  /** What follows the name in the synopsis: `REQUIRED`, `[OPTIONAL]` and `[REPEATED…]` operands, then any flags worth showing. */
+  readonly usage?: Usage;
+  /** One line. */
+  readonly help: string;
+  readonly flags?: Own;
+}
+
+export type NoFlags = Readonly<Record<never, flag.Flag>>;
+
+/** The operands that fit a usage. Those that it requires are known to be there. */
+export type Operands<Usage extends string> = Usage extends "" | `${"[" | "-"}${string}`
+  ? readonly string[]
+  : readonly [string, ...Operands<Usage extends `${string} ${infer Rest}` ? Rest : "">];
+
+export const HELP_FLAG = { help: flag.boolean(false, "print this", { short: "h" }) };
+
+const NAME_COLUMNS = 36;
+const PLACEHOLDERS = { text: "VALUE", integer: "N", duration: "DURATION", boolean: undefined };
+
+/** The names of the operands that a usage requires, and how many it allows. */
+export function operandsOf({ usage = "" }: Pick<Command, "usage">): {
+  readonly required: string[];
+  readonly max: number;
+} {
+  const names = usage.replace(/(^| )\[?-.*/, "").match(/\S+/g) ?? [];
+  const max = names.at(-1)?.includes("…") === true ? Infinity : names.length;
+  return { required: names.filter((name) => !name.startsWith("[")), max };
+}
+
+export function fitsUsage(command: Command, operands: readonly string[]): boolean {
+  const { required, max } = operandsOf(command);
+  return operands.length >= required.length && operands.length <= max;
+}
+
+/** The commands whose names continue the words of `group`. All of them if that is empty. */
+export function within<Each extends Command>(commands: readonly Each[], group: string): Each[] {
+  return commands.filter(({ words }) => group === "" || words.startsWith(`${group} `));
+}
+
+/** The words that can follow those of `group`. */
+export function nextWords(commands: readonly Command[], group: string): string[] {
+  const at = group === "" ? 0 : group.split(" ").length;
+  return [...new Set(within(commands, group).flatMap(({ words }) => words.split(" ")[at] ?? []))];
+}
+
+export function synopsis({ words, usage = "" }: Pick<Command, "words" | "usage">): string {
+  return `${words} ${usage}`.trimEnd();
+}
+
+/** The --help of one command, from its synopsis on. */
+export function commandHelp(
+  program: string,
+  command: Omit<Command, "help">,
+  about: string,
+): string {
+  const flags = flagLines(command.flags ?? {});
+  return `${program} ${synopsis(command)}\n\n${about}\n${flags === "" ? "" : `\nFlags:\n${flags}`}`;
+}
+
+export function commandLines(commands: readonly Command[]): string {
+  const columns = Math.max(...commands.map(({ words }) => words.length)) + 3;
+  return commands.map(({ words, help }) => `${helpLine(words, columns, help)}\n`).join("");
+}
+
+export function flagLines(table: flag.FlagTable): string {
+  const shown = Object.entries(table).map(([name, each]) => [
+    name,
+    { ...each, placeholder: placeholderOf(each) },
+  ]);
+  return flag.flagHelp(Object.fromEntries(shown) as flag.FlagTable, NAME_COLUMNS);
+}
+
+/** What stands for the value of a flag; undefined if it takes none. */
+export function placeholderOf({ placeholder, kind }: flag.Flag): string | undefined {
+  return placeholder ?? PLACEHOLDERS[kind];
+}
+
+/** For the completion of shells. */
+export function commandWords({ words, help, flags = {} }: Command): CommandWords {
+  return { name: words, help, flags: flag.flagWords(flags) };
+}
