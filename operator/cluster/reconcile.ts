@@ -6,7 +6,7 @@ import type { BackupGauges, ClusterBackups, Recorder } from "../controllers/cont
 import type { ObjectRef } from "../kube/api.ts";
 import type { Reconcile } from "../kube/controller.ts";
 import { act } from "./act/act.ts";
-import type { Action } from "./model/action.ts";
+import type { Action, Setback } from "./model/action.ts";
 import { type Failure, Setbacks, partsOf } from "./model/setbacks.ts";
 import { alarmLookout } from "./observe/alarm-lookout.ts";
 import type { ObservedState } from "./model/observed-state.ts";
@@ -17,6 +17,7 @@ import { eventsOf } from "./status/events.ts";
 import { buildStatus } from "./status/status.ts";
 import { buildView } from "./model/cluster-view.ts";
 import { isSameJson } from "../base/json.ts";
+import { problemsOf } from "./status/problems.ts";
 
 export interface ClusterReconciler extends Observer {
   readonly recorder: Recorder;
@@ -62,7 +63,7 @@ export async function reconcileCluster(
     : null;
   // The status comes last: if it cannot be written, the action was done all the same, and it can include what Kubernetes
   // refused.
-  await writeStatus(reconciler, { ...observed, setbacks: setbacks.all }, planned);
+  await writeStatus(reconciler, observed, planned, setbacks.all);
   if (failure !== null) throw failure.thrown;
   const pauseMs = planned.kind === "wait" ? planned.afterMs : IDLE_MS;
   const afterMs = hasActed ? 0 : Math.min(pauseMs, (retry?.at ?? Infinity) - observed.now);
@@ -108,12 +109,14 @@ async function writeStatus(
   { kube, recorder }: ClusterReconciler,
   observed: ObservedState,
   action: Action,
+  setbacks: readonly Setback[],
 ): Promise<void> {
   const { cluster, journal } = observed;
   if (cluster.metadata.deletionTimestamp !== undefined) return;
   const view = journal === null ? null : buildView(observed, journal.document);
-  const status = buildStatus(observed, view, action);
-  for (const { type, reason, message } of eventsOf(cluster, status, view, action))
+  const outcome = { action, setbacks, problems: problemsOf(view, action, setbacks) };
+  const status = buildStatus(observed, view, outcome);
+  for (const { type, reason, message } of eventsOf(cluster, status, view, outcome))
     recorder.event(cluster, type, reason, message);
   if (isSameJson(status, cluster.status ?? {})) return;
   const { name, namespace = "" } = cluster.metadata;

@@ -348,7 +348,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 2,
     edits: [
       [
-        "operator/cluster/plan/root-password.ts",
+        "operator/cluster/model/passwords.ts",
         "[...savedPasswords(secrets, cluster), ...given]",
         "given.length === 0 ? [] : savedPasswords(secrets, cluster)",
       ],

@@ -3,7 +3,6 @@ import type { DefaultedBackupSpec, JobTemplateSpec } from "../../api/gen/types.t
 import { CLIENT_PORT, type ClusterKey, clusterNames } from "../../cluster/model/names.ts";
 import { type OwnContainer, overlayMetadata, overlaySpec } from "../../cluster/objects/overlay.ts";
 import { podSecurity } from "../../cluster/objects/pod-security.ts";
-import { PASSWORDS_KEY } from "../../cluster/plan/root-password.ts";
 import type { BackupStorage } from "../../cluster/model/backup-port.ts";
 import { TRANSFER_CONTAINER, TRANSFER_NAME } from "../../cluster/model/transfer-pod.ts";
 import type { Scheme } from "../../cluster/model/transport.ts";
@@ -11,6 +10,7 @@ import type { OwnerReference } from "../../kube/api.ts";
 import { BACKUP_LABEL, CLAIM_LABEL, jobNameOf } from "../names.ts";
 import type { Job, PodSpec } from "../objects.ts";
 import { EXIT_PERMANENT } from "../../../src/backup/transfer/result.ts";
+import { PASSWORDS_KEY } from "../../cluster/model/passwords.ts";
 import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 import { attachStorage } from "./storage.ts";
 

@@ -32,8 +32,7 @@ import { RESTORE_HANDLERS } from "./restore-jobs.ts";
 import { taskStatus } from "../model/task-status.ts";
 import { isSameAddress } from "../model/transport.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { savedAmong } from "../model/passwords.ts";
-import { rootPasswordIn, savedPasswords } from "../plan/root-password.ts";
+import { savedAmong, rootPasswordIn, savedPasswords } from "../model/passwords.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 /** Rejects with any error of the action; the next reconcile decides again. */

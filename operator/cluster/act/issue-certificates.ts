@@ -17,7 +17,7 @@ import { owned } from "../objects/owned.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { clusterNames } from "../model/names.ts";
 import { keptMetadata } from "../plan/kept-secrets.ts";
-import { PASSWORDS_KEY } from "../plan/root-password.ts";
+import { PASSWORDS_KEY } from "../model/passwords.ts";
 
 const DAY_MS = 86_400_000;
 const CA_DAYS = 3_650;

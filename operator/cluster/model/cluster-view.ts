@@ -3,8 +3,7 @@ import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { MemberEntry, MemberState } from "../../members/port.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
-import { type ObservedState, valueOf } from "./observed-state.ts";
-import { isFollowing, isOutdatedReplica } from "./followed.ts";
+import { type ObservedState, valueOf, isFollowing, isOutdatedReplica } from "./observed-state.ts";
 import { isFrozen } from "./freeze.ts";
 import type { Journal } from "./journal.ts";
 import {
@@ -18,7 +17,14 @@ import {
   podHost,
   podName,
 } from "./names.ts";
-import { type Claim, type Pod, isReady, isTerminating } from "./kube-types.ts";
+import {
+  type Claim,
+  type Pod,
+  isReady,
+  isTerminating,
+  type ContainerStatus,
+  isBeingRestored,
+} from "./kube-types.ts";
 import {
   type RunningMember,
   type Transport,
@@ -279,4 +285,18 @@ export function memberClaims({ slots, journal }: ClusterView): Claim[] {
 /** The value of `--initial-cluster`. */
 export function initialCluster(slots: readonly MemberSlot[]): string {
   return slots.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+}
+
+export function containerOf(pod: Pod): ContainerStatus | null {
+  return pod.status?.containerStatuses?.find(({ name }) => name === CONTAINER) ?? null;
+}
+
+/** Whether nothing runs in this pod, so that its deletion stops no member. */
+export function isDown({ pod, boot }: MemberSlot): boolean {
+  // A member that answers runs, even if the pod's status does not say so yet.
+  if (pod === null || boot !== null || isTerminating(pod)) return false;
+  if (isBeingRestored(pod)) return false;
+  if (pod.status?.phase === "Pending" || pod.status?.phase === "Failed") return true;
+  const state = containerOf(pod)?.state;
+  return state?.waiting !== undefined || state?.terminated !== undefined;
 }

@@ -452,3 +452,11 @@ export function withBootFile(
   const rest = Object.entries(journal.boot).filter(([name]) => name !== member);
   return Object.fromEntries(file === null ? rest : [...rest, [member, file]]);
 }
+
+/** Whether members still run, so that the snapshot must be verified before they stop. */
+export function isBeforeStop(
+  { size }: Pick<Journal, "size">,
+  { inPlace, restored }: RestoreOperation,
+): boolean {
+  return inPlace && restored === null && size > 0;
+}

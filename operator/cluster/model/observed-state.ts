@@ -1,5 +1,6 @@
 /** Everything that a reconcile has read. What could not be read is told apart from what is empty. */
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
+import { durationMs } from "../../../src/process/duration.ts";
 import type {
   FollowReport,
   HistoryHash,
@@ -8,9 +9,14 @@ import type {
   RaisedAlarm,
 } from "../../members/port.ts";
 import type { ClusterCondition } from "../../api/conditions.ts";
-import type { QuorateBackup, QuorateCluster, QuorateTask } from "../../api/gen/types.ts";
+import type {
+  QuorateBackup,
+  QuorateCluster,
+  QuorateTask,
+  DefaultedClusterSpec,
+} from "../../api/gen/types.ts";
 import type { KubeObject } from "../../kube/api.ts";
-import type { Setback } from "./action.ts";
+import { withDefaults } from "../../api/apply-defaults.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Journal } from "./journal.ts";
 import type { ArchiveState, CheckProgress, RestoreProgress } from "./backup-port.ts";
@@ -85,8 +91,6 @@ export interface ObservedState {
   readonly refusedClaimChanges: ReadonlyMap<string, string>;
   /** Pods whose CPU and memory Kubernetes refuses to change. */
   readonly refusedResizes: ReadonlySet<string>;
-  /** What the reconcile could not do. Known only after its action, for the status. */
-  readonly setbacks: readonly Setback[];
   /** Hashes of the members' histories while they are compared, by pod name. */
   readonly hashes: ReadonlyMap<string, Read<HistoryHash>>;
   /** Progress of a restore; null if there is none, or while its snapshot is being checked. */
@@ -136,4 +140,29 @@ export interface OperatorDefaults {
 /** Whether a backup reads from a member now. One that is a VolumeSnapshot does so only until the storage has taken it. */
 export function isBackupReading({ backups }: ObservedState): boolean {
   return backups.some(({ status }) => status?.phase === "Running" && status.takenAt === undefined);
+}
+
+/** Whether this cluster takes no writes because it follows another one. False if that is unknown. */
+export function isFollowing({ following }: Pick<ObservedState, "following">): boolean {
+  const phase = valueOf(following ?? undefined)?.phase ?? "Off";
+  return phase !== "Off";
+}
+
+/**
+ * Whether members refuse reads, since their data are older than `maxStaleness` allows. They are not ready then, and nothing is
+ * wrong with them.
+ */
+export function isOutdatedReplica(
+  observed: Pick<ObservedState, "following">,
+  followed: FollowedCluster | undefined,
+): boolean {
+  const maxStaleness = followed?.maxStaleness ?? null;
+  if (maxStaleness === null || !isFollowing(observed)) return false;
+  const lagMs = valueOf(observed.following ?? undefined)?.lagMs ?? null;
+  return lagMs === null || lagMs > durationMs(maxStaleness);
+}
+
+/** The spec with all defaults. The API server may not know the newest ones. */
+export function specOf(cluster: QuorateCluster): DefaultedClusterSpec {
+  return withDefaults(cluster.spec);
 }

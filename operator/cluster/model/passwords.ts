@@ -1,7 +1,11 @@
-/** The password in a user's Secret, which is often made from a file and then has what an editor or `echo` added. */
+/** Passwords in Secrets. A user's Secret is often made from a file, and then has what an editor or `echo` added. */
 import { QuorateError } from "../../../src/base/errors.ts";
-import { decodePassword, possiblePasswords } from "../../../src/base/text.ts";
+import { decodePassword, possiblePasswords, parsePasswords } from "../../../src/base/text.ts";
+import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import type { Secret } from "./kube-types.ts";
+import type { ObservedState } from "./observed-state.ts";
+import { textOf } from "./certificates.ts";
+import { clusterNames } from "./names.ts";
 
 /** Exactly one is null, unless the Secret has no password. */
 export interface GivenPassword {
@@ -41,4 +45,38 @@ export function verbatimPassword(secret: Secret): string | null {
 
 function bytesOf(secret: Secret | undefined): Buffer {
   return Buffer.from(secret?.data?.["password"] ?? "", "base64");
+}
+
+/** Key in the operator's own Secret. Its value is a JSON list. */
+export const PASSWORDS_KEY = "passwords";
+
+/** The password that root should have according to the Secret `name`. */
+export function rootPasswordIn(
+  { secrets, cluster }: Pick<ObservedState, "secrets" | "cluster">,
+  name: string,
+): GivenPassword {
+  return givenPassword(secrets.get(name), savedPasswords(secrets, cluster.metadata.name));
+}
+
+/** Passwords that root may have, the most likely first: the saved ones, then the one in the user's Secret. */
+export function rootPasswords(
+  secrets: ObservedState["secrets"],
+  cluster: string,
+  spec: DefaultedClusterSpec | undefined,
+): readonly string[] {
+  const name = spec?.auth?.rootSecretRef.name;
+  const given = name === undefined ? [] : passwordsIn(secrets.get(name));
+  return [...new Set([...savedPasswords(secrets, cluster), ...given])];
+}
+
+export function savedPasswords(
+  secrets: ReadonlyMap<string, Secret>,
+  cluster: string,
+): readonly string[] {
+  const text = textOf(secrets.get(clusterNames(cluster).operatorAuth), PASSWORDS_KEY);
+  try {
+    return parsePasswords(text ?? "[]");
+  } catch {
+    return [];
+  }
 }

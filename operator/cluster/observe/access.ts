@@ -1,12 +1,10 @@
 /** Addresses, certificates and passwords with which the operator reaches the members. */
 import type { AdminAccess, MemberAddress } from "../../members/port.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
-import { specOf } from "../plan/spec-acceptance.ts";
 import { serverNamesOf, textOf } from "../model/certificates.ts";
-import type { StoredJournal } from "../model/observed-state.ts";
+import { type StoredJournal, specOf } from "../model/observed-state.ts";
 import { CLIENT_PORT, CONTAINER, PROBE_PORT, clusterNames } from "../model/names.ts";
 import type { Pod, Secret, StatefulSet } from "../model/kube-types.ts";
-import { rootPasswords } from "../plan/root-password.ts";
 import {
   type Scheme,
   type Transport,
@@ -14,6 +12,7 @@ import {
   transportOf,
   wantedTransport,
 } from "../model/transport.ts";
+import { rootPasswords } from "../model/passwords.ts";
 
 /**
  * Pods are reached by IP address, since DNS entries appear late. The certificate is checked against names that all of them have.

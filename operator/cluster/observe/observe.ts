@@ -22,7 +22,6 @@ import {
 } from "../../kube/resources.ts";
 import type { QuorateBackup, QuorateCluster, QuorateTask } from "../../api/gen/types.ts";
 import { type KubeApi, KubeError, type KubeObject, type Resource } from "../../kube/api.ts";
-import { specOf } from "../plan/spec-acceptance.ts";
 import { accessOf } from "./access.ts";
 import { secretNames } from "../model/certificates.ts";
 import {
@@ -35,8 +34,9 @@ import {
   type UnusableJournal,
   known,
   unknown,
+  specOf,
 } from "../model/observed-state.ts";
-import { JournalError, parseJournal } from "../model/journal.ts";
+import { JournalError, parseJournal, isBeforeStop } from "../model/journal.ts";
 import { belongsTo } from "../model/drift.ts";
 import {
   CLUSTER_LABEL,
@@ -47,7 +47,6 @@ import {
   restoreJobName,
 } from "../model/names.ts";
 import type { Claim, ConfigMap, Node, Pod, Secret, StatefulSet } from "../model/kube-types.ts";
-import { isBeforeStop } from "../plan/restore.ts";
 import type { BackupPorts } from "../model/backup-port.ts";
 import { heldJobs } from "../model/transfer-pod.ts";
 import { findFollowed } from "./followed.ts";
@@ -141,7 +140,6 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     ...(await readRestore(observer, cluster, journal)),
     heldJobs: heldJobs(pods.items, ownClaims),
     refusedResizes: new Set(),
-    setbacks: [],
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet),
     hashes: await askHashes(admin, journal, access.members),
     strandedClaims: await strandedClaims(kube, ownPods, ownClaims),

@@ -4,7 +4,7 @@ import { type KubeApi, KubeError, type KubeErrorCode } from "../../kube/api.ts";
 import { buildView } from "../model/cluster-view.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { resizePatch } from "../model/pod-resources.ts";
-import { resizableSlots, resizeOf } from "../plan/resize.ts";
+import { resizableSlots, resizeOf } from "../objects/resizes.ts";
 
 /** Older versions of Kubernetes do not have the subresource. A pod may have been replaced since it was read. */
 const REFUSALS: ReadonlySet<KubeErrorCode> = new Set([

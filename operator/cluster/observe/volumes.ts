@@ -4,7 +4,7 @@ import { NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM } from "../../kube/res
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeObject } from "../../kube/api.ts";
 import type { Claim, Pod, StatefulSet } from "../model/kube-types.ts";
 import { type ClaimChange, changeKey, claimChanges, claimPatch } from "../model/volumes.ts";
-import { specOf } from "../plan/spec-acceptance.ts";
+import { specOf } from "../model/observed-state.ts";
 
 interface Expression {
   readonly key: string;

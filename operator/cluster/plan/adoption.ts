@@ -11,8 +11,8 @@ import { isOrphanOf } from "../model/drift.ts";
 import { clusterNames } from "../model/names.ts";
 import { write } from "../model/step.ts";
 import { ownerOf } from "../objects/owned.ts";
+import { specOf } from "../model/observed-state.ts";
 import { planCopyFencing } from "./namespace-copy.ts";
-import { specOf } from "./spec-acceptance.ts";
 
 /**
  * Asked before all other decisions, since every write gives the journal its owner. Generations and UIDs in it are those of the

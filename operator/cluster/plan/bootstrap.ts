@@ -14,11 +14,12 @@ import {
   bootFileOf,
   initialCluster,
   slotOf,
+  isDown,
 } from "../model/cluster-view.ts";
 import { isBeingRestored, isTerminating } from "../model/kube-types.ts";
 import { CLUSTER_LABEL, podName } from "../model/names.ts";
 import { emptyCopy, planCopiedPodDeletion, planCopyRecovery } from "./namespace-copy.ts";
-import { deleteDown, describePod, isDown } from "./pod-diagnosis.ts";
+import { deleteDown, describePod } from "./pod-diagnosis.ts";
 import { incarnationReached, recoveryCommand } from "./quorum-recovery.ts";
 import { firstRestore, firstSource } from "./restore.ts";
 import { planRecoveryTask } from "./tasks.ts";

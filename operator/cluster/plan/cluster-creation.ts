@@ -1,8 +1,8 @@
 /** Creates the journal of a cluster, before anything else is written. */
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import { acceptSpec, specOf } from "./spec-acceptance.ts";
-import type { ObservedState } from "../model/observed-state.ts";
+import { acceptSpec } from "./spec-acceptance.ts";
+import { type ObservedState, specOf } from "../model/observed-state.ts";
 import type { Journal, PinnedSettings } from "../model/journal.ts";
 import { type StatefulSet, isTerminating } from "../model/kube-types.ts";
 import { CONTAINER, COPY_ANNOTATION, claimOrdinalOf } from "../model/names.ts";

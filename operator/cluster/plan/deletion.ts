@@ -1,8 +1,7 @@
 /** Deletes the volumes of a deleted cluster, if its spec says so. Kubernetes deletes the objects that it owns. */
 import { type Action, wait } from "../model/action.ts";
-import { specOf } from "./spec-acceptance.ts";
 import { isOwned } from "../model/drift.ts";
-import type { ObservedState } from "../model/observed-state.ts";
+import { type ObservedState, specOf } from "../model/observed-state.ts";
 import { isOverdue, isTerminating } from "../model/kube-types.ts";
 
 /** Set while `storage.retention.onDelete` is `Delete`. */

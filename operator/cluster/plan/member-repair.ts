@@ -1,15 +1,7 @@
 /** Repairs an unhealthy member: with a new pod, or with a new member on an empty disk. */
 import { type Action, stalled } from "../model/action.ts";
-import {
-  containerOf,
-  endOf,
-  hasOtherHistory,
-  isOomKilled,
-  isStranded,
-  saysDamage,
-} from "./pod-diagnosis.ts";
+import { endOf, hasOtherHistory, isOomKilled, isStranded, saysDamage } from "./pod-diagnosis.ts";
 import { keepsFailedTemplate } from "./rollout-rollback.ts";
-import { isOutdatedReplica } from "../model/followed.ts";
 import { isBeingRestored, isTerminating, unreadySince } from "../model/kube-types.ts";
 import { awaitReplacement, isOnDeletedClaim } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";
@@ -21,9 +13,11 @@ import {
   canRestart,
   isFencedByUser,
   isOutdated,
+  containerOf,
 } from "../model/cluster-view.ts";
 import type { MemberReplacement } from "../model/journal.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { isOutdatedReplica } from "../model/observed-state.ts";
 
 /** Failed restarts of a container before its member is replaced. */
 const FAILURES_MIN = 3;

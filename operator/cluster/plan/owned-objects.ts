@@ -17,9 +17,15 @@ import { belongsTo, changedField, differs, isOwned, withAssignedFamily } from ".
 import { BOOT_ANNOTATION, ROLE_LABEL, clusterNames } from "../model/names.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
-import { deleteDown, isDown } from "./pod-diagnosis.ts";
+import { deleteDown } from "./pod-diagnosis.ts";
 import { keepsFailedTemplate } from "./rollout-rollback.ts";
-import { type ClusterView, bootFileOf, isFencedByUser, isOutdated } from "../model/cluster-view.ts";
+import {
+  type ClusterView,
+  bootFileOf,
+  isFencedByUser,
+  isOutdated,
+  isDown,
+} from "../model/cluster-view.ts";
 import { digestOf } from "../../base/digest.ts";
 import { REMEDIES } from "../model/remedies.ts";
 

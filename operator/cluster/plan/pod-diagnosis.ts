@@ -1,18 +1,18 @@
 /** Why a pod does not run or its member is not healthy, as the second half of a sentence. */
 import type { Action } from "../model/action.ts";
-import type { Condition, ContainerState, ContainerStatus, Pod } from "../model/kube-types.ts";
-import { CONTAINER } from "../model/names.ts";
+import type { Condition, ContainerState, Pod } from "../model/kube-types.ts";
 import { isBeingRestored, isOverdue, isTerminating, unreadySince } from "../model/kube-types.ts";
-import { type MemberSlot, type ClusterView, isFencedByUser } from "../model/cluster-view.ts";
+import {
+  type MemberSlot,
+  type ClusterView,
+  isFencedByUser,
+  containerOf,
+} from "../model/cluster-view.ts";
 
 /** Why a member that a user has fenced is not healthy. */
 export const FENCED = "a user has fenced it";
 /** Characters of a container's last output. */
 const OUTPUT_LENGTH_MAX = 600;
-
-export function containerOf(pod: Pod): ContainerStatus | null {
-  return pod.status?.containerStatuses?.find(({ name }) => name === CONTAINER) ?? null;
-}
 
 export function describePod(view: ClusterView, slot: MemberSlot): string {
   const { pod, boot } = slot;
@@ -157,16 +157,6 @@ export function isOnSilentNode({ observed }: ClusterView, { pod, boot }: MemberS
     of("Ready")?.reason === undefined &&
     of("ContainersReady")?.status === "True";
   return boot === null && (isMarked || of("DisruptionTarget")?.reason === "DeletionByTaintManager");
-}
-
-/** Whether nothing runs in this pod, so that its deletion stops no member. */
-export function isDown({ pod, boot }: MemberSlot): boolean {
-  // A member that answers runs, even if the pod's status does not say so yet.
-  if (pod === null || boot !== null || isTerminating(pod)) return false;
-  if (isBeingRestored(pod)) return false;
-  if (pod.status?.phase === "Pending" || pod.status?.phase === "Failed") return true;
-  const state = containerOf(pod)?.state;
-  return state?.waiting !== undefined || state?.terminated !== undefined;
 }
 
 /** Deletes a pod in which nothing runs, unless it has changed since it was read. */

@@ -8,8 +8,14 @@ import { type Action, stalled, wait } from "../model/action.ts";
 import type { Journal, RecoverQuorumOperation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { begin, finish, proceed } from "../model/step.ts";
-import { type MemberSlot, type ClusterView, bootFileOf, slotOf } from "../model/cluster-view.ts";
-import { deleteDown, describePod, endOf, isDown } from "./pod-diagnosis.ts";
+import {
+  type MemberSlot,
+  type ClusterView,
+  bootFileOf,
+  slotOf,
+  isDown,
+} from "../model/cluster-view.ts";
+import { deleteDown, describePod, endOf } from "./pod-diagnosis.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
 /** Whether there are members that should have a quorum: those of the journal, or those on older claims. */

@@ -10,11 +10,12 @@ import { isSameJson } from "../../base/json.ts";
 import { PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
 import type { WaitReason } from "../../api/conditions.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import type {
-  DataSource,
-  Journal,
-  RestoreOperation,
-  RestoreCheckResult,
+import {
+  type DataSource,
+  type Journal,
+  type RestoreOperation,
+  type RestoreCheckResult,
+  isBeforeStop,
 } from "../model/journal.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { COPY_ANNOTATION, claimName, podName } from "../model/names.ts";
@@ -112,14 +113,6 @@ export function firstRestore(
     verdict: null,
     restored: null,
   };
-}
-
-/** Whether members still run, so that the snapshot must be verified before they stop. */
-export function isBeforeStop(
-  { size }: Pick<Journal, "size">,
-  { inPlace, restored }: RestoreOperation,
-): boolean {
-  return inPlace && restored === null && size > 0;
 }
 
 /** Progress, for the status of the task. */

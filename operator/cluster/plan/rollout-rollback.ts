@@ -26,8 +26,9 @@ import {
   quorumOf,
   revisionOf,
   updateRevision,
+  containerOf,
 } from "../model/cluster-view.ts";
-import { containerOf, endOf, saysDamage } from "./pod-diagnosis.ts";
+import { endOf, saysDamage } from "./pod-diagnosis.ts";
 import { majorMinorOf } from "./version-skew.ts";
 import { digestOf } from "../../base/digest.ts";
 import { REMEDIES } from "../model/remedies.ts";

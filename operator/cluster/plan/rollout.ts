@@ -18,18 +18,13 @@ import {
   slotOf,
   revisionOf,
   updateRevision,
-} from "../model/cluster-view.ts";
-import {
-  cannotStart,
-  deleteDown,
-  describePod,
   isDown,
-  isFaulty,
-  isOnSilentNode,
-} from "./pod-diagnosis.ts";
+} from "../model/cluster-view.ts";
+import { resizableRevision, resizableSlots } from "../objects/resizes.ts";
+import { cannotStart, deleteDown, describePod, isFaulty, isOnSilentNode } from "./pod-diagnosis.ts";
 import { planTemplateRollback, lastGoodNow } from "./rollout-rollback.ts";
 import { needsReplacement } from "./member-repair.ts";
-import { planResize, resizableRevision, resizableSlots } from "./resize.ts";
+import { planResize } from "./resize.ts";
 import { isQuotaRaised } from "./space-repair.ts";
 import { isWindowOpen } from "./update-windows.ts";
 

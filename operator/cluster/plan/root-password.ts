@@ -3,22 +3,14 @@
  * needs the old password to set the new one. So a Secret of its own holds every password that root may have now: a new one is
  * saved there before it is set, and the old ones are removed afterwards.
  */
-import { parsePasswords } from "../../../src/base/text.ts";
-import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { hasTrait } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";
-import { textOf } from "../model/certificates.ts";
-import { isFollowing } from "../model/followed.ts";
-import type { ObservedState } from "../model/observed-state.ts";
+import { isFollowing } from "../model/observed-state.ts";
 import { type Operation, revised } from "../model/journal.ts";
-import { clusterNames } from "../model/names.ts";
-import { type GivenPassword, givenPassword, passwordsIn, savedAmong } from "../model/passwords.ts";
+import { passwordsIn, savedAmong, rootPasswordIn, savedPasswords } from "../model/passwords.ts";
 import type { Secret } from "../model/kube-types.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
-
-/** Key in the operator's own Secret. Its value is a JSON list. */
-export const PASSWORDS_KEY = "passwords";
 
 /**
  * Saves the password at any time, also during an operation: the members may require it already, and the user's Secret may change
@@ -69,37 +61,6 @@ function suppliedPassword({
   const { password } = rootPasswordIn(observed, auth.rootSecretRef.name);
   if (secret === undefined || password === null) return null;
   return { secret, password, saved: savedPasswords(secrets, cluster.metadata.name) };
-}
-
-/** The password that root should have according to the Secret `name`. */
-export function rootPasswordIn(
-  { secrets, cluster }: Pick<ObservedState, "secrets" | "cluster">,
-  name: string,
-): GivenPassword {
-  return givenPassword(secrets.get(name), savedPasswords(secrets, cluster.metadata.name));
-}
-
-/** Passwords that root may have, the most likely first: the saved ones, then the one in the user's Secret. */
-export function rootPasswords(
-  secrets: ObservedState["secrets"],
-  cluster: string,
-  spec: DefaultedClusterSpec | undefined,
-): readonly string[] {
-  const name = spec?.auth?.rootSecretRef.name;
-  const given = name === undefined ? [] : passwordsIn(secrets.get(name));
-  return [...new Set([...savedPasswords(secrets, cluster), ...given])];
-}
-
-export function savedPasswords(
-  secrets: ReadonlyMap<string, Secret>,
-  cluster: string,
-): readonly string[] {
-  const text = textOf(secrets.get(clusterNames(cluster).operatorAuth), PASSWORDS_KEY);
-  try {
-    return parsePasswords(text ?? "[]");
-  } catch {
-    return [];
-  }
 }
 
 /** Why authentication cannot be turned on; null if it can, or is not asked for. */

@@ -3,11 +3,10 @@
  * there is space again.
  */
 import { type Action, wait } from "../model/action.ts";
-import { isFollowing } from "../model/followed.ts";
 import type { DefragmentOperation, RepairSpaceOperation } from "../model/journal.ts";
 import { revised, templateSource } from "../model/journal.ts";
 import { begin, finish } from "../model/step.ts";
-import { isBackupReading, valueOf } from "../model/observed-state.ts";
+import { isBackupReading, valueOf, isFollowing } from "../model/observed-state.ts";
 import type { MemberState, RaisedAlarm } from "../../members/port.ts";
 import { type MemberSlot, type ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";

@@ -1,7 +1,7 @@
 /** Whether a changed spec is accepted now, and which part of it is refused. */
 import type { Action } from "../model/action.ts";
-import { defaultTls, withDefaults } from "../../api/apply-defaults.ts";
-import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
+import { defaultTls } from "../../api/apply-defaults.ts";
+import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { isTimeZone } from "../../api/time-zone.ts";
 import type { AdoptedSpec, Journal, PinnedSettings } from "../model/journal.ts";
 import { LAYOUTS } from "../objects/layout.ts";
@@ -13,11 +13,7 @@ import { majorMinorOf, minorOf, refuseVersionSkew, olderVersionsOnDisk } from ".
 import type { ClusterView } from "../model/cluster-view.ts";
 import { withPossibleQuota } from "../model/volumes.ts";
 import { REMEDIES } from "../model/remedies.ts";
-
-/** The spec with all defaults. The API server may not know the newest ones. */
-export function specOf(cluster: QuorateCluster): DefaultedClusterSpec {
-  return withDefaults(cluster.spec);
-}
+import { specOf } from "../model/observed-state.ts";
 
 /**
  * A spec is accepted between operations, and during those that a wrong spec may have stopped before they changed anything. If a

@@ -11,8 +11,8 @@ import {
   quotaOf,
   smallestVolume,
 } from "../model/volumes.ts";
-import { specOf } from "./spec-acceptance.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { specOf } from "../model/observed-state.ts";
 
 /** The changes that the newest spec asks for. */
 export function changesOf({ observed, slots }: ClusterView): ClaimChange[] {

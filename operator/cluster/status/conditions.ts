@@ -10,7 +10,7 @@ import {
 } from "../../api/conditions.ts";
 import type { Condition } from "../../api/gen/types.ts";
 import type { CLUSTER_CONDITIONS } from "../../api/reasons.ts";
-import type { Action } from "../model/action.ts";
+import type { Action, Setback } from "../model/action.ts";
 import { isFrozen } from "../model/freeze.ts";
 import { type ObservedState, valueOf } from "../model/observed-state.ts";
 import { refusedCertificate } from "../model/external-certificate.ts";
@@ -20,7 +20,7 @@ import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { describePod } from "../plan/pod-diagnosis.ts";
 import { followingState } from "./following.ts";
 import { buildMemoryPressure } from "./memory.ts";
-import { type Problem, messageOf, problemsOf } from "./problems.ts";
+import { type Problem, messageOf, type Outcome } from "./problems.ts";
 import { buildReady, hasTemplate } from "./ready.ts";
 import { buildTransportCondition } from "./tls-condition.ts";
 import {
@@ -44,11 +44,10 @@ const LOST_AFTER_MS = 300_000;
 export function buildConditions(
   observed: ObservedState,
   view: ClusterView | null,
-  action: Action,
+  { action, setbacks, problems }: Outcome,
 ): Condition[] {
   const available = buildAvailable(view);
   const following = view === null ? null : followingState(view, action);
-  const problems = problemsOf(view, action);
   const degraded = buildDegraded(view);
   const stalled = buildStalled(problems, degraded);
   const conditions: Conditions = {
@@ -62,7 +61,7 @@ export function buildConditions(
     Degraded: degraded,
     Updated: buildUpdated(view),
     TopologySatisfied: buildTopology(observed, view),
-    TLSReady: buildTls(view, action),
+    TLSReady: buildTls(view, action, setbacks),
     BackupHealthy: observed.backupHealth,
     QuorumLost: buildQuorumLost(observed, view, available),
     MemoryPressure: buildMemoryPressure(view),
@@ -248,13 +247,17 @@ function buildTopology(
     : condition("TopologySatisfied", true, "Spread", "no zone has a majority of the voters");
 }
 
-function buildTls(view: ClusterView | null, action: Action): ClusterCondition<"TLSReady"> {
+function buildTls(
+  view: ClusterView | null,
+  action: Action,
+  setbacks: readonly Setback[],
+): ClusterCondition<"TLSReady"> {
   const isMade = action.kind === "createCa" || action.kind === "issue";
   if (isMade && view?.journal.latched.transport !== "Plaintext")
     return condition("TLSReady", false, "Issuing", "certificates are being issued");
   if (action.kind === "wait" && action.reason === "AwaitCertificate")
     return condition("TLSReady", false, action.reason, action.message);
-  for (const { action: stuck, wait } of view?.observed.setbacks ?? []) {
+  for (const { action: stuck, wait } of setbacks) {
     if (wait.reason === "AwaitCertificate")
       return condition("TLSReady", false, wait.reason, wait.message);
     if (stuck.kind === "createCa" || stuck.kind === "issue")

@@ -12,7 +12,7 @@ import { valueOf } from "../model/observed-state.ts";
 import { FENCED } from "../plan/pod-diagnosis.ts";
 import { archiveEvents } from "./archive-events.ts";
 import { followingEvents } from "./following.ts";
-import { problemsOf } from "./problems.ts";
+import type { Outcome } from "./problems.ts";
 import type { StatusEvent } from "./new-state.ts";
 
 type Note = Omit<StatusEvent, "type">;
@@ -22,12 +22,11 @@ export function eventsOf(
   cluster: QuorateCluster,
   status: QuorateClusterStatus,
   view: ClusterView | null,
-  action: Action,
+  { action, problems }: Outcome,
 ): StatusEvent[] {
   const typed = (type: StatusEvent["type"], notes: readonly Note[]): StatusEvent[] =>
     notes.map(({ reason, message }) => ({ type, reason, message }));
   const before = cluster.status ?? {};
-  const problems = problemsOf(view, action);
   const awaited = action.kind === "wait" ? action.reason : null;
   // The message of a wait may change all the time.
   const isKnown = findCondition(before.conditions, "Stalled")?.reason === awaited;

@@ -1,7 +1,7 @@
 /** What is wrong with a cluster, by its cause. Conditions and events are made from this one list. */
 import { hasTrait } from "../../api/operations.ts";
 import type { ClusterReason, WaitReason } from "../../api/conditions.ts";
-import type { Action } from "../model/action.ts";
+import type { Action, Setback } from "../model/action.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
 import { CONTAINER } from "../model/names.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -21,8 +21,19 @@ export type Problem = { readonly message: string } & (
   | { readonly isStalling: false; readonly reason: ClusterReason<"Ready"> }
 );
 
+/** What a reconcile has come to. */
+export interface Outcome {
+  readonly action: Action;
+  readonly setbacks: readonly Setback[];
+  readonly problems: readonly Problem[];
+}
+
 /** Causes come before what they hold up. */
-export function problemsOf(view: ClusterView | null, action: Action): Problem[] {
+export function problemsOf(
+  view: ClusterView | null,
+  action: Action,
+  setbacks: readonly Setback[],
+): Problem[] {
   const waiting =
     action.kind === "wait" && action.stalled ? stalling(action.reason, action.message) : [];
   if (view === null) return waiting;
@@ -37,7 +48,7 @@ export function problemsOf(view: ClusterView | null, action: Action): Problem[] 
     ...stalling("DataLost", lostDataMessage(view)),
     ...spaceProblem(view),
     ...waiting.filter(({ reason }) => reason !== deleted?.reason),
-    ...view.observed.setbacks.flatMap(({ wait }) =>
+    ...setbacks.flatMap(({ wait }) =>
       wait.stalled && wait.message !== waiting[0]?.message
         ? stalling(wait.reason, wait.message)
         : [],

@@ -15,9 +15,8 @@ import {
 } from "../model/cluster-view.ts";
 import { differs } from "../model/drift.ts";
 import { isFrozen } from "../model/freeze.ts";
-import { valueOf } from "../model/observed-state.ts";
+import { valueOf, specOf } from "../model/observed-state.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
-import { specOf } from "../plan/spec-acceptance.ts";
 import { type Problem, messageOf } from "./problems.ts";
 
 type Ready = ClusterCondition<"Ready">;

@@ -20,6 +20,7 @@ import {
   revisionOf,
   updateRevision,
 } from "../model/cluster-view.ts";
+import type { Outcome } from "./problems.ts";
 
 /** Significant digits of a database's size. With more, each write of a client would change the status. */
 const SIZE_DIGITS = 2;
@@ -30,11 +31,12 @@ const VERSIONS = new Intl.Collator("en", { numeric: true });
 export function buildStatus(
   observed: ObservedState,
   view: ClusterView | null,
-  action: Action,
+  outcome: Outcome,
 ): QuorateClusterStatus {
+  const { action } = outcome;
   const { cluster } = observed;
   const pods = [...observed.pods.values()].filter((pod) => !isTerminating(pod));
-  const conditions = buildConditions(observed, view, action);
+  const conditions = buildConditions(observed, view, outcome);
   const base: QuorateClusterStatus = {
     observedGeneration: cluster.metadata.generation ?? 1,
     ...(observed.defaults.lease === undefined ? {} : { operatorLease: observed.defaults.lease }),

@@ -181,7 +181,6 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     strandedClaims: new Set(),
     refusedClaimChanges: new Map(),
     refusedResizes: new Set(),
-    setbacks: [],
     hashes: new Map(),
     restore: null,
     heldJobs: [],

@@ -50,7 +50,11 @@ it("a supplied certificate is checked once in a reconcile, for the plan and the 
   const view = buildView(observed, observed.journal?.document ?? journal.document);
   planCertificates(view);
   assert.equal(looks, 1, "by the plan");
-  const conditions = buildConditions(observed, view, { kind: "settled" });
+  const conditions = buildConditions(observed, view, {
+    action: { kind: "settled" },
+    setbacks: [],
+    problems: [],
+  });
   const reported = conditions.find(({ type }) => type === "TLSReady");
   assert.equal(reported?.reason, "RefusedCertificate");
   assert.match(reported.message, /the Secret company expired at/);

@@ -96,7 +96,7 @@ describe("the cause of an unhealthy member", () => {
         conditions: [{ type: "Ready", status, lastTransitionTime: ago(minutes) }],
         containerStatuses: [{ name: "quorate", state, lastState }],
       });
-      const reasons = problemsOf(view, { kind: "settled" }).map(({ reason }) => reason);
+      const reasons = problemsOf(view, { kind: "settled" }, []).map(({ reason }) => reason);
       return [reasons, /memory|137/.test(describePod(view, slot))];
     };
     assert.deepEqual(causes("False", 30), [["OutOfMemory"], true], "it has not come back");
