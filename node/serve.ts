@@ -6,7 +6,6 @@ import { dropGatherBuffers } from "../src/grpc/receive/message-reader.ts";
 import { dropFreeSegments } from "../src/grpc/send/output.ts";
 import type { HttpHandler, Limits } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
-import type { Clock } from "../src/base/ports.ts";
 import { AssertionError } from "../src/base/assert.ts";
 import { QuorateError } from "../src/base/errors.ts";
 import { Boot, type BootOptions, type BootStart } from "./boot/boot.ts";
@@ -15,7 +14,6 @@ import { FirstStart } from "./boot/first-start.ts";
 import { BootStatus } from "./http/boot-status.ts";
 import { ProbeServer } from "./http/probe-server.ts";
 import { CallStats } from "./metrics/grpc-calls.ts";
-import { monotonicClock } from "./runtime/clock.ts";
 import type { Config } from "./config/config.ts";
 import { transferLeadershipAway } from "./consensus/leadership-transfer.ts";
 import { findingOf } from "./integrity/damage.ts";
@@ -62,8 +60,6 @@ export interface Running {
 export interface ServeOptions {
   readonly config: Config;
   readonly logger: MemberLogger;
-  /** Defaults to the system's clock. */
-  readonly clock?: Clock;
   /** The member was removed from the cluster. */
   readonly onEnd: (reason: string) => void;
   /** The first linearizable read has succeeded. */
@@ -153,7 +149,7 @@ async function buildMember(
   parts: BootStart & { dial: PeerDialer; connect: PeerConnector; status: BootStatus },
   boot: Boot | null,
 ): Promise<Member> {
-  const { config, logger, clock = monotonicClock, onFatal } = options;
+  const { config, logger, onFatal } = options;
   const stats = new MemberStats();
   const { dial, connect, bootstrap, force, status } = parts;
   const authenticator = new Authenticator(config);
@@ -164,7 +160,6 @@ async function buildMember(
     bootstrap,
     force,
     onStage: (stage) => status.set("Starting", stage),
-    clock,
     stats,
     onFatal,
   });
@@ -172,7 +167,6 @@ async function buildMember(
     config,
     opened,
     authenticator,
-    clock,
     logger,
     stats,
     dial,
@@ -198,7 +192,7 @@ async function startServing(
   const slow = new SlowRequests({
     logger,
     timeline: member.loop.timeline,
-    now: () => member.clock.now(),
+    now: () => performance.now(),
     revision: () => member.machine.store.revision,
   });
   const health = new HealthService();

@@ -1,7 +1,6 @@
 /** Opens the directory, log and store of a member, or creates them for a new one, so that Raft can start. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { Clock } from "../../src/base/ports.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import { LevelBackend, lockDirectory } from "../../src/backend/level.ts";
 import { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -11,7 +10,7 @@ import { Wal } from "../../src/wal/wal.ts";
 import { type Bootstrap, bootstrap, findPeers } from "./bootstrap.ts";
 import { type ForceOptions, forceNew, noteFlag } from "./force-new.ts";
 import { readForceRequest } from "./force-request.ts";
-import { systemRandom } from "../runtime/clock.ts";
+import { systemRandom } from "../runtime/random.ts";
 import type { Config } from "../config/config.ts";
 import { DataDir, type Identity } from "../storage/data-dir.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
@@ -75,7 +74,6 @@ export interface Opened {
 export interface OpenOptions {
   readonly config: Config;
   readonly logger: MemberLogger;
-  readonly clock: Clock;
   readonly stats: MemberStats;
   /** For a member that joins: connects to the members of the cluster. */
   readonly dial: PeerDialer;
@@ -240,19 +238,19 @@ async function openLogAndStore(
   { options, dataDir, lastRun, undo }: Attempt,
   identity: Identity,
 ): Promise<Omit<Data, "peers" | "rebuilt">> {
-  const { clock, config, logger } = options;
-  const msSince = (began: number): number => Math.round(clock.now() - began);
-  const logBegan = clock.now();
+  const { config, logger } = options;
+  const msSince = (began: number): number => Math.round(performance.now() - began);
+  const logBegan = performance.now();
   const { wal, recovery } = await openWal(options, dataDir, identity);
   undo.defer(ignoreErrors(() => wal.close()));
   const logMs = msSince(logBegan);
   const requestIds = new RequestIds(identity.memberId, Date.now());
   const openMachine = machineOpener(options, requestIds, dataDir.space);
   if (dataDir.hasMember) await lastRun.checkStore(dataDir.storePath(), logger);
-  const storeBegan = clock.now();
+  const storeBegan = performance.now();
   const backend = await LevelBackend.open(dataDir.storePath(), config);
   const storeMs = msSince(storeBegan);
-  const indexBegan = clock.now();
+  const indexBegan = performance.now();
   const checkpoint = await openCheckpoint(dataDir.storePath());
   const machine = await openMachine(backend, checkpoint);
   undo.defer(ignoreErrors(() => machine.close()));
@@ -329,7 +327,7 @@ function machineOpener(
     const machine = await StateMachine.open({
       checkpoint,
       backend: new TimedBackend(backend, options.stats, space),
-      clock: options.clock,
+      clock: performance,
       scheduler: systemScheduler,
       runSoon: (launch) => {
         setTimeout(launch, BATCH_WAIT_MS);
@@ -428,13 +426,13 @@ async function openWal(
   dataDir: DataDir,
   identity: Identity,
 ): ReturnType<typeof Wal.open> {
-  const { config, logger, clock } = options;
+  const { config, logger } = options;
   const device = FileLogDevice.open({ directory: dataDir.wal, sync: config.fsync });
   try {
     return await Wal.open({
       device,
       logger,
-      clock,
+      clock: performance,
       random: systemRandom,
       metadata: logMetadata(identity),
       segmentBytes: config.walSegmentBytes,

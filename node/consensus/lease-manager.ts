@@ -22,7 +22,6 @@ export type Renewal =
   | { readonly kind: "lost" };
 
 export interface LeaseManagerContext {
-  readonly clock: Clock;
   readonly logger: Logger;
   readonly loop: RaftLoop;
   readonly machine: StateMachine;
@@ -35,6 +34,7 @@ const RENEW_ATTEMPTS = 100;
 
 export class LeaseManager {
   readonly #context: LeaseManagerContext;
+  readonly #clock: Clock;
   readonly #electionMs: number;
   #lastTickMs: number;
   /** Resolves true once a quorum has confirmed the leader after a stall; null if no stall is being checked. */
@@ -43,10 +43,11 @@ export class LeaseManager {
   expiredCount = 0;
   renewedCount = 0;
 
-  constructor(context: LeaseManagerContext, electionMs: number) {
+  constructor(context: LeaseManagerContext, electionMs: number, clock: Clock) {
+    this.#clock = clock;
     this.#context = context;
     this.#electionMs = electionMs;
-    this.#lastTickMs = context.clock.now();
+    this.#lastTickMs = clock.now();
   }
 
   /**
@@ -54,7 +55,7 @@ export class LeaseManager {
    * here: the other cluster decides that.
    */
   onLeadershipGained(): void {
-    const now = this.#context.clock.now();
+    const now = this.#clock.now();
     this.#lastTickMs = now;
     this.#confirming = null;
     this.#isFrozen = false;
@@ -70,7 +71,7 @@ export class LeaseManager {
 
   tick(): void {
     const { alarms, lessor } = this.#context.machine;
-    const now = this.#context.clock.now();
+    const now = this.#clock.now();
     this.#noteStall(now);
     if (!lessor.isPrimary || this.#confirming !== null) return;
     const wasFrozen = this.#isFrozen;
@@ -89,12 +90,12 @@ export class LeaseManager {
    * that depends on it.
    */
   renew(id: bigint): Renewal | Promise<Renewal> {
-    this.#noteStall(this.#context.clock.now());
+    this.#noteStall(this.#clock.now());
     const { loop, machine } = this.#context;
     if (!machine.lessor.isPrimary) return { kind: "notLeader" };
     if (this.#confirming !== null || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
     this.#assertNotFrozen();
-    const outcome = machine.lessor.renew(id, this.#context.clock.now());
+    const outcome = machine.lessor.renew(id, this.#clock.now());
     if (outcome.kind !== "renewed") return this.#renewSlowly(id);
     this.renewedCount++;
     return outcome;
@@ -135,7 +136,7 @@ export class LeaseManager {
     const { lessor } = this.#context.machine;
     for (let attempt = 0; attempt < RENEW_ATTEMPTS; attempt++) {
       if (this.#confirming !== null && !(await this.#confirming)) return { kind: "lost" };
-      const outcome = lessor.renew(id, this.#context.clock.now());
+      const outcome = lessor.renew(id, this.#clock.now());
       switch (outcome.kind) {
         case "renewed":
           this.renewedCount++;
@@ -156,9 +157,9 @@ export class LeaseManager {
   }
 
   #revokeExpired(): void {
-    const { clock, machine } = this.#context;
+    const { machine } = this.#context;
     if (this.#confirming !== null) return;
-    for (const id of machine.lessor.expired(clock.now())) this.#revoke(id);
+    for (const id of machine.lessor.expired(this.#clock.now())) this.#revoke(id);
   }
 
   /** Few revokes are in flight at a time, so each one that is applied makes room for the next. */

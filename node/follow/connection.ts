@@ -157,7 +157,7 @@ export class Connection {
   }
 
   async #ask(signal: AbortSignal): Promise<number> {
-    const askedAtMs = this.#options.context.clock.now();
+    const askedAtMs = performance.now();
     const position = await this.source.position(signal);
     this.#options.staleness.add({ position, askedAtMs });
     return position;

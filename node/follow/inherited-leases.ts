@@ -49,11 +49,8 @@ async function keep(context: MemberContext, client: Client, signal: AbortSignal)
 }
 
 /** Returns the leases that are about to expire here. Postpones the others, and forgets those that have ended. */
-function takeDue(
-  { clock, machine }: MemberContext,
-  dueAtMs: Map<bigint, number>,
-): readonly bigint[] {
-  const now = clock.now();
+function takeDue({ machine }: MemberContext, dueAtMs: Map<bigint, number>): readonly bigint[] {
+  const now = performance.now();
   const due: bigint[] = [];
   for (const [id, atMs] of dueAtMs) {
     if (atMs > now) continue;
@@ -72,7 +69,7 @@ async function maybeRenew(
   signal: AbortSignal,
 ): Promise<void> {
   const there = (await client.leases.timeToLive(id, { signal })).ttl;
-  const here = context.machine.lessor.timeToLive(id, context.clock.now())?.ttl ?? Infinity;
+  const here = context.machine.lessor.timeToLive(id, performance.now())?.ttl ?? Infinity;
   // Both are rounded down, so with equal numbers the lease may last longer there.
   if (there > 0 && there >= here) await context.leases.renew(id);
 }

@@ -96,7 +96,7 @@ export class SourceReader {
     const { followsEtcd, record } = this.#context.machine.following;
     const applied = followsEtcd ? this.#context.machine.store.revision : record.index;
     const asOfMs = this.#staleness.asOfMs(applied);
-    return Number.isFinite(asOfMs) ? this.#context.clock.now() - asOfMs : null;
+    return Number.isFinite(asOfMs) ? performance.now() - asOfMs : null;
   }
 
   /** The newest revision of the source that is known; 0 if none is. */
@@ -176,8 +176,8 @@ export class SourceReader {
 
   /** Waits a little for the connection, which a new leader opens first. */
   async #connected(): Promise<Connection> {
-    const end = this.#context.clock.now() + CONNECT_MS_MAX;
-    while (this.#connection === null && this.#context.clock.now() < end) await sleep(LOOK_EVERY_MS);
+    const end = performance.now() + CONNECT_MS_MAX;
+    while (this.#connection === null && performance.now() < end) await sleep(LOOK_EVERY_MS);
     if (this.#connection !== null) return this.#connection;
     const reason = this.#problem() || "try again";
     throw new QuorateError(

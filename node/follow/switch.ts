@@ -46,20 +46,20 @@ export async function switchOver(
   const rival = await findFreeze(context, connection.client, AbortSignal.timeout(ANSWER_MS_MAX));
   if (rival !== null) throw refusal(`${describeRivalFreeze(rival)}: only one cluster takes over`);
   await assertUpToDate(connection);
-  const comparingAtMs = context.clock.now();
+  const comparingAtMs = performance.now();
   await assertEqual(connection, equal);
-  const hashes = context.clock.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
+  const hashes = performance.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
   await assertUpToDate(connection);
   const id = freezeId(randomInt(2 ** 32));
   await proposeChange(context, { action: FollowAction.freeze, freezeId: id });
-  const frozenAtMs = context.clock.now();
+  const frozenAtMs = performance.now();
   const limit = AbortSignal.timeout(maxFreezeMs);
   try {
     await unlessAborted(limit, takeOver(context, connection, { id, hashes }, limit));
   } catch (thrown) {
     await giveUp(context, connection, id, reasonOf(thrown, limit, maxFreezeMs));
   }
-  const refusedMs = Math.ceil(context.clock.now() - frozenAtMs);
+  const refusedMs = Math.ceil(performance.now() - frozenAtMs);
   const { revision } = context.machine.store;
   context.logger.info({ refusedMs, revision }, "switch completed; this cluster now accepts writes");
   const warnings =
@@ -97,11 +97,11 @@ async function awaitOnlyFreeze(
   id: bigint,
   limit: AbortSignal,
 ): Promise<void> {
-  const endMs = context.clock.now() + RIVAL_MS_MAX;
+  const endMs = performance.now() + RIVAL_MS_MAX;
   for (;;) {
     const rival = await findFreeze(context, client, limit);
     if (rival === null) return;
-    if (rival < id || context.clock.now() >= endMs)
+    if (rival < id || performance.now() >= endMs)
       throw new QuorateError("aborted", describeRivalFreeze(rival));
     await sleep(LOOK_EVERY_MS, null, { signal: limit });
   }

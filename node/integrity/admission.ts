@@ -33,7 +33,7 @@ export interface Recollection {
 
 export interface AdmissionContext extends Pick<
   MemberContext,
-  "clock" | "config" | "identity" | "links" | "logger" | "loop" | "machine" | "raftStatus"
+  "config" | "identity" | "links" | "logger" | "loop" | "machine" | "raftStatus"
 > {
   readonly dataDir: DataDir;
 }
@@ -89,7 +89,7 @@ export class Admission {
 
   /** Called with each handshake of a member of this cluster, on its own stream or as an answer. */
   onHandshake({ from, standing, sighting, running, peerUrls }: Handshake): void {
-    const { clock, identity, machine } = this.#context;
+    const { identity, machine } = this.#context;
     const seen = this.#sightings.get(from);
     // Such a peer may be from another cluster with the same ids, and must not end the members of this one.
     if (standing !== null && seen !== undefined && findForgotten(from, standing, seen) !== null)
@@ -102,7 +102,7 @@ export class Admission {
     if (error !== null && !(isContested && error.code === "logCorruption")) {
       this.#refuse(error, sighting);
     } else if (isContested) {
-      const lastMs = clock.now();
+      const lastMs = performance.now();
       const firstMs = this.#contested.get(from)?.firstMs ?? lastMs;
       this.#contested.set(from, { firstMs, lastMs });
       if (lastMs - firstMs > CONTESTED_MS_MAX) this.#refuse(duplicate(identity.memberId), null);
@@ -149,15 +149,15 @@ export class Admission {
 
   /** Called once the links are open. */
   start(): void {
-    const { clock, config } = this.#context;
-    this.#startedAtMs = clock.now();
+    const { config } = this.#context;
+    this.#startedAtMs = performance.now();
     this.#timer = setInterval(() => this.#tick(), config.heartbeatMs);
     this.#maybeAdmit();
   }
 
   #tick(): void {
-    const { clock, config, loop } = this.#context;
-    const nowMs = clock.now();
+    const { config, loop } = this.#context;
+    const nowMs = performance.now();
     for (const [peer, { lastMs }] of this.#contested) {
       if (nowMs - lastMs > RUNNING_MS) this.#contested.delete(peer);
     }
@@ -196,16 +196,17 @@ export class Admission {
 
   #isRunning(peer: bigint): boolean {
     const heard = this.#streams.get(peer);
-    return heard !== undefined && this.#context.clock.now() - heard.atMs < RUNNING_MS;
+    return heard !== undefined && performance.now() - heard.atMs < RUNNING_MS;
   }
 
   /** A peer that knows nothing must not form a quorum with this member before one that knows better has answered. */
   #maybeAdmit(): void {
     if (this.#state !== "waiting" || this.#startedAtMs === null || this.#contested.size > 0) return;
-    const { clock, config, links } = this.#context;
+    const { config, links } = this.#context;
     const isTried = ({ peer }: { readonly peer: MemberId }): boolean =>
       this.#tried.has(peer) && this.#asked.get(peer) !== false;
-    if (!links.all().every(isTried) && clock.now() - this.#startedAtMs < config.electionMs) return;
+    if (!links.all().every(isTried) && performance.now() - this.#startedAtMs < config.electionMs)
+      return;
     this.#state = "admitted";
     links.probe();
   }
@@ -241,7 +242,7 @@ export class Admission {
   }
 
   #note(peer: bigint, standing: Standing, stream: object): void {
-    this.#streams.set(peer, { stream, atMs: this.#context.clock.now() });
+    this.#streams.set(peer, { stream, atMs: performance.now() });
     const { run, term, appliedIndex } = standing;
     const before = this.#sightings.get(peer);
     const index = Math.max(appliedIndex, before?.index ?? 0);
@@ -256,9 +257,9 @@ export class Admission {
   /** If the file cannot be written, the member goes on: it only knows less after a restart. */
   #save(): void {
     if (this.#saving !== null || this.#unsaved === "nothing") return;
-    const { clock, dataDir, identity, logger, machine } = this.#context;
+    const { dataDir, identity, logger, machine } = this.#context;
     this.#unsaved = "nothing";
-    this.#savedAtMs = clock.now();
+    this.#savedAtMs = performance.now();
     for (const peer of this.#sightings.keys()) {
       if (machine.members.isRemoved(peer)) this.#sightings.delete(peer);
     }

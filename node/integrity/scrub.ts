@@ -6,7 +6,7 @@
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { Clock, Logger } from "../../src/base/ports.ts";
+import type { Logger } from "../../src/base/ports.ts";
 import { verifyRecords } from "../../src/backend/verify.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { VOTE_FILE, VOTE_FILE_SIZE } from "../../src/wal/format.ts";
@@ -17,7 +17,6 @@ import type { MemberStats } from "../metrics/stats.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 
 export interface ScrubContext {
-  readonly clock: Clock;
   readonly logger: Logger;
   readonly machine: StateMachine;
   readonly wal: Wal;
@@ -77,21 +76,21 @@ export class Scrub {
   }
 
   async #scheduled(): Promise<void> {
-    const began = this.#context.clock.now();
+    const began = performance.now();
     await this.run();
-    this.#schedule(Math.max(0, began + this.#intervalMs - this.#context.clock.now()));
+    this.#schedule(Math.max(0, began + this.#intervalMs - performance.now()));
   }
 
   /** Reads everything once. Damage is passed to `onDamage`, other errors are logged. */
   async run(): Promise<void> {
-    const { clock, logger, machine } = this.#context;
-    const began = clock.now();
+    const { logger, machine } = this.#context;
+    const began = performance.now();
     const before = this.bytes;
     this.isRunning = true;
     try {
       await this.#all();
       this.completed++;
-      this.lastSeconds = (clock.now() - began) / 1000;
+      this.lastSeconds = (performance.now() - began) / 1000;
       const bytes = this.bytes - before;
       logger.info({ bytes, seconds: Math.round(this.lastSeconds) }, "scrubbed log and store");
     } catch (error) {
@@ -119,17 +118,17 @@ export class Scrub {
 
   /** Runs the steps of `work` with pauses, to stay below the processor share. */
   async #throttled(work: AsyncGenerator<number, void>): Promise<void> {
-    const { clock, stats } = this.#context;
+    const { stats } = this.#context;
     try {
       for (;;) {
         this.#stop.signal.throwIfAborted();
-        const began = clock.now();
+        const began = performance.now();
         const step = await work.next();
         if (step.done === true) return;
         this.bytes += step.value;
         // A defragmentation waits for the scrub's view of the store.
         const share = stats.defragmenting > 0 ? FAST_SHARE : this.#share;
-        await this.#sleep((clock.now() - began) * (1 / share - 1));
+        await this.#sleep((performance.now() - began) * (1 / share - 1));
       }
     } finally {
       await work.return();

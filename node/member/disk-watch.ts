@@ -25,7 +25,7 @@ export class DiskWatch {
   }
 
   start(): void {
-    this.#leadsStuckSinceMs = this.#context.clock.now();
+    this.#leadsStuckSinceMs = performance.now();
     this.#context.dataDir.space.start(() => this.#context.machine.buffer);
   }
 

@@ -3,7 +3,6 @@ import { rm } from "node:fs/promises";
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Backend } from "../../src/backend/backend.ts";
-import type { Clock } from "../../src/base/ports.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
@@ -12,7 +11,7 @@ import type { SoftState } from "../../src/raft/ready.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
 import { NO_MEMBER, type Index, type MemberId, type SnapshotMark } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
-import { systemRandom } from "../runtime/clock.ts";
+import { systemRandom } from "../runtime/random.ts";
 import { ClusterVersion } from "../consensus/cluster-version.ts";
 import { requestTimeoutMs, type Config } from "../config/config.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";
@@ -60,7 +59,6 @@ export interface MemberOptions {
   readonly config: Config;
   readonly opened: Opened;
   readonly authenticator: Authenticator;
-  readonly clock: Clock;
   readonly logger: MemberLogger;
   readonly stats: MemberStats;
   readonly dial: PeerDialer;
@@ -73,7 +71,6 @@ export interface MemberOptions {
 export class Member {
   readonly config: Config;
   readonly identity: Identity;
-  readonly clock: Clock;
   readonly logger: MemberLogger;
   readonly headerIds: HeaderIds;
   readonly requestIds: RequestIds;
@@ -115,10 +112,9 @@ export class Member {
   leaderChanges = 0;
 
   constructor(options: MemberOptions) {
-    const { config, opened, clock, logger } = options;
+    const { config, opened, logger } = options;
     this.#options = options;
     this.config = config;
-    this.clock = clock;
     this.logger = logger;
     this.stats = options.stats;
     this.authenticator = options.authenticator;
@@ -127,7 +123,7 @@ export class Member {
     this.openMachine = opened.openMachine;
     this.wal = opened.wal;
     this.logTimes = opened.logTimes;
-    this.logReaders = new LogReaders(opened.logTimes.hadReaders, clock.now());
+    this.logReaders = new LogReaders(opened.logTimes.hadReaders, performance.now());
     this.requestIds = opened.requestIds;
     this.#machine = opened.machine;
     this.headerIds = new HeaderIds(this.identity.clusterId, this.identity.memberId);
@@ -154,7 +150,7 @@ export class Member {
       streamBytesMax: config.watchStreamBytes,
     });
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
-    this.leases = new LeaseManager(this, config.electionMs);
+    this.leases = new LeaseManager(this, config.electionMs, performance);
     this.#retention = new LogRetention({
       wal: this.wal,
       readers: {
@@ -258,8 +254,8 @@ export class Member {
   /** Resolves true once `target` leads, false if that does not happen in time. */
   async transferLeadership(target: MemberId): Promise<boolean> {
     this.loop.transfer(target);
-    const deadline = this.clock.now() + TRANSFER_ELECTIONS * this.config.electionMs;
-    while (this.leader() !== target && this.clock.now() < deadline) {
+    const deadline = performance.now() + TRANSFER_ELECTIONS * this.config.electionMs;
+    while (this.leader() !== target && performance.now() < deadline) {
       await new Promise((resolve) => setTimeout(resolve, POLL_TRANSFER_MS));
     }
     return this.leader() === target;
@@ -331,7 +327,7 @@ export class Member {
       log: this.wal,
       machine: () => this.#machine,
       events,
-      clock: this.clock,
+      clock: performance,
       logger: this.logger,
       soon: (turn) => setImmediate(turn),
       onFatal: this.#options.onFatal,
@@ -375,7 +371,7 @@ export class Member {
     if (!isActive && record.freezeId !== 0n) {
       // The cluster that was followed may follow this one now, and needs the log from here on.
       const name = standbyReaderName(record.clusterId);
-      this.logReaders.begin(name, record.endedIndex, this.clock.now());
+      this.logReaders.begin(name, record.endedIndex, performance.now());
     }
     if (!this.isLeader()) return;
     if (isActive) this.leases.onLeadershipLost();

@@ -40,8 +40,8 @@ export class PeriodicTasks {
   }
 
   start(): void {
-    const { clock, config, space } = this.#context;
-    this.#lastTickMs = clock.now();
+    const { config, space } = this.#context;
+    this.#lastTickMs = performance.now();
     this.#timers.push(setInterval(() => this.#tick(), config.heartbeatMs));
     this.#timers.push(setInterval(() => this.#everySecond(), SECOND_MS));
     void space.sample();
@@ -58,8 +58,8 @@ export class PeriodicTasks {
   }
 
   #tick(): void {
-    const { clock, config, leases, links, loop, stats, watch } = this.#context;
-    const now = clock.now();
+    const { config, leases, links, loop, stats, watch } = this.#context;
+    const now = performance.now();
     const late = Math.max(0, now - this.#lastTickMs - config.heartbeatMs);
     stats.loopDelay.observe(late / 1000);
     if (late > config.heartbeatMs && this.#context.isLeader()) {
@@ -77,9 +77,9 @@ export class PeriodicTasks {
   }
 
   #everySecond(): void {
-    const { clock, links, authenticator } = this.#context;
+    const { links, authenticator } = this.#context;
     void this.#tendStore();
-    authenticator.tick(this.#context.machine.auth, clock.now());
+    authenticator.tick(this.#context.machine.auth, performance.now());
     links.probe();
     this.#timeKeeper.tick();
     this.#context.freshness.tick();
@@ -87,7 +87,7 @@ export class PeriodicTasks {
     this.#version.tick();
     const { following, store } = this.#context.machine;
     if (following.isActive) return; // compactions come from the other cluster
-    const revision = this.#autoCompaction.tick(clock.now(), store.revision);
+    const revision = this.#autoCompaction.tick(performance.now(), store.revision);
     if (revision !== null) this.#compact(revision);
   }
 

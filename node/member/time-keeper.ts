@@ -52,6 +52,6 @@ export class TimeKeeper {
   }
 
   #now(): Moment {
-    return { atMs: this.#context.clock.now(), unixMs: Date.now() };
+    return { atMs: performance.now(), unixMs: Date.now() };
   }
 }

@@ -50,7 +50,7 @@ export class Freshness {
   /** Null if it is unknown, or if the cluster follows no other one. */
   get ageMs(): number | null {
     if (!this.#context.machine.following.isActive || !Number.isFinite(this.#asOfMs)) return null;
-    return this.#context.clock.now() - this.#asOfMs;
+    return performance.now() - this.#asOfMs;
   }
 
   /** Why this member must not answer serializable reads; null if it may. */
@@ -63,7 +63,7 @@ export class Freshness {
 
   /** Why the changes of the data no longer arrive here, so that watches must end; null if they do. Also for a frozen cluster. */
   get watchError(): ApiError | null {
-    const isDue = this.#context.clock.now() - this.#cutOffAtMs >= WATCH_GRACE_MS;
+    const isDue = performance.now() - this.#cutOffAtMs >= WATCH_GRACE_MS;
     return isDue ? this.#cutOffError() : null;
   }
 
@@ -74,10 +74,10 @@ export class Freshness {
 
   /** Called once a second. */
   tick(): void {
-    const { authenticator, clock, machine } = this.#context;
+    const { authenticator, machine } = this.#context;
     if (!machine.following.isActive) this.#finalError = null;
     if (this.#cutOffError() === null) this.#cutOffAtMs = Number.POSITIVE_INFINITY;
-    else this.#cutOffAtMs = Math.min(this.#cutOffAtMs, clock.now());
+    else this.#cutOffAtMs = Math.min(this.#cutOffAtMs, performance.now());
     if (this.watchError !== null) authenticator.openStreams.recheck();
     this.#maybeAsk();
   }
@@ -91,7 +91,7 @@ export class Freshness {
   #maybeAsk(): void {
     if (this.#isAsking || !this.#context.machine.following.isActive) return;
     this.#isAsking = true;
-    const askedAtMs = this.#context.clock.now();
+    const askedAtMs = performance.now();
     this.confirm()
       .then(() => linearize(this.#context))
       .then(

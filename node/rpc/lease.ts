@@ -260,7 +260,7 @@ async function timeToLiveAsLeader(
   // follows another one: there each lease has its whole time left.
   if (!lessor.isPrimary && !following.isActive) throw toQuorateError(API_ERRORS.notLeader);
   const header = headerOf(context, store.revision);
-  const time = lessor.timeToLive(request.id, context.clock.now());
+  const time = lessor.timeToLive(request.id, performance.now());
   if (time === undefined) return { header, id: request.id, ttl: -1, grantedTtl: 0, keys: [] };
   const keys = request.keys ? time.keys.map(fromKey) : [];
   return { header, id: request.id, ttl: time.ttl, grantedTtl: time.grantedTtl, keys };

@@ -74,7 +74,7 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   onMessage(message: Uint8Array): void {
-    this.heardAtMs = this.#context.clock.now();
+    this.heardAtMs = performance.now();
     try {
       const { kind } = decodeLogRequest(message);
       switch (kind?.kind) {
@@ -121,7 +121,7 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   #pumpLater(): void {
-    const waitMs = this.#sentAtMs + this.#intervalMs - this.#context.clock.now();
+    const waitMs = this.#sentAtMs + this.#intervalMs - performance.now();
     if (waitMs <= 0) {
       this.#pumpSoon();
       return;
@@ -131,7 +131,7 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   async #begin(open: LogOpen): Promise<void> {
-    const { clock, machine, identity, logReaders, loop, wal } = this.#context;
+    const { machine, identity, logReaders, loop, wal } = this.#context;
     if (this.#open !== null) throw invalid("the stream was opened before");
     if (!READER_NAME.test(open.reader))
       throw invalid("a reader's name has up to 64 letters, digits, '-', '_' and '.'");
@@ -155,7 +155,7 @@ class LogCall implements StreamReceiver, LogStream {
       return;
     }
     this.#checkHistory(open);
-    if (!this.#name(open.reader) || (!open.keepOnly && !logReaders.add(this, clock.now())))
+    if (!this.#name(open.reader) || (!open.keepOnly && !logReaders.add(this, performance.now())))
       throw new QuorateError("resourceExhausted", "too many readers of the log: close some");
     const { clusterId } = identity;
     const version = QUORATE_VERSION;
@@ -168,8 +168,8 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   #name(reader: string): boolean {
-    const { logReaders, clock } = this.#context;
-    return reader === "" || logReaders.begin(reader, this.#next - 1, clock.now());
+    const { logReaders } = this.#context;
+    return reader === "" || logReaders.begin(reader, this.#next - 1, performance.now());
   }
 
   /** Throws if this log is not a continuation of what the reader has. Everything that is committed has been applied here. */
@@ -199,9 +199,9 @@ class LogCall implements StreamReceiver, LogStream {
 
   /** Acknowledges everything up to `index`, or nothing if it is 0. */
   #onWord(index: number): void {
-    const { logReaders, clock } = this.#context;
+    const { logReaders } = this.#context;
     const name = this.#open?.reader ?? "";
-    if (name !== "") logReaders.acknowledge(name, index, clock.now());
+    if (name !== "") logReaders.acknowledge(name, index, performance.now());
   }
 
   #onPing(number: number): void {
@@ -232,10 +232,10 @@ class LogCall implements StreamReceiver, LogStream {
 
   /** Sends at most one message. */
   readonly #pump = (): void => {
-    const { logReaders, logTimes, clock } = this.#context;
+    const { logReaders, logTimes } = this.#context;
     this.#timer = null;
     if (this.#call.ended) return;
-    if (this.#phase === "blocked") this.heardAtMs = clock.now();
+    if (this.#phase === "blocked") this.heardAtMs = performance.now();
     try {
       this.#assertNotFollowing();
       if (this.#call.queuedBytes > QUEUED_BYTES_MAX) {
@@ -253,7 +253,7 @@ class LogCall implements StreamReceiver, LogStream {
         return;
       }
       logReaders.sentBytes += this.#sendEntries(mark);
-      this.#sentAtMs = clock.now();
+      this.#sentAtMs = performance.now();
       if (this.#entries.length > 0 || this.#hasNew()) this.#pumpSoon();
       else this.#phase = "idle";
     } catch (error) {

@@ -32,7 +32,7 @@ export function identify(context: MemberContext, call: ServerCall): Identificati
   if (scheme.kind === "simple") {
     const parts = parseToken(token);
     if (parts === null) return INVALID;
-    const user = auth.tokens.use(parts, context.clock.now(), scheme.ttlMs);
+    const user = auth.tokens.use(parts, performance.now(), scheme.ttlMs);
     return user === null ? INVALID : known(context, user, auth.users.get(user));
   }
   const claims = scheme.kind === "none" ? null : scheme.jwt.verify(token, Date.now());

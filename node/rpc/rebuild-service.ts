@@ -108,9 +108,9 @@ export class RebuildStream implements StreamReceiver {
       await linearize(context);
       needed = Math.max(least, context.raftStatus().lastIndex);
     }
-    const deadline = context.clock.now() + APPLY_MS_MAX;
+    const deadline = performance.now() + APPLY_MS_MAX;
     while (context.loop.applied < needed) {
-      if (this.#closed || context.clock.now() > deadline) {
+      if (this.#closed || performance.now() > deadline) {
         throw new QuorateError("unavailable", `entry ${needed} is not applied here yet`);
       }
       await sleep(POLL_MS);

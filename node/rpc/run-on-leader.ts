@@ -10,7 +10,7 @@ import type { LeaderRpc, Unary } from "./row.ts";
 
 const RETRY_MS = 50;
 
-type LeaderContext = Pick<MemberContext, "clock" | "config" | "isLeader" | "leader" | "loop">;
+type LeaderContext = Pick<MemberContext, "config" | "isLeader" | "leader" | "loop">;
 
 /** With these errors the request has had no effect. */
 const NOT_EXECUTED: ReadonlySet<string> = new Set([
@@ -51,7 +51,7 @@ export async function runOnLeader<Result>(
   local: () => Promise<Result>,
   remote: (leader: MemberId) => Promise<Result>,
 ): Promise<Result> {
-  const deadline = context.clock.now() + requestTimeoutMs(context.config);
+  const deadline = performance.now() + requestTimeoutMs(context.config);
   for (;;) {
     try {
       return await (context.isLeader() ? local() : remote(context.leader()));
@@ -59,7 +59,7 @@ export async function runOnLeader<Result>(
       const { code, message } = QuorateError.from(thrown);
       const canRetry = NOT_EXECUTED.has(message) || (kind === "read" && code === "unavailable");
       if (!canRetry || context.loop.reads.isStopped) throw thrown;
-      if (context.clock.now() >= deadline) throw toError(API_ERRORS.timeout, thrown);
+      if (performance.now() >= deadline) throw toError(API_ERRORS.timeout, thrown);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }

@@ -40,7 +40,7 @@ const UNHASHED: ReadonlySet<string> = new Set([
   MetaKey.storageVersion,
 ]);
 
-export type SnapshotContext = Pick<MemberContext, "machine" | "logger" | "clock" | "stats">;
+export type SnapshotContext = Pick<MemberContext, "machine" | "logger" | "stats">;
 
 /** Counts the snapshots of one listener. */
 export class SnapshotStreams {
@@ -107,15 +107,18 @@ class SnapshotCall implements StreamReceiver {
 
   /** Resolves once the view is closed. Never rejects. */
   async #run(): Promise<void> {
-    const { logger, clock, stats } = this.#context;
-    const began = clock.now();
+    const { logger, stats } = this.#context;
+    const began = performance.now();
     try {
       const bytes = await withView(this.#context, (sealed) => this.#send(sealed));
       if (this.#call.ended) throw new QuorateError("cancelled", "the client went away");
       this.#sendBlob(this.#hash.digest());
       this.#call.end(Status.ok, "");
-      stats.snapshots.observe((clock.now() - began) / 1000);
-      logger.info({ bytes, ms: Math.round(clock.now() - began) }, "sent a snapshot to a client");
+      stats.snapshots.observe((performance.now() - began) / 1000);
+      logger.info(
+        { bytes, ms: Math.round(performance.now() - began) },
+        "sent a snapshot to a client",
+      );
     } catch (error) {
       const reason = QuorateError.from(error).message;
       logger.warn({ reason, remaining: this.#remaining }, "could not send a snapshot to a client");
@@ -206,10 +209,10 @@ async function withView<T>(
 /** CRC-32C of the whole store as an etcd database. It contains the members' names, so other clusters have another hash. */
 export function hash(context: MemberContext, call: ServerCall): void {
   const { revision } = context.machine.store;
-  const began = context.clock.now();
+  const began = performance.now();
   withView(context, (sealed) => hashAll(sealed, call)).then(
     (crc) => {
-      context.stats.hashes.observe((context.clock.now() - began) / 1000);
+      context.stats.hashes.observe((performance.now() - began) / 1000);
       call.reply(encodeHashResponse({ header: headerOf(context, revision), hash: crc }));
     },
     (error: unknown) => failWith(call, error),

@@ -165,16 +165,16 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   }
 
   deliver(delivery: Delivery): void {
-    const { clock, stats } = this.#context;
+    const { stats } = this.#context;
     const { watches } = stats;
     const { kind } = delivery;
     if (kind === "events" && !watches.sampling.isDue()) {
       this.#deliverEvents(delivery);
       return;
     }
-    const began = clock.now();
+    const began = performance.now();
     this.#send(delivery);
-    const seconds = (clock.now() - began) / 1000;
+    const seconds = (performance.now() - began) / 1000;
     if (kind === "events") watches.onEvents(seconds, delivery.events.length);
     else if (kind === "progress") watches.progress.observe(seconds);
     else watches.control.observe(seconds);

@@ -1,7 +1,6 @@
 /** Options to open the data of a member in a command, without logging and without contact to other members. */
 import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
-import { monotonicClock } from "../../runtime/clock.ts";
 import type { Config } from "../../config/config.ts";
 import { MemberStats } from "../../metrics/stats.ts";
 import type { OpenOptions } from "../../boot/open-member.ts";
@@ -23,7 +22,6 @@ export function quietOptions(config: Config): {
     bootstrap: null,
     force: null,
     onStage: () => {},
-    clock: monotonicClock,
     stats: new MemberStats(),
     onLogFull: () => onFatal(new Error("no space left for the write-ahead log")),
     onFatal: (error) => onFatal(error),

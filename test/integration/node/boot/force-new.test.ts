@@ -7,7 +7,6 @@ import { describe, it } from "node:test";
 
 import { replayLog } from "../../../../node/storage/replay-log.ts";
 import { ForceNewError, type ForceOptions } from "../../../../node/boot/force-new.ts";
-import { monotonicClock } from "../../../../node/runtime/clock.ts";
 import { type Config, loadConfig } from "../../../../node/config/config.ts";
 import { DataDir } from "../../../../node/storage/data-dir.ts";
 import { forcedClusterId } from "../../../../node/storage/member-ids.ts";
@@ -68,7 +67,6 @@ class MemberFiles implements Disposable {
       bootstrap: null,
       force,
       onStage,
-      clock: monotonicClock,
       stats: new MemberStats(),
       onFatal: (error) => assert.fail(String(error)),
     });

@@ -38,7 +38,7 @@ class LeaseLeader {
   private constructor(cluster: Cluster, member: Member) {
     this.cluster = cluster;
     this.member = member;
-    this.manager = new LeaseManager(this.#context(), ELECTION_MS);
+    this.manager = new LeaseManager(this.#context(), ELECTION_MS, { now: () => cluster.nowMs });
     this.manager.onLeadershipGained();
     member.onRole = (leads): void => {
       if (!leads) this.manager.onLeadershipLost();
@@ -48,9 +48,8 @@ class LeaseLeader {
 
   #context(): ConstructorParameters<typeof LeaseManager>[0] {
     const { loop, machine } = this.member;
-    const clock = { now: (): number => this.cluster.nowMs };
     const stats = this.#stats;
-    return { clock, logger: silentLogger, loop, machine, requestIds: this.#ids, stats };
+    return { logger: silentLogger, loop, machine, requestIds: this.#ids, stats };
   }
 
   /** Grants leases with the ids from 100 on. */

@@ -64,7 +64,6 @@ export class AuthMember {
   readonly local: LocalCalls;
   readonly client: Client;
   readonly #router: Router;
-  readonly #clock: { aheadMs: number };
   readonly #folder: string;
 
   /** Starts a cluster of one member, with authentication off and without users. */
@@ -90,32 +89,24 @@ export class AuthMember {
       ],
       {},
     );
-    const clock = { aheadMs: 0 };
     const fatal = (error: unknown): never => {
       throw error;
     };
     const running = await serve({
       config: { ...config, clientCertAuth: true },
       logger: log,
-      clock: { now: () => performance.now() + clock.aheadMs },
       onEnd: fatal,
       onFatal: fatal,
     });
-    const member = new AuthMember(running, urls[0].replace("http://", ""), folder, clock);
+    const member = new AuthMember(running, urls[0].replace("http://", ""), folder);
     await until("the member leads", 10_000, () => running.member.isLeader());
     return member;
   }
 
-  private constructor(
-    running: Running,
-    endpoint: string,
-    folder: string,
-    clock: { aheadMs: number },
-  ) {
+  private constructor(running: Running, endpoint: string, folder: string) {
     this.running = running;
     this.endpoint = endpoint;
     this.#folder = folder;
-    this.#clock = clock;
     const onError = (error: unknown): never => {
       throw error;
     };
@@ -131,9 +122,10 @@ export class AuthMember {
     return this.#router.has(path);
   }
 
-  /** Advances the clock of the member. */
+  /** Advances the monotonic clock of this process, and so of the member. */
   advance(milliseconds: number): void {
-    this.#clock.aheadMs += milliseconds;
+    const now = performance.now.bind(performance);
+    performance.now = () => now() + milliseconds;
   }
 
   ask<Request, Response>(

@@ -48,12 +48,12 @@ describe("a disk that a peer compares with its sighting", () => {
 });
 
 describe("a member that cannot record its first run, because its disk is full", () => {
-  it("does not take itself for another process", async () => {
+  it("does not take itself for another process", async (t) => {
     const identity = { clusterId: 7n, memberId: 1n as MemberId, incarnation: 1n, ...NO_FENCE };
     let nowMs = 0;
+    t.mock.method(performance, "now", () => nowMs);
     const context = {
       identity,
-      clock: { now: () => nowMs },
       raftStatus: () => ({ lastIndex: 100 }),
       loop: { applied: 100 },
       config: { fsync: true },

@@ -4,7 +4,6 @@ import { describe, it } from "node:test";
 import { MemberClient, statusOf } from "../../../../support/client.ts";
 import { freePorts } from "../../../../support/cluster.ts";
 import { EtcdFile } from "../../../../../node/etcd-database/import.ts";
-import { monotonicClock } from "../../../../../node/runtime/clock.ts";
 import { MemberStats } from "../../../../../node/metrics/stats.ts";
 import { SnapshotStreams } from "../../../../../node/rpc/snapshot.ts";
 import { Maintenance } from "../../../../../src/api/gen/methods.ts";
@@ -28,7 +27,7 @@ async function serving(
   body: (client: MemberClient) => Promise<void>,
 ): Promise<void> {
   const { machine } = fixture;
-  const host = { machine, logger: silentLogger, clock: monotonicClock, stats: new MemberStats() };
+  const host = { machine, logger: silentLogger, stats: new MemberStats() };
   const streams = new SnapshotStreams(stallMs);
   const server = new GrpcServer({
     router: new Map([

@@ -1,10 +1,6 @@
-/** The system's clock and random numbers. */
+/** The system's random numbers. */
 import { randomBytes } from "node:crypto";
-import type { Clock, Random } from "../../src/base/ports.ts";
-
-export const monotonicClock: Clock = {
-  now: () => performance.now(),
-};
+import type { Random } from "../../src/base/ports.ts";
 
 export const systemRandom: Random = {
   next: () => fraction(),
