@@ -12,10 +12,10 @@ import {
   encodeMoveLeaderResponse,
   encodeStatusResponse,
 } from "../../src/api/gen/maintenance.ts";
-import { isFreezeId } from "../../src/api/freeze-alarm.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
+import { isFreeze } from "../../src/state-machine/alarms.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
@@ -72,9 +72,8 @@ export const alarm: Unary = (context, call, message, principal) => {
     fail(call, { code: "invalidArgument", text: `quorate: ${type} is not the type of an alarm` });
     return;
   }
-  const isFreeze = type === AlarmType.corrupt && isFreezeId(memberId);
   const lacking =
-    action === AlarmAction.activate && isFreeze
+    action === AlarmAction.activate && isFreeze({ alarm: type, memberId })
       ? membersWithout(context, ENTRY_RULES.follow, false)
       : [];
   if (lacking.length > 0) {

@@ -47,13 +47,13 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       return;
     }
     const { machine } = context;
-    const executor = new Executor(machine.store, machine.lessor, machine.versions);
+    const executor = new Executor(machine.store, machine.lessor);
     const check = (): ApiError | null =>
       isEmptyTxn(request) ? null : outdated(context, this.principal);
     try {
       const branch = executor.branch(request);
       const takeover = this.times === null ? null : takeoverError(context, this.isFresh);
-      const error = takeover ?? check() ?? executor.check(branch);
+      const error = takeover ?? check() ?? executor.check(branch, machine.versions);
       if (error !== null) {
         fail(call, error);
         return;

@@ -19,7 +19,7 @@ import type {
 import { AlarmAction } from "../api/gen/maintenance.ts";
 import { EMPTY } from "../base/bytes.ts";
 import { NO_LEASE, type Lessor } from "../lease/lessor.ts";
-import type { Versions } from "./versions.ts";
+import type { Rules } from "./versions.ts";
 
 /** The user that sends a request. */
 export interface AuthInfo {
@@ -98,12 +98,12 @@ const FIRST_KEY = Buffer.from([0]);
 export class Authorizer {
   readonly #auth: Auth;
   readonly #lessor: Lessor;
-  readonly #versions: Pick<Versions, "uses37Rules">;
+  readonly #rules: Rules;
 
-  constructor(auth: Auth, lessor: Lessor, versions: Pick<Versions, "uses37Rules">) {
+  constructor(auth: Auth, lessor: Lessor, rules: Rules) {
     this.#auth = auth;
     this.#lessor = lessor;
-    this.#versions = versions;
+    this.#rules = rules;
   }
 
   checkKeys(info: AuthInfo, request: KeyRequest): ApiError | null {
@@ -168,7 +168,7 @@ export class Authorizer {
     const { key, lease, prevKv, ignoreValue, ignoreLease } = request;
     const point = { key, rangeEnd: EMPTY };
     if (!this.#writes(grants, point)) return false;
-    const keeps = (ignoreValue || ignoreLease) && !this.#versions.uses37Rules;
+    const keeps = (ignoreValue || ignoreLease) && !this.#rules.uses37Rules;
     if ((prevKv || keeps) && !this.#reads(grants, point)) return false;
     return lease === NO_LEASE || this.#allows(grants, { kind: "leaseWrite", id: lease });
   }
@@ -212,7 +212,7 @@ export class Authorizer {
   #covers(coverage: Coverage, { key, rangeEnd }: KeyRange): boolean {
     const interval = toInterval(key, rangeEnd);
     if (interval.end === null || interval.from < interval.end) return coverage.covers(interval);
-    return this.#versions.uses37Rules && coverage.covers(singleKey(interval.from));
+    return this.#rules.uses37Rules && coverage.covers(singleKey(interval.from));
   }
 }
 

@@ -39,7 +39,7 @@ import { Members, type Member } from "./members.ts";
 import type { LogEntry, StateMachineEvents, StateMachineOptions } from "./ports.ts";
 import { oldestRevision, type OpReply, type Reply } from "./reply.ts";
 import { Executor } from "./txn.ts";
-import { Versions } from "./versions.ts";
+import { type Rules, Versions } from "./versions.ts";
 
 const KEYS_REVOKED_PER_SLICE = 4_000;
 const LEASES_LOADED_PER_SLICE = 4_000;
@@ -56,6 +56,8 @@ export class StateMachine {
   readonly authorizer: Authorizer;
   readonly following: Following;
   readonly #options: StateMachineOptions;
+  /** For entries of the followed cluster, whose version may differ. */
+  readonly #sourceAuthorizer: Authorizer;
   readonly #executor: Executor;
   readonly #requestId: RequestId = { prefix: 0, sequence: 0 };
   #events: StateMachineEvents | null = null;
@@ -65,8 +67,6 @@ export class StateMachine {
   #isWaiting = false;
   /** Whether the reply to the current entry refers to versions of keys, which the waiting call reads. */
   #wantsRows = false;
-  /** Whether the command that is being checked comes from the log of the followed cluster. */
-  #isOfSource = false;
   /** The term of the current entry. */
   #term = 0;
   /** The kind of the current entry. */
@@ -127,15 +127,9 @@ export class StateMachine {
     this.auth = auth;
     this.versions = new Versions(buffer);
     this.following = new Following(buffer);
-    const uses37Rules = (): boolean =>
-      this.#isOfSource ? this.following.uses37Rules : this.versions.uses37Rules;
-    const rules = {
-      get uses37Rules(): boolean {
-        return uses37Rules();
-      },
-    };
-    this.authorizer = new Authorizer(auth, lessor, rules);
-    this.#executor = new Executor(store, lessor, rules);
+    this.authorizer = new Authorizer(auth, lessor, this.versions);
+    this.#sourceAuthorizer = new Authorizer(auth, lessor, this.following);
+    this.#executor = new Executor(store, lessor);
   }
 
   /**
@@ -240,17 +234,17 @@ export class StateMachine {
     if (kind === null) throw unknownCommand();
     this.#kind = kind.kind;
     const error = this.#errorBefore(command, kind);
-    return error === null ? this.#run(command, kind) : this.#error(error);
+    return error === null ? this.#run(command, kind, this.versions) : this.#error(error);
   }
 
-  #run(command: Command, kind: CommandKind): Reply | Generator<undefined, Reply> {
+  #run(command: Command, kind: CommandKind, rules: Rules): Reply | Generator<undefined, Reply> {
     switch (kind.kind) {
       case "put":
         return this.#put(kind);
       case "deleteRange":
         return this.#write((txn) => this.#executor.deleteRange(txn, kind.value, this.#wantsRows));
       case "txn":
-        return this.#txn(kind.value);
+        return this.#txn(kind.value, rules);
       case "compaction":
         return this.#compact(kind.value.revision);
       default:
@@ -260,14 +254,14 @@ export class StateMachine {
 
   #errorBefore(command: Command, kind: CommandKind): ApiError | null {
     return (
-      this.#permissionError(command, kind) ??
+      this.#permissionError(this.authorizer, command, kind) ??
       this.following.errorFor(kind.kind, command.own) ??
       this.alarms.errorFor(kind)
     );
   }
 
-  #permissionError(command: Command, kind: CommandKind): ApiError | null {
-    return this.auth.enabled && !command.own ? this.authorizer.checkEntry(command, kind) : null;
+  #permissionError(authorizer: Authorizer, command: Command, kind: CommandKind): ApiError | null {
+    return this.auth.enabled && !command.own ? authorizer.checkEntry(command, kind) : null;
   }
 
   /** Applies commands that do not write keys directly. */
@@ -405,14 +399,10 @@ export class StateMachine {
       default:
     }
     if (this.following.note(kind)) return null;
-    this.#isOfSource = true;
-    try {
-      const error =
-        this.#permissionError(command, kind) ?? this.following.errorOfSourceAlarms(kind);
-      return error === null ? this.#run(command, kind) : null;
-    } finally {
-      this.#isOfSource = false;
-    }
+    const error =
+      this.#permissionError(this.#sourceAuthorizer, command, kind) ??
+      this.following.errorOfSourceAlarms(kind);
+    return error === null ? this.#run(command, kind, this.following) : null;
   }
 
   /** Writes one revision of the followed etcd. Every event is also a check that the data are the same. */
@@ -471,9 +461,9 @@ export class StateMachine {
     return this.#opReply(op, true);
   }
 
-  #txn(request: TxnRequest): Reply | Generator<undefined, Reply> {
+  #txn(request: TxnRequest, rules: Rules): Reply | Generator<undefined, Reply> {
     const branch = this.#executor.branch(request);
-    const error = this.#executor.check(branch);
+    const error = this.#executor.check(branch, rules);
     if (error !== null) return this.#error(error);
     return this.#write((txn) => this.#executor.run(txn, branch, this.#wantsRows));
   }

@@ -22,7 +22,7 @@ import type { Store } from "../mvcc/store.ts";
 import type { Version } from "../mvcc/version.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 import { toRangeEnd } from "./range-end.ts";
-import type { Versions } from "./versions.ts";
+import type { Rules } from "./versions.ts";
 import type { DeleteRangeReply, OpReply, PutReply, TxnReply } from "./reply.ts";
 
 /** Keys to delete before the event loop gets a turn. `WriteTxn.deleteRange` itself stops after fewer. */
@@ -43,12 +43,10 @@ export interface Branch {
 export class Executor {
   readonly #store: Store;
   readonly #lessor: Lessor;
-  readonly #versions: Pick<Versions, "uses37Rules">;
 
-  constructor(store: Store, lessor: Lessor, versions: Pick<Versions, "uses37Rules">) {
+  constructor(store: Store, lessor: Lessor) {
     this.#store = store;
     this.#lessor = lessor;
-    this.#versions = versions;
   }
 
   /** Evaluates all compares and chooses the branches. */
@@ -63,10 +61,10 @@ export class Executor {
   }
 
   /** Checks the preconditions of the chosen branches. Returns null if all hold. */
-  check(branch: Branch): ApiError | null {
+  check(branch: Branch, rules: Rules): ApiError | null {
     let nested = 0;
     for (const { request } of branch.ops) {
-      const error = this.#checkOp(request, branch.nested[nested]);
+      const error = this.#checkOp(request, branch.nested[nested], rules);
       if (request?.kind === "requestTxn") nested++;
       if (error !== null) return error;
     }
@@ -82,12 +80,12 @@ export class Executor {
       : null;
   }
 
-  checkRange(request: RangeRequest): ApiError | null {
+  checkRange(request: RangeRequest, rules: Rules): ApiError | null {
     const { revision, compactRevision } = this.#store;
     if (request.revision === ALWAYS_COMPACTED) return API_ERRORS.compacted;
     if (request.revision > revision) return API_ERRORS.futureRevision;
     // In etcd a negative revision means the latest for a single Range, and a compacted one for a range inside a transaction.
-    const isOld = request.revision > 0 || (request.revision < 0 && this.#versions.uses37Rules);
+    const isOld = request.revision > 0 || (request.revision < 0 && rules.uses37Rules);
     if (isOld && request.revision < compactRevision) return API_ERRORS.compacted;
     return null;
   }
@@ -189,14 +187,18 @@ export class Executor {
     return { kind: "txn", revision, succeeded: branch.succeeded, responses };
   }
 
-  #checkOp(request: RequestOp["request"], nested: Branch | undefined): ApiError | null {
+  #checkOp(
+    request: RequestOp["request"],
+    nested: Branch | undefined,
+    rules: Rules,
+  ): ApiError | null {
     switch (request?.kind) {
       case "requestRange":
-        return this.checkRange(request.value);
+        return this.checkRange(request.value, rules);
       case "requestPut":
         return this.checkPut(request.value);
       case "requestTxn":
-        return nested === undefined ? null : this.check(nested);
+        return nested === undefined ? null : this.check(nested, rules);
       case "requestDeleteRange":
         return null;
       default:

@@ -52,7 +52,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a write is applied although its permission was revoked meanwhile": {
     file: "src/state-machine/state-machine.ts",
-    find: "? this.authorizer.checkEntry(command, kind) :",
+    find: "? authorizer.checkEntry(command, kind) :",
     replace: "? null :",
     claim: "nobody is served without permission",
   },
