@@ -1,14 +1,15 @@
 /**
- * Entry point: `quorate-operator FLAGS` runs the operator, `quorate-operator transfer …` runs in the Jobs of backups, and
- * `quorate-operator archive …` archives a cluster continuously.
+ * Entry point: `quorate-operator FLAGS` runs the operator, and `quorate-operator transfer …` runs in the Jobs of backups.
+ * `quorate-operator archive …` is `quorate archive …`; the pods of archives use this name.
  */
 const [command, ...rest] = process.argv.slice(2);
-if (command === "transfer") {
-  const { main } = await import("../src/backup/transfer/main.ts");
-  await main(rest);
-} else if (command === "archive") {
-  const { main } = await import("../src/backup/archive/main.ts");
-  await main(rest);
+if (command === "transfer" || command === "archive") {
+  const { runAsProcess } = await import("../src/backup/program.ts");
+  const program =
+    command === "transfer"
+      ? await import("../src/backup/transfer/transfer.ts")
+      : await import("../src/backup/archive/commands.ts");
+  await runAsProcess(program, rest);
 } else {
   const { main } = await import("./process.ts");
   await main(process.argv.slice(2));

@@ -15,8 +15,11 @@ import { isCommand } from "./is-command.ts";
 import { type OfflineCommand, runOffline, usageError } from "./offline/command.ts";
 
 interface Listed extends Command {
-  /** A module with `run` reads its arguments itself. */
-  readonly load: () => Promise<{ readonly COMMAND: OfflineCommand } | { readonly run: RunCommand }>;
+  /** A module with `run` reads its arguments itself. It may list commands of its own. */
+  readonly load: () => Promise<
+    | { readonly COMMAND: OfflineCommand }
+    | { readonly run: RunCommand; readonly SUBCOMMANDS?: readonly Command[] }
+  >;
 }
 
 const EXIT_FAILURE = 1;
@@ -55,6 +58,11 @@ export const COMMANDS: readonly Listed[] = [
     load: () => import("./offline/wal.ts"),
   },
   {
+    words: "archive",
+    help: "archives a cluster continuously, so that it can be restored to any second",
+    load: () => import("../../src/backup/archive/commands.ts"),
+  },
+  {
     words: "version",
     help: "prints the versions of this program",
     load: () => import("./offline/version.ts"),
@@ -71,13 +79,21 @@ export const COMMANDS: readonly Listed[] = [
   },
 ];
 
-/** The list with the declaration of each command. One that reads its arguments itself has no `about`. */
-export async function loadCommands(): Promise<(Command & { readonly about?: string })[]> {
-  const load = async (listed: Listed): Promise<Command> => {
+/**
+ * The list with the declaration of each command. One that reads its arguments itself has no `about`. With `first`, only the
+ * commands that begin with that word are loaded.
+ */
+export async function loadCommands(
+  first?: string,
+): Promise<(Command & { readonly about?: string })[]> {
+  const load = async (listed: Listed): Promise<Command[]> => {
+    if (first !== undefined && listed.words.split(" ")[0] !== first) return [listed];
     const module = await listed.load();
-    return { ...listed, ...("COMMAND" in module ? module.COMMAND : {}) };
+    if ("COMMAND" in module) return [{ ...listed, ...module.COMMAND }];
+    const own = module.SUBCOMMANDS ?? [];
+    return [listed, ...own.map((each) => ({ ...each, words: `${listed.words} ${each.words}` }))];
   };
-  return await Promise.all(COMMANDS.map(load));
+  return (await Promise.all(COMMANDS.map(load))).flat();
 }
 
 /** `args` starts with the name of the command. Resolves with the exit code. Rejects only after a bug. */

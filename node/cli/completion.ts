@@ -36,7 +36,7 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
 }
 
 async function candidatesFor(words: readonly string[]): Promise<readonly Candidate[]> {
-  const found = completeCommand(await allCommands(), words);
+  const found = completeCommand(await allCommands(words[0] ?? ""), words);
   if (found.kind === "words") return found.candidates;
   // Nothing is known about keys, files and most values.
   if (found.kind !== "value" || found.flag !== "write-out") return [];
@@ -44,7 +44,7 @@ async function candidatesFor(words: readonly string[]): Promise<readonly Candida
   return startingWith(words.at(-1) ?? "", formats);
 }
 
-async function allCommands(): Promise<readonly CommandWords[]> {
+async function allCommands(first: string): Promise<readonly CommandWords[]> {
   const member = FLAG_SECTIONS.flatMap(([, flags]) => flags);
   return [
     {
@@ -53,7 +53,7 @@ async function allCommands(): Promise<readonly CommandWords[]> {
       flags: member.map(({ name, help }) => ({ name, takesValue: true, help: help ?? "" })),
     },
     ...[
-      ...(await loadCommands()),
+      ...(await loadCommands(first)),
       ...Object.keys(SCRIPTS).map((shell) => ({ words: `completion ${shell}`, help: "" })),
       { words: "ctl", help: "", flags: GLOBAL_FLAGS },
       ...CTL_COMMANDS.map((each) => ({ ...each, words: `ctl ${each.words}` })),

@@ -1,4 +1,4 @@
-/** What the pod of an archive tells about it at `/status`, as `quorate-operator archive status` prints it. */
+/** What the pod of an archive tells about it at `/status`, as `quorate archive status` prints it. */
 import type { ArchiveStatus } from "../../src/backup/archive/state.ts";
 
 export type ArchiveReport = Omit<ArchiveStatus, "index">;

@@ -134,10 +134,7 @@ export function finishSegment(
  */
 export function decodeSegmentHead(bytes: Buffer): SegmentHead {
   if (bytes.subarray(0, SEALED_MAGIC.length).equals(SEALED_MAGIC))
-    throw new QuorateError(
-      "configuration",
-      "it is encrypted: 'quorate-operator archive fetch' decrypts it",
-    );
+    throw new QuorateError("configuration", "it is encrypted: 'quorate archive fetch' decrypts it");
   if (bytes.length < SEGMENT_HEAD_BYTES || bytes.readUInt32BE(0) !== MAGIC)
     throw damaged("this is not an archived part of a log");
   const version = bytes.readUInt32BE(4);

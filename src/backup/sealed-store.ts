@@ -85,6 +85,10 @@ export class SealedStore implements ObjectStore {
     this.#store.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   /** Reads the file each time, so that a new first line takes effect without a restart. */
   #keys(): readonly SealingKey[] {
     if (this.#keyFile === null) return [];

@@ -77,11 +77,10 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/x509/": ["src/base/", "node:crypto", "node:net", "node:tls"],
   "src/archive/": ["src/base/", "src/api/", "node:crypto", "node:zlib"],
   "src/backup/": BACKUP_LIBRARIES,
-  "src/backup/transfer/options.ts": [...BACKUP_LIBRARIES, "operator/api/duration.ts"],
   "src/backup/s3.ts": [...BACKUP_LIBRARIES, "@aws-sdk/client-s3"],
   "src/backup/azure.ts": [...BACKUP_LIBRARIES, "@azure/msal-node", "@azure/storage-blob"],
   "src/backup/gcs.ts": [...BACKUP_LIBRARIES, "@google-cloud/storage"],
-  "src/backup/archive/main.ts": [...BACKUP_LIBRARIES, "prom-client"],
+  "src/backup/archive/serve.ts": [...BACKUP_LIBRARIES, "prom-client"],
   "src/client/examples/": ["quorate-client", "node:timers/promises"],
   "src/client/": [
     "src/base/",

@@ -1,4 +1,4 @@
-/** `quorate-operator archive` beside real members. */
+/** `quorate archive` beside real members. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,12 +1,13 @@
-/** Runs `quorate-operator archive` beside real members. */
+/** Runs `quorate archive` beside real members. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { openAgent, runArchive } from "../../src/backup/archive/commands.ts";
+import { openAgent } from "../../src/backup/archive/serve.ts";
+import { transferOptions } from "../support/transfer-options.ts";
+import { runArchive } from "../../src/backup/archive/commands.ts";
 import type { ArchiveStatus } from "../../src/backup/archive/state.ts";
-import { TransferOptions } from "../../src/backup/transfer/options.ts";
 import { type Time, systemTime } from "../../src/process/time.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { Client } from "../../src/client/client.ts";
@@ -81,7 +82,7 @@ export class Archiver {
     ...flags: readonly string[]
   ): Promise<Started<ArchiveStatus>> {
     const abort = new AbortController();
-    const { agent, state, close } = await openAgent(new TransferOptions([...this.#run, ...flags]), {
+    const { agent, state, close } = await openAgent(transferOptions([...this.#run, ...flags]), {
       time,
       logger: this.#logger(),
       signal: abort.signal,

@@ -2,10 +2,11 @@
 import { readFileSync, readdirSync } from "node:fs";
 import { Writable, Readable } from "node:stream";
 import { parse } from "yaml";
+import { flagLines } from "../../src/process/command.ts";
 import { runCommand } from "../../node/cli/commands.ts";
 import { FLAGS } from "../../node/config/flags.ts";
-import { metricsOf } from "../../src/backup/archive/main.ts";
-import { archiveHelp } from "../../src/backup/archive/commands.ts";
+import { metricsOf } from "../../src/backup/archive/serve.ts";
+import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../src/backup/archive/commands.ts";
 import { ArchiveState } from "../../src/backup/archive/state.ts";
 import { systemTime } from "../../src/process/time.ts";
 import { helpText as operatorHelp } from "../../operator/controllers/config.ts";
@@ -182,7 +183,8 @@ async function operatorMetrics(): Promise<Names> {
 function archiver(): Names {
   const metrics = metricsOf(new ArchiveState(systemTime)).getMetricsAsArray();
   const own = metrics.map(({ name }) => name).filter((name) => name.startsWith("quorate_"));
-  return sorted([...flagsIn(archiveHelp()), ...own].map((name) => [name, ""]));
+  const flags = ARCHIVE_COMMANDS.flatMap((each) => flagsIn(flagLines(each.flags)));
+  return sorted([...flags, ...own].map((name) => [name, ""]));
 }
 
 function alerts(): Names {
@@ -257,7 +259,7 @@ function fields(schema: unknown, path: string): (readonly [string, string])[] {
 }
 
 function operatorWords(): Names {
-  const code = readTree(["operator"], /\.ts$/).filter(
+  const code = readTree(["operator", "src/backup"], /\.ts$/).filter(
     ({ path }) => !path.startsWith("operator/api/"),
   );
   const words = code.flatMap(({ text }) => [...text.matchAll(WORD)].map(([, word = ""]) => word));

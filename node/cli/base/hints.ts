@@ -15,7 +15,6 @@ const MEANT: readonly (readonly [words: readonly string[], command: string])[] =
   [["snapshot status"], "quorate snapshot status"],
   [["snapshot extract"], "quorate snapshot extract"],
   [["hashkv"], "quorate ctl endpoint hashkv"],
-  [["archive"], "quorate-operator archive"],
   [["start", "run", "serve", "server"], "quorate"],
   [["check"], "etcdctl check"],
   [["make-mirror"], "etcdctl make-mirror"],

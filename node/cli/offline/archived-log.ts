@@ -132,7 +132,7 @@ function filesIn(folder: string): SegmentFile[] {
   });
   if (files.length === 0 && !names.includes(TAIL_NAME))
     throw usageError(
-      `--log=${folder} holds no archived log (*.qlog): fetch one with "quorate-operator archive fetch"`,
+      `--log=${folder} holds no archived log (*.qlog): fetch one with "quorate archive fetch"`,
     );
   return files.toSorted((a, b) => a.first - b.first);
 }

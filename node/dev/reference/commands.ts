@@ -1,4 +1,7 @@
 /** docs/reference/commands.md: every command beside the member, with its flags. */
+import { SUBCOMMANDS as ARCHIVE } from "../../../src/backup/archive/commands.ts";
+import { STORE } from "../../../src/backup/flags.ts";
+import { SUBCOMMANDS as TRANSFER } from "../../../src/backup/transfer/transfer.ts";
 import { type Command, placeholderOf, synopsis } from "../../../src/process/command.ts";
 import { loadCommands } from "../../cli/commands.ts";
 import { CTL_COMMANDS } from "../../cli/ctl/commands.ts";
@@ -28,7 +31,24 @@ export async function commandsPage(): Promise<string> {
     ...CTL_COMMANDS.flatMap((command) =>
       command.flags === undefined ? [] : [`### ctl ${command.words}`, ...flagTable(command)],
     ),
+    "## quorate archive",
+    "`quorate-operator archive` is the same command. [Archive](../archive.md) shows how to use it.",
+    ...backupSections("archive", ARCHIVE),
+    "## quorate-operator transfer",
+    "The operator runs these commands in the Jobs of backups and restores.",
+    ...backupSections("transfer", TRANSFER),
+    "## Flags of stores",
+    "The commands of `archive` and `transfer` take these flags too.",
+    ...flagTable({ flags: STORE }),
   );
+}
+
+function backupSections(program: string, commands: readonly Command[]): string[] {
+  return commands.flatMap(({ words, help, flags = {} }) => {
+    const own = Object.entries(flags).filter(([name]) => !Object.hasOwn(STORE, name));
+    const about = `\`${words}\` ${prose(help)}.`;
+    return [`### ${program} ${words}`, about, ...flagTable({ flags: Object.fromEntries(own) })];
+  });
 }
 
 /** None for a command without flags. */

@@ -3,7 +3,6 @@ import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Manifest } from "../layout.ts";
 import { readManifest } from "../transfer/backup.ts";
-import type { TransferOptions } from "../transfer/options.ts";
 import { TransferError } from "../transfer/result.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { SKEW_MS_MAX } from "./clocks.ts";
@@ -29,13 +28,6 @@ export interface Found {
 }
 
 const NAME_ONE = "name one with --cluster-id, or with clusterID in the source of the restore";
-
-export function clusterIdOf(options: TransferOptions): string | null {
-  const text = options.text("cluster-id");
-  if (text === null) return null;
-  if (/^[0-9a-f]{1,16}$/i.test(text)) return BigInt(`0x${text}`).toString(16);
-  throw new TransferError("Misconfigured", `--cluster-id=${text} must be a hexadecimal number`);
-}
 
 /** Like `lineageOf`, but rejects with "NotFound" if the cluster was never archived here: the others may be any clusters then. */
 export async function findSpans(

@@ -203,3 +203,7 @@ export function exitCodeOf(result: TransferResult, command: string): number {
     (READERS.has(command) && PERMANENT_FOR_READERS.has(result.reason));
   return isPermanent ? EXIT_PERMANENT : EXIT_FAILURE;
 }
+
+export function misconfigured(reason: string): never {
+  throw new TransferError("Misconfigured", reason);
+}

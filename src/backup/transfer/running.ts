@@ -1,13 +1,17 @@
 /** A running cluster as the source of a restore: its newest state is read like a stored snapshot. */
 import { existsSync } from "node:fs";
+import type { FlagValues } from "../../process/flag.ts";
 import { Client } from "../../client/client.ts";
 import { openWithPasswordFile } from "../../client/passwords.ts";
 import type { ObjectStore } from "../store.ts";
-import type { TransferOptions } from "./options.ts";
+import type { FOLLOW } from "../flags.ts";
+import { required } from "./options.ts";
 import { TransferError } from "./result.ts";
 import { snapshotPieces, toTransferError } from "./source.ts";
 
 const CALL_MS = 20_000;
+
+type FollowOptions = FlagValues<typeof FOLLOW>;
 
 interface Found {
   readonly endpoint: string;
@@ -23,10 +27,10 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
   readonly #clusterId: string | null;
   readonly #client: Client;
 
-  static async open(options: TransferOptions, signal: AbortSignal): Promise<RunningCluster> {
-    const endpoints = options.required("endpoints").split(",");
+  static async open(options: FollowOptions, signal: AbortSignal): Promise<RunningCluster> {
+    const endpoints = required(options, "endpoints").split(",");
     const common = { endpoints, timeoutMs: CALL_MS, ...tlsOf(options) };
-    const [name, path] = [options.text("user"), options.text("password-file")];
+    const [name, path] = [options.user, options["password-file"]];
     if (name === null || path === null) return new RunningCluster(options, new Client(common));
     const build = (password: string): Client => new Client({ ...common, user: { name, password } });
     try {
@@ -37,9 +41,9 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
     }
   }
 
-  private constructor(options: TransferOptions, client: Client) {
-    this.#endpoints = options.required("endpoints").split(",");
-    this.#clusterId = options.text("cluster-id");
+  private constructor(options: FollowOptions, client: Client) {
+    this.#endpoints = required(options, "endpoints").split(",");
+    this.#clusterId = options["cluster-id"];
     this.#client = client;
   }
 
@@ -101,16 +105,16 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
   }
 }
 
-function tlsOf(options: TransferOptions) {
-  const folder = options.text("tls-dir");
+function tlsOf(options: FollowOptions) {
+  const folder = options["tls-dir"];
   if (folder === null) return {};
   const file = (name: string): { file: string } => ({ file: `${folder}/${name}` });
-  const serverName = options.text("server-names")?.split(",");
+  const serverName = options["server-names"];
   return {
     tls: {
       ca: file("ca.crt"),
       ...(existsSync(`${folder}/tls.crt`) ? { cert: file("tls.crt"), key: file("tls.key") } : {}),
-      ...(serverName === undefined ? {} : { serverName }),
+      ...(serverName.length === 0 ? {} : { serverName }),
     },
   };
 }

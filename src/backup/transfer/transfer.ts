@@ -1,218 +1,197 @@
-/**
- * `quorate-operator transfer backup|restore|restore-copy|verify|delete`: the program that runs in Jobs. It does not use
- * Kubernetes.
- */
+/** `quorate-operator transfer`: the program that runs in Jobs. The builders in `operator/backup/jobs` write its command line. */
 import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
+import type { FlagValues } from "../../process/flag.ts";
+import { checkRestore, fetchArchive } from "../archive/fetch.ts";
+import {
+  BACKUP,
+  FOLLOW,
+  MEMBER,
+  ONE_TIME,
+  OWNER,
+  PLACE,
+  SNAPSHOT,
+  SOURCE,
+  STORE,
+  TARGET,
+} from "../flags.ts";
+import {
+  command,
+  findCommand,
+  maybeHelp,
+  type ProcessIo,
+  resultPathOf,
+  type Runnable,
+  runOnce,
+  scanOptions,
+  timed,
+  type TransferIo,
+  transferIo,
+} from "../program.ts";
 import type { ObjectStore } from "../store.ts";
-import { ArchiveStore } from "../archive/archive-store.ts";
-import { type FetchOptions, checkRestore, fetchArchive } from "../archive/fetch.ts";
-import { clusterIdOf } from "../archive/find-restore.ts";
-import { archiveFolder } from "../archive/layout.ts";
 import { readManifest, runBackup } from "./backup.ts";
 import { runDelete } from "./delete.ts";
-import { TransferOptions, openStore, restoreTargetOf } from "./options.ts";
+import { archiveIn, openStore, required, sourceOf, targetFlags, wantedOf } from "./options.ts";
 import { type RestoreOptions, type SnapshotInfo, type StoredLog, runRestore } from "./restore.ts";
-import {
-  TransferError,
-  type TransferResult,
-  encodeResult,
-  exitCodeOf,
-  toFailure,
-} from "./result.ts";
+import { type TransferResult, encodeResult, exitCodeOf, toFailure } from "./result.ts";
 import { RunningCluster } from "./running.ts";
 import { verifySnapshot, retryIfDamaged } from "./verify.ts";
 
-/** What a transfer needs from its process. */
-export interface TransferIo {
-  /** Prints the result. */
-  readonly print: (line: string) => void;
-  /** Writes a line for users. */
-  readonly log: (line: string) => void;
-  /** Aborted by SIGTERM. Then unfinished uploads are aborted. */
-  readonly signal: AbortSignal;
-  /** Milliseconds since 1970. */
-  readonly now: () => number;
-}
+/** A snapshot, or a state of an archive. */
+const STORED = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE };
+type Stored = FlagValues<typeof STORED>;
 
-interface Call {
-  readonly options: TransferOptions;
-  readonly store: ObjectStore;
-  readonly signal: AbortSignal;
-  readonly io: TransferIo;
-}
+const ABORTS = {
+  Interrupted: "the transfer was interrupted by a signal",
+  DeadlineExceeded: "the transfer exceeded its deadline",
+};
 
-const COMMANDS: Readonly<Record<string, (call: Call) => Promise<TransferResult>>> = {
+const backup = command(
+  {
+    words: "backup",
+    help: "stores a snapshot of a running cluster",
+    flags: { ...BACKUP, ...PLACE, ...SOURCE, ...ONE_TIME, ...STORE },
+  },
+  async (options, { signal, now, log }) => {
+    using store = await openStore(options);
+    return await runBackup({
+      store,
+      path: options.path,
+      backup: {
+        namespace: required(options, "backup-namespace"),
+        name: required(options, "backup-name"),
+        uid: required(options, "backup-uid"),
+      },
+      cluster: required(options, "cluster"),
+      serverVersion: options["server-version"],
+      compression: options.compression,
+      verify: options.verify,
+      source: sourceOf(options),
+      signal,
+      now,
+      log,
+    });
+  },
+);
+
+const restore = command(
+  {
+    words: "restore",
+    help: "creates a member's data from a snapshot, an archive or a running cluster",
+    flags: { ...MEMBER, ...FOLLOW, ...STORED },
+  },
+  async (options, io) => {
+    if (options.follow !== null) return await copyRunning(options, options.follow, io);
+    using store = await openStore(options);
+    if (isFromArchive(options)) {
+      const wanted = wantedOf(options, archiveIn(store, options), io);
+      const fetch: StoredLog["fetch"] = (folder, checkSpace) =>
+        fetchArchive({ ...wanted, checkSpace }, folder);
+      const snapshot = { fetch, flags: targetFlags(options) };
+      return await runRestore({ snapshot, ...targetOf(options, io) });
+    }
+    const key = required(options, "key");
+    const describe = (): Promise<SnapshotInfo> => snapshotInfoOf(options, store, key, io.signal);
+    return await runRestore({ snapshot: { store, key, describe }, ...targetOf(options, io) });
+  },
+);
+
+const verify = command(
+  { words: "verify", help: "reads and checks what a restore would read", flags: STORED },
+  async (options, io): Promise<TransferResult> => {
+    using store = await openStore(options);
+    const read = await timed(io, async () =>
+      isFromArchive(options)
+        ? await checkRestore(wantedOf(options, archiveIn(store, options), io))
+        : await checkSnapshot(options, store, io),
+    );
+    const { uri, sizeBytes, storedBytes, storedSha256: sha256, seconds } = read;
+    return { kind: "verify", uri, sizeBytes, storedBytes, sha256, seconds };
+  },
+);
+
+const remove = command(
+  {
+    words: "delete",
+    help: "deletes the files of a backup",
+    flags: { ...OWNER, path: PLACE.path, ...ONE_TIME, ...STORE },
+  },
+  async (options, { signal, log }) => {
+    using store = await openStore(options);
+    const [name, uid] = [required(options, "backup-name"), required(options, "backup-uid")];
+    return await runDelete({ store, path: options.path, name, uid, signal, log });
+  },
+);
+
+const restoreCopy = command(
+  {
+    words: "restore-copy",
+    help: "turns a copy of a member's volume into the data of a new cluster",
+    flags: { ...MEMBER, ...ONE_TIME },
+  },
+  (options, io) => runRestore({ snapshot: null, ...targetOf(options, io) }),
+);
+
+export const SUBCOMMANDS: readonly Runnable<TransferResult>[] = [
   backup,
   restore,
   verify,
-  delete: remove,
-};
-/** The command that needs no store. `restore` needs none either if it copies a running cluster. */
-const RESTORE_COPY = "restore-copy";
-/** Not shorter than the deadline of any backup Job: Kubernetes enforces that one and reports it to the operator. */
-const DEADLINE_SECONDS = 86_400;
-const BUMP_REVISION = 1_000_000_000;
+  remove,
+  restoreCopy,
+];
 
-/** Resolves with the exit code: 0, 1, or 2 if a retry cannot help. `args`: the arguments after "transfer". */
-export async function runTransfer(args: readonly string[], io: TransferIo): Promise<number> {
+/** `args`: the arguments after "transfer". */
+export async function run(args: readonly string[], io: ProcessIo): Promise<number> {
+  if (maybeHelp("quorate-operator transfer", SUBCOMMANDS, args, io)) return 0;
+  return await runTransfer(args, transferIo(io));
+}
+
+/** Resolves with the exit code: 0, 1, or 2 if a retry cannot help. */
+export async function runTransfer(
+  [name = "", ...args]: readonly string[],
+  io: TransferIo,
+): Promise<number> {
   let resultFile: string | null = null;
   let result: TransferResult;
   try {
-    const [name = "", ...rest] = args;
-    const options = new TransferOptions(rest);
-    resultFile = options.text("result");
-    result = await dispatch(name, options, io);
+    const given = scanOptions(args);
+    resultFile = resultPathOf(given);
+    result = await runOnce(findCommand(SUBCOMMANDS, name), given, io, ABORTS);
   } catch (thrown) {
     result = toFailure(thrown);
   }
   const text = encodeResult(result);
   if (resultFile !== null) writeFileSync(resultFile, text);
   io.print(text);
-  return exitCodeOf(result, args[0] ?? "");
-}
-
-async function dispatch(
-  name: string,
-  options: TransferOptions,
-  io: TransferIo,
-): Promise<TransferResult> {
-  const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
-  if (command === undefined && name !== RESTORE_COPY)
-    throw new TransferError(
-      "Misconfigured",
-      `unknown command '${name}', must be one of ${[...Object.keys(COMMANDS), RESTORE_COPY].join(", ")}`,
-    );
-  const deadline = AbortSignal.timeout(options.count("deadline-seconds", DEADLINE_SECONDS) * 1000);
-  const signal = AbortSignal.any([io.signal, deadline]);
-  const isCopy = name === "restore" && options.text("follow") !== null;
-  const store = command === undefined || isCopy ? null : await openStore(options);
-  try {
-    if (isCopy) return await copyRunning(options, signal, io);
-    return command === undefined || store === null
-      ? await runRestore({ snapshot: null, ...targetOf(options, signal, io) })
-      : await command({ options, store, signal, io });
-  } catch (thrown) {
-    // After an abort the operation may fail with any error; the reason of the abort is what matters.
-    if (io.signal.aborted)
-      throw new TransferError("Interrupted", "the transfer was interrupted by a signal");
-    if (deadline.aborted)
-      throw new TransferError("DeadlineExceeded", "the transfer exceeded its deadline");
-    throw thrown;
-  } finally {
-    store?.close();
-  }
-}
-
-async function backup({ options, store, signal, io }: Call): Promise<TransferResult> {
-  return await runBackup({
-    store,
-    path: options.text("path"),
-    backup: {
-      namespace: options.required("backup-namespace"),
-      name: options.required("backup-name"),
-      uid: options.required("backup-uid"),
-    },
-    cluster: options.required("cluster"),
-    serverVersion: options.text("server-version"),
-    compression: options.choice("compression", ["Gzip", "None"], "Gzip"),
-    verify: options.has("verify"),
-    source: {
-      endpoints: options.required("endpoints").split(","),
-      tlsDir: options.text("tls-dir"),
-      serverNames: options.text("server-names")?.split(",") ?? [],
-      passwordsFile: options.text("root-passwords"),
-      policy: options.choice("source", ["PreferFollower", "Leader", "Any"], "PreferFollower"),
-    },
-    signal,
-    now: io.now,
-    log: io.log,
-  });
-}
-
-async function remove({ options, store, signal, io }: Call): Promise<TransferResult> {
-  return await runDelete({
-    store,
-    path: options.text("path"),
-    name: options.required("backup-name"),
-    uid: options.required("backup-uid"),
-    signal,
-    log: io.log,
-  });
+  return exitCodeOf(result, name);
 }
 
 /** Without the key of a snapshot, the source is the archive of a cluster. */
-function isFromArchive(options: TransferOptions): boolean {
-  return options.text("key") === null && options.text("cluster") !== null;
+function isFromArchive({ key, cluster }: Stored): boolean {
+  return key === null && cluster !== null;
 }
 
-function archivedOf({ options, store, signal, io }: Call): FetchOptions {
-  const folder = archiveFolder(options.text("path"), options.required("cluster"));
-  const archive = new ArchiveStore(store, folder);
-  return {
-    archive,
-    target: restoreTargetOf(options),
-    clusterId: clusterIdOf(options),
-    signal,
-    log: io.log,
-  };
-}
-
-async function verify({ options, store, signal, io }: Call): Promise<TransferResult> {
-  const began = io.now();
-  if (isFromArchive(options)) {
-    const found = await checkRestore(archivedOf({ options, store, signal, io }));
-    const { uri, sizeBytes, storedBytes, storedSha256: sha256 } = found;
-    const seconds = Math.ceil((io.now() - began) / 1000);
-    return { kind: "verify", uri, sizeBytes, storedBytes, sha256, seconds };
-  }
-  const key = options.required("key");
+async function checkSnapshot(options: Stored, store: ObjectStore, { signal, log }: TransferIo) {
+  const key = required(options, "key");
   const read = await retryIfDamaged(async () => {
     const { expected } = await snapshotInfoOf(options, store, key, signal);
     return await verifySnapshot(store, key, expected, signal);
-  }, io.log);
-  return {
-    kind: "verify",
-    uri: store.uri(key),
-    sizeBytes: read.sizeBytes,
-    storedBytes: read.storedBytes,
-    sha256: read.storedSha256,
-    seconds: Math.ceil((io.now() - began) / 1000),
-  };
-}
-
-async function restore({ options, store, signal, io }: Call): Promise<TransferResult> {
-  if (isFromArchive(options)) {
-    const wanted = archivedOf({ options, store, signal, io });
-    const flags = (["to-time", "to-revision"] as const).flatMap((name) => {
-      const text = options.text(name);
-      return text === null ? [] : [`--${name}=${text}`];
-    });
-    const fetch: StoredLog["fetch"] = (folder, checkSpace) =>
-      fetchArchive({ ...wanted, checkSpace }, folder);
-    return await runRestore({ snapshot: { fetch, flags }, ...targetOf(options, signal, io) });
-  }
-  const key = options.required("key");
-  const describe = (): Promise<SnapshotInfo> => snapshotInfoOf(options, store, key, signal);
-  return await runRestore({
-    snapshot: { store, key, describe },
-    ...targetOf(options, signal, io),
-  });
+  }, log);
+  return { ...read, uri: store.uri(key) };
 }
 
 /** The restored cluster follows the one that it is copied from. */
 async function copyRunning(
-  options: TransferOptions,
-  signal: AbortSignal,
+  options: FlagValues<typeof FOLLOW & typeof MEMBER>,
+  follow: "etcd" | "quorate",
   io: TransferIo,
 ): Promise<TransferResult> {
-  const follow = options.choice("follow", ["etcd", "quorate"], "etcd");
-  const running = await RunningCluster.open(options, signal);
+  const running = await RunningCluster.open(options, io.signal);
   const describe = async (): Promise<SnapshotInfo> => {
-    const sizeBytes = await running.size(signal);
+    const sizeBytes = await running.size(io.signal);
     return { expected: { sha256: null, plainSha256: null }, sizeBytes };
   };
-  const target = targetOf(options, signal, io);
+  const target = targetOf(options, io);
   try {
     return await runRestore({
       ...target,
@@ -225,37 +204,35 @@ async function copyRunning(
 }
 
 function targetOf(
-  options: TransferOptions,
-  signal: AbortSignal,
-  io: TransferIo,
+  options: FlagValues<typeof MEMBER>,
+  { signal, now, log }: TransferIo,
 ): Omit<RestoreOptions, "snapshot"> {
   return {
-    dataDir: options.required("data-dir"),
-    nonce: options.required("nonce"),
-    inPlace: options.has("in-place"),
-    quorate: (options.text("quorate") ?? "quorate").split(" "),
+    dataDir: required(options, "data-dir"),
+    nonce: required(options, "nonce"),
+    inPlace: options["in-place"],
+    quorate: options.quorate,
     member: {
-      name: options.required("member"),
-      initialCluster: options.required("initial-cluster"),
-      initialClusterToken: options.required("initial-cluster-token"),
-      peerUrls: options.required("peer-urls"),
-      bumpRevision: options.count("bump-revision", BUMP_REVISION),
-      incarnation: options.count("incarnation", 1),
+      name: required(options, "member"),
+      initialCluster: required(options, "initial-cluster"),
+      initialClusterToken: required(options, "initial-cluster-token"),
+      peerUrls: required(options, "peer-urls"),
+      bumpRevision: options["bump-revision"],
+      incarnation: options.incarnation,
     },
     signal,
-    now: io.now,
-    log: io.log,
+    now,
+    log,
   };
 }
 
 /** The expected hashes and size, from the flags and, if there is one, from the manifest. */
 async function snapshotInfoOf(
-  options: TransferOptions,
+  { sha256 }: Stored,
   store: ObjectStore,
   key: string,
   signal: AbortSignal,
 ): Promise<SnapshotInfo> {
-  const sha256 = options.text("sha256");
   const folder = dirname(key);
   const manifest = folder === "." ? null : await readManifest(store, folder, signal);
   const hasManifest = manifest !== null && key === `${folder}/${manifest.file}`;

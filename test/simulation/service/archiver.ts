@@ -1,4 +1,4 @@
-/** A machine on which the commands of `quorate-operator archive` run, one after the other. */
+/** A machine on which the commands of `quorate archive` run, one after the other. */
 import { Violation } from "../../history/violation.ts";
 import { Machine } from "../machines/machine.ts";
 import type * as ArchiveMain from "../machines/parts/archive-main.ts";

@@ -1,9 +1,11 @@
-/** `quorate-operator archive` on an archive that a test has written. */
+/** `quorate archive` on an archive that a test has written. */
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { Terminal } from "../../../support/terminal.ts";
 import { runArchive } from "../../../../src/backup/archive/commands.ts";
 import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
@@ -15,6 +17,35 @@ import { scratch } from "../../../unit/node/cli/offline/fixture.ts";
 import { MachineFixture } from "../../../unit/src/state-machine/fixture.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);
+
+const QUORATE = fileURLToPath(new URL("../../../../node/main.ts", import.meta.url));
+const OPERATOR = fileURLToPath(new URL("../../../../operator/main.ts", import.meta.url));
+
+/** Standard error has the URL of each module that the program loads. */
+function runListingModules(main: string, args: readonly string[]) {
+  const hook = `import { registerHooks } from "node:module";
+    registerHooks({ load: (url, context, next) => (console.error(url), next(url, context)) });`;
+  const preload = `--import=data:text/javascript,${encodeURIComponent(hook)}`;
+  return promisify(execFile)(process.execPath, [preload, main, ...args]);
+}
+
+describe("the commands", () => {
+  it("explain and complete their own flags", async () => {
+    const { stdout } = await command(["archive", "fetch", "--help"]);
+    assert.match(stdout, /^Usage: quorate archive fetch\n.*--to-time TIME/s);
+    assert.doesNotMatch(stdout, /--interval/);
+    const next = await command(["completion", "next", "archive", "run", "--int"]);
+    assert.match(next.stdout, /^--interval=\t/);
+    const transfer = await runListingModules(OPERATOR, ["transfer", "delete", "-h"]);
+    assert.match(transfer.stdout, /^Usage: quorate-operator transfer delete\n.*--backup-uid/s);
+  });
+
+  it("are not loaded to list them", async () => {
+    const { stdout, stderr } = await runListingModules(QUORATE, ["completion", "next", "ar"]);
+    assert.match(stdout, /^archive\t/);
+    assert.doesNotMatch(stderr, /src\/backup/);
+  });
+});
 
 describe("an archive", () => {
   const folder = scratch();
@@ -99,9 +130,8 @@ describe("an archive", () => {
     });
 
     it("is described in sentences on a terminal", async () => {
-      const main = fileURLToPath(new URL("../../../../operator/main.ts", import.meta.url));
       const line = (name: string): string =>
-        `"${process.execPath}" "${main}" archive ${name} --store-dir=${root} --cluster=two`;
+        `"${process.execPath}" "${QUORATE}" archive ${name} --store-dir=${root} --cluster=two`;
       const terminal = new Terminal(`${line("status")} && ${line("verify")} 2>/dev/null`);
       assert.equal((await terminal.end()).code, 0);
       assert.deepEqual(terminal.screen.slice(0, 3), [
@@ -109,6 +139,21 @@ describe("an archive", () => {
         "Never proved.",
         "Nothing is damaged. Snapshots: 2. Segments of the log: 6.",
       ]);
+    });
+
+    it("is read by both names of the command, without Kubernetes or the SDK of a cloud", async () => {
+      const status = ["archive", "status", `--store-dir=${root}`, "--cluster=two"];
+      for (const main of [QUORATE, OPERATOR]) {
+        const { stdout, stderr } = await runListingModules(main, status);
+        assert.equal(JSON.parse(stdout).revision, revisions[6]);
+        assert.match(stderr, /src\/backup\/archive\/commands/);
+        assert.doesNotMatch(stderr, /@kubernetes|@aws-sdk|@azure|@google-cloud|operator\/kube/);
+      }
+    });
+
+    it("ignores the flags of other commands, whatever their values", async () => {
+      const others = ["--interval=often", "--endpoints=none", "--to-revision=last", "--verify"];
+      assert.equal((await archive("status --cluster=two", ...others)).code, 0);
     });
 
     it("is not verified under a misspelled name", async () => {

@@ -8,10 +8,11 @@ import { delimiter } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { transferOptions } from "../../../support/transfer-options.ts";
 import { openTokens } from "../../../../node/config/auth-token.ts";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { areEqual, readFiles } from "../../../../node/tls/material.ts";
-import { TransferOptions, openStore } from "../../../../src/backup/transfer/options.ts";
+import { openStore, gcsCredentials } from "../../../../src/backup/transfer/options.ts";
 import { Credentials } from "../../../../operator/kube/credentials.ts";
 import { readUserBytes, readUserText } from "../../../../src/base/user-file.ts";
 import { readCredentials } from "../../../../src/client/tls.ts";
@@ -85,14 +86,14 @@ describe("a file in any form", () => {
 
   it("gives a store its credentials", async (t) => {
     for (const [form, bytes] of savedForms('{"type":"é"}\n')) {
-      const options = new TransferOptions([`--gcs-key-file=${fileWith("key", bytes)}`]);
-      assert.deepEqual(JSON.parse(options.file("gcs-key-file") ?? ""), { type: "é" }, form);
+      const options = transferOptions([`--gcs-key-file=${fileWith("key", bytes)}`]);
+      const credentials = gcsCredentials(options);
+      assert.ok(credentials.kind === "key");
+      assert.deepEqual(JSON.parse(credentials.json), { type: "é" }, form);
     }
     t.after(() => delete process.env["AWS_ACCESS_KEY_ID"]);
     process.env["AWS_ACCESS_KEY_ID"] = "\ufeffid\r\n";
-    (
-      await openStore(new TransferOptions(["--store=claim", `--claim-root=${scene.folder}`]))
-    ).close();
+    (await openStore(transferOptions(["--store=claim", `--claim-root=${scene.folder}`]))).close();
     assert.equal(process.env["AWS_ACCESS_KEY_ID"], "id");
   });
 

@@ -1,8 +1,9 @@
-/** The program of a simulated archiver is the shipped one: `quorate-operator archive`. */
-import { main as runArchive } from "../../../../src/backup/archive/main.ts";
+/** The program of a simulated archiver is the shipped one: `quorate archive`. */
+import { run } from "../../../../src/backup/archive/commands.ts";
+import { runAsProcess } from "../../../../src/backup/program.ts";
 import { setVerifying } from "../../../../src/base/assert.ts";
 
 export async function main(args: readonly string[]): Promise<void> {
   setVerifying(true);
-  await runArchive(args);
+  await runAsProcess({ run }, args);
 }

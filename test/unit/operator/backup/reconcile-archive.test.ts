@@ -1,6 +1,7 @@
 /** The objects of an archive, and the Jobs that prove it. */
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
+import { transferOptions } from "../../../support/transfer-options.ts";
 import {
   DEPLOYMENT,
   JOB,
@@ -15,7 +16,7 @@ import { BackupService } from "../../../../operator/backup/backup-service.ts";
 import type { ArchiveReport } from "../../../../operator/backup/archive-report.ts";
 import type { Job, PodSpec } from "../../../../operator/backup/objects.ts";
 import { attachMoment } from "../../../../operator/backup/jobs/archive.ts";
-import { TransferOptions, restoreTargetOf } from "../../../../src/backup/transfer/options.ts";
+import { restoreTargetOf } from "../../../../src/backup/transfer/options.ts";
 import { observeArchive } from "../../../../operator/backup/observe-archive.ts";
 import { reconcileArchive } from "../../../../operator/backup/reconcile-archive.ts";
 import type { KubeObject } from "../../../../operator/kube/api.ts";
@@ -94,12 +95,12 @@ describe("the archive of a cluster", () => {
     await store();
     await cluster({});
     await reconcile();
-    const options = new TransferOptions((await args()).slice(2));
-    assert.equal(options.duration("base-every", ""), 6 * HOUR);
+    const options = transferOptions((await args()).slice(2));
+    assert.equal(options["base-every"], 6 * HOUR);
     const place = { kind: "claim", claimName: "shelf" } as const;
     const at = { time: "2026-12-19T10:14:59Z" };
     const moment = attachMoment({ place, archive: { path: "p", cluster: "kv", keys: "k", at } });
-    const restored = new TransferOptions(moment.flatMap((each) => each.args));
+    const restored = transferOptions(moment.flatMap((each) => each.args));
     assert.deepEqual(restoreTargetOf(restored), { kind: "time", unixMs: Date.parse(at.time) });
   });
 

@@ -1,6 +1,7 @@
 /** Restores: where the snapshot is, the Jobs that verify and restore it, and their results. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { transferOptions } from "../../../support/transfer-options.ts";
 import {
   JOB,
   PERSISTENT_VOLUME_CLAIM,
@@ -15,7 +16,6 @@ import {
 } from "../../../../operator/backup/jobs/restore.ts";
 import { findSnapshot } from "../../../../operator/backup/find-snapshot.ts";
 import type { SnapshotLocation } from "../../../../operator/cluster/model/backup-port.ts";
-import { TransferOptions } from "../../../../src/backup/transfer/options.ts";
 import { BackupSandbox, IMAGE, NAMESPACE, RESULT, at } from "./sandbox.ts";
 
 describe("findSnapshot", () => {
@@ -132,12 +132,12 @@ describe("buildRestoreJob", () => {
   it("says it in the words that the transfer understands", () => {
     const args = spec.containers[0]?.args ?? [];
     assert.deepEqual(args.slice(0, 2), ["transfer", "restore"]);
-    const options = new TransferOptions(args.slice(2));
-    assert.equal(options.required("nonce"), "4-abc");
-    assert.equal(options.required("initial-cluster-token"), "data/kv#4-abc");
-    assert.equal(options.count("incarnation", 1), 3);
-    assert.equal(options.has("in-place"), true);
-    assert.equal(options.required("claim-root"), "/mnt/backups");
+    const options = transferOptions(args.slice(2));
+    assert.equal(options.nonce, "4-abc");
+    assert.equal(options["initial-cluster-token"], "data/kv#4-abc");
+    assert.equal(options.incarnation, 3);
+    assert.equal(options["in-place"], true);
+    assert.equal(options["claim-root"], "/mnt/backups");
   });
 });
 
@@ -168,10 +168,10 @@ describe("buildCheckJob", () => {
   it("says it in the words that the transfer understands", () => {
     const args = spec.containers[0]?.args ?? [];
     assert.deepEqual(args.slice(0, 2), ["transfer", "verify"]);
-    const options = new TransferOptions(args.slice(2));
-    assert.equal(options.required("key"), "old/etcd.db");
-    assert.equal(options.required("sha256"), "c".repeat(64));
-    assert.equal(options.required("claim-root"), "/mnt/backups");
+    const options = transferOptions(args.slice(2));
+    assert.equal(options.key, "old/etcd.db");
+    assert.equal(options.sha256, "c".repeat(64));
+    assert.equal(options["claim-root"], "/mnt/backups");
   });
 
   it("is owned by the cluster, and is deleted soon after it has finished", () => {

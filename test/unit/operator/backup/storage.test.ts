@@ -2,16 +2,13 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { describe, it } from "node:test";
+import { transferOptions } from "../../../support/transfer-options.ts";
 import type { QuorateBackupStoreSpec, S3StoreSpec } from "../../../../operator/api/gen/types.ts";
 import type { Attached } from "../../../../operator/backup/jobs/attached.ts";
 import { openGcs } from "../../../../src/backup/gcs.ts";
 import { attachStorage } from "../../../../operator/backup/jobs/storage.ts";
 import { bucketOf } from "../../../../operator/backup/observed-backup.ts";
-import {
-  TransferOptions,
-  gcsCredentials,
-  s3Settings,
-} from "../../../../src/backup/transfer/options.ts";
+import { gcsCredentials, s3Settings } from "../../../../src/backup/transfer/options.ts";
 
 function attach(spec: QuorateBackupStoreSpec, readOnly = false): Attached {
   return attachStorage(bucketOf({ spec }), readOnly);
@@ -26,7 +23,7 @@ describe("a bucket of S3", () => {
   };
 
   it("gets new files with the storage class, encryption and retention of the spec", () => {
-    const { objects } = s3Settings(new TransferOptions(attach({ s3: strict }).args));
+    const { objects } = s3Settings(transferOptions(attach({ s3: strict }).args));
     assert.deepEqual(objects, {
       storageClass: "STANDARD_IA",
       encryption: { algorithm: "aws:kms", kmsKeyId: "key-1" },
@@ -36,7 +33,7 @@ describe("a bucket of S3", () => {
 
   it("leaves all of them to the bucket if the spec has none", () => {
     const { args } = attach({ s3: { bucket: "backups" } });
-    const { objects } = s3Settings(new TransferOptions(args));
+    const { objects } = s3Settings(transferOptions(args));
     assert.deepEqual(objects, { storageClass: null, encryption: null, objectLock: null });
   });
 
@@ -56,7 +53,7 @@ describe("Google Cloud Storage and Azure Blob Storage", () => {
     const google = attach({ gcs: { ...gcs, credentialsSecretRef } });
     assert.equal(google.volumes[0]?.secret?.secretName, "keys");
     const file = `${google.mounts[0]?.mountPath}/credentials.json`;
-    assert.equal(new TransferOptions(google.args).text("gcs-key-file"), file);
+    assert.equal(transferOptions(google.args)["gcs-key-file"], file);
     const microsoft = attach({ azure: { ...azure, credentialsSecretRef } });
     const secretKeyRef = { name: "keys", key: "AZURE_STORAGE_KEY" };
     assert.deepEqual(microsoft.env, [{ name: "AZURE_STORAGE_KEY", valueFrom: { secretKeyRef } }]);
@@ -81,7 +78,7 @@ describe("Google Cloud Storage and Azure Blob Storage", () => {
     const audience = `https://iam.googleapis.com/${provider}`;
     const serviceAccountToken = { audience, expirationSeconds: 3600, path: "token" };
     assert.deepEqual(volumes[0]?.["projected"], { sources: [{ serviceAccountToken }] });
-    assert.deepEqual(gcsCredentials(new TransferOptions(args)), {
+    assert.deepEqual(gcsCredentials(transferOptions(args)), {
       kind: "federation",
       provider,
       tokenFile: `${mounts[0]?.mountPath}/token`,

@@ -1,0 +1,115 @@
+/** `quorate archive run`: the agent, with its probes and metrics. */
+import { Registry, collectDefaultMetrics } from "prom-client";
+import type { Logger } from "../../base/ports.ts";
+import type { FlagValues } from "../../process/flag.ts";
+import { openLog } from "../../process/logger.ts";
+import { expose } from "../../process/metrics.ts";
+import { type Probes, serveProbes } from "../../process/probes.ts";
+import { type Time, systemTime } from "../../process/time.ts";
+import { AGENT, PLACE, SOURCE, STORE } from "../flags.ts";
+import { archiveIn, openStore, required, sourceOf } from "../transfer/options.ts";
+import { ArchiveAgent } from "./agent.ts";
+import { Bases } from "./bases.ts";
+import { ArchiveState } from "./state.ts";
+import { Upkeep } from "./upkeep.ts";
+
+export const SERVE_FLAGS = { ...PLACE, ...SOURCE, ...AGENT, ...STORE };
+type ServeOptions = FlagValues<typeof SERVE_FLAGS>;
+
+/** A pod that is stopped has thirty seconds. */
+const STOP_MS_MAX = 20_000;
+
+/** Archives until the signal is aborted. */
+export async function serve(options: ServeOptions, signal: AbortSignal): Promise<void> {
+  const logger = openLog("info");
+  const { agent, state, close } = await openAgent(options, { time: systemTime, logger, signal });
+  const probes = options.port > 0 ? await serveState(state, options.host, options.port) : null;
+  try {
+    signal.addEventListener("abort", () => setTimeout(() => process.exit(1), STOP_MS_MAX).unref());
+    await agent.run();
+    close();
+  } finally {
+    await probes?.close();
+  }
+}
+
+/** The caller closes it after the agent has ended. */
+export async function openAgent(
+  options: ServeOptions,
+  context: { readonly time: Time; readonly logger: Logger; readonly signal: AbortSignal },
+): Promise<{
+  readonly agent: ArchiveAgent;
+  readonly state: ArchiveState;
+  readonly close: () => void;
+}> {
+  const { time, logger, signal } = context;
+  const state = new ArchiveState(time);
+  const archive = archiveIn(state.progress.watch(await openStore(options)), options);
+  const cluster = required(options, "cluster");
+  const source = sourceOf(options);
+  const bases = new Bases({
+    archive,
+    cluster,
+    source,
+    everyMs: options["base-every"],
+    windowMs: options.window,
+    signal,
+    now: () => time.wall(),
+    log: (line) => logger.info({}, line),
+  });
+  const upkeep = new Upkeep({ archive, bases, state, ...context });
+  const intervalMs = options.interval;
+  const agent = new ArchiveAgent({
+    archive,
+    cluster,
+    source,
+    intervalMs,
+    upkeep,
+    state,
+    ...context,
+  });
+  return { agent, state, close: () => archive.objects.close() };
+}
+
+async function serveState(state: ArchiveState, host: string | null, port: number): Promise<Probes> {
+  return await serveProbes({
+    host,
+    port,
+    live: () => state.progress.stuck(),
+    ready: () => [],
+    registry: metricsOf(state),
+    pages: { "/status": () => state.status() },
+  });
+}
+
+export function metricsOf(state: ArchiveState): Registry {
+  const registry = new Registry();
+  const gauge = (name: string, help: string, read: () => number | null): void =>
+    expose(registry, "gauge", `quorate_archive_${name}`, help, read);
+  const counter = (name: string, help: string, read: () => number): void =>
+    expose(registry, "counter", `quorate_archive_${name}`, help, read);
+  gauge(
+    "lag_seconds",
+    "Age of the newest state of the cluster that is stored completely.",
+    () => state.lagSeconds,
+  );
+  gauge("last_index", "The last log entry that is stored.", () => state.index);
+  counter("uploaded_bytes_total", "Bytes of the log that were stored.", () => state.uploadedBytes);
+  counter(
+    "failures_total",
+    "Failed attempts to read the log, to store it, or to store a snapshot.",
+    () => state.failures,
+  );
+  counter(
+    "gaps_total",
+    "How often entries of the log were lost before they were stored.",
+    () => state.gaps,
+  );
+  gauge(
+    "proved_timestamp_seconds",
+    "When the archive was last restored and found equal to the cluster.",
+    () => (state.provedAtMs === null ? null : state.provedAtMs / 1000),
+  );
+  collectDefaultMetrics({ register: registry });
+  return registry;
+}

@@ -1,0 +1,213 @@
+/** The flags of `quorate archive` and `quorate-operator transfer`, in the groups in which commands take them. */
+import * as flag from "../process/flag.ts";
+
+const FILE = { placeholder: "FILE" };
+const DIR = { placeholder: "DIR" };
+const URLS = { placeholder: "URLS" };
+/** Another kind of store ignores these flags, whatever their values. */
+const OF_S3 = { checkedOnUse: true };
+const POSITIVE = { sign: "positive" } as const;
+/** Not shorter than the deadline of any backup Job: Kubernetes enforces that one and reports it to the operator. */
+const DEADLINE_SECONDS = 86_400;
+/** The cluster hears an acknowledgment once a second at most. */
+const INTERVAL_MS_MIN = 1_000;
+
+export const STORE = {
+  "store-dir": flag.text(null, "the store is this existing directory", DIR),
+  store: flag.choice(
+    ["s3", "gcs", "azure", "claim"],
+    null,
+    "kind of any other store: s3 (the default), gcs, azure or claim",
+  ),
+  "claim-root": flag.text(null, "with --store=claim: where a Kubernetes volume is mounted", DIR),
+  "s3-bucket": flag.text(
+    null,
+    "the bucket. Credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the machine's",
+  ),
+  "s3-region": flag.text(null, "region of the bucket"),
+  "s3-endpoint": flag.text(null, "URL of a service other than Amazon's"),
+  "s3-path-style": flag.boolean(false, "put the bucket into the URL's path instead of its host"),
+  "s3-ca-file": flag.text(null, "CA certificates of the service", FILE),
+  "s3-checksums": flag.choice(
+    ["WhenRequired", "WhenSupported"],
+    "WhenRequired",
+    "when to send checksums: WhenRequired or WhenSupported",
+    OF_S3,
+  ),
+  "s3-storage-class": flag.text(null, "storage class of new objects"),
+  "s3-encryption": flag.choice(
+    ["AES256", "aws:kms", "aws:kms:dsse"],
+    null,
+    "server-side encryption: AES256, aws:kms or aws:kms:dsse",
+    OF_S3,
+  ),
+  "s3-kms-key-id": flag.text(null, "KMS key for --s3-encryption"),
+  "s3-lock-days": flag.integer(0, "days for which Object Lock protects new objects; 0: no lock", {
+    min: 0,
+    ...OF_S3,
+  }),
+  "s3-lock-mode": flag.choice(
+    ["Governance", "Compliance"],
+    "Governance",
+    "mode of that lock: Governance or Compliance",
+    OF_S3,
+  ),
+  "gcs-bucket": flag.text(null, "with --store=gcs: the bucket"),
+  "gcs-endpoint": flag.text(null, "URL of a service other than Google's"),
+  "gcs-key-file": flag.text(
+    null,
+    "key of a service account; without it, the machine's credentials",
+    FILE,
+  ),
+  "gcs-identity-provider": flag.text(
+    null,
+    "workload identity provider that accepts --gcs-token-file",
+  ),
+  "gcs-token-file": flag.text(null, "token for that provider", FILE),
+  "azure-account": flag.text(
+    null,
+    "with --store=azure: the storage account. Credentials: AZURE_STORAGE_KEY, or a workload identity",
+  ),
+  "azure-container": flag.text(null, "container in that account"),
+  "azure-endpoint": flag.text(null, "URL of a service other than Azure's public cloud"),
+  "encryption-key-file": flag.text(
+    null,
+    "one key per line, 32 bytes in base64: the first encrypts, all decrypt",
+    FILE,
+  ),
+};
+
+/** Where in the store the data of a cluster are. */
+export const PLACE = {
+  cluster: flag.text(null, "name of the cluster", { placeholder: "NAME" }),
+  path: flag.text(null, "folder of all archives or backups in the store", DIR),
+};
+
+/** Of every command that ends by itself. */
+export const ONE_TIME = {
+  "deadline-seconds": flag.integer(DEADLINE_SECONDS, "fail after this time", { min: 0 }),
+  result: flag.text(null, "also write the result to this file", FILE),
+};
+
+export const CONNECTION = {
+  endpoints: flag.text(null, "client URLs of all members", URLS),
+  "tls-dir": flag.text(null, "folder with ca.crt, tls.crt and tls.key", DIR),
+  "server-names": flag.list(
+    "",
+    "accept these names in the members' certificates instead of their hosts",
+  ),
+};
+
+export const SOURCE = {
+  ...CONNECTION,
+  "root-passwords": flag.text(null, 'the password of root, as a list in JSON: ["secret"]', FILE),
+  source: flag.choice(
+    ["PreferFollower", "Leader", "Any"],
+    "PreferFollower",
+    "member to read from: PreferFollower, Leader or Any",
+  ),
+};
+
+export const CLUSTER_ID = {
+  "cluster-id": flag.map(
+    flag.text(null, "only this cluster and those that it has replaced", { placeholder: "ID" }),
+    (text, { reject }) =>
+      /^[0-9a-f]{1,16}$/i.test(text)
+        ? BigInt(`0x${text}`).toString(16)
+        : reject("a hexadecimal number"),
+  ),
+};
+
+/** Which state of an archive; by default the newest. */
+export const TARGET = {
+  ...CLUSTER_ID,
+  "to-time": flag.text(
+    null,
+    "the state at this time, such as 2026-12-19T10:14:59Z, instead of the newest",
+    { placeholder: "TIME" },
+  ),
+  "to-revision": flag.integer(null, "the state at this revision", { min: 0 }),
+};
+
+export const QUORATE = {
+  quorate: flag.map(
+    flag.text("quorate", "the program of the members", { placeholder: "COMMAND" }),
+    (text) => text.split(" "),
+  ),
+};
+
+export const AGENT = {
+  interval: flag.map(
+    flag.duration("5s", "how often the log is stored, and so how much can be lost", POSITIVE),
+    (ms, { reject }) => (ms < INTERVAL_MS_MIN ? reject("at least 1s") : ms),
+  ),
+  "base-every": flag.duration("6h", "time between two snapshots", POSITIVE),
+  window: flag.duration("168h", "how far back a restore can go", POSITIVE),
+  port: flag.integer(8080, "port of /status, /metrics and /healthz; 0: none", { min: 0 }),
+  host: flag.text(null, "listen only on this address", { placeholder: "ADDRESS" }),
+};
+
+export const WORK = { ...QUORATE, dir: flag.text(null, "folder for temporary files", DIR) };
+export const EXTRACT = { prefix: flag.text(null, "only the keys that begin with this") };
+
+/** Which backup owns the files. */
+export const OWNER = {
+  "backup-name": flag.text(null, "name of the QuorateBackup"),
+  "backup-uid": flag.text(null, "its UID"),
+};
+
+export const BACKUP = {
+  ...OWNER,
+  "backup-namespace": flag.text(null, "its namespace"),
+  "server-version": flag.text(null, "version of the members, for the manifest"),
+  compression: flag.choice(["Gzip", "None"], "Gzip", "Gzip or None"),
+  verify: flag.boolean(false, "read the stored snapshot again"),
+};
+
+export const SNAPSHOT = {
+  key: flag.text(null, "the snapshot in the store; without it, the archive of --cluster"),
+  sha256: flag.text(null, "expected hash of the stored snapshot"),
+};
+
+/** A running cluster to copy, instead of a snapshot. */
+export const FOLLOW = {
+  ...CONNECTION,
+  ...CLUSTER_ID,
+  follow: flag.choice(
+    ["etcd", "quorate"],
+    null,
+    "copy and then follow the cluster at --endpoints: etcd or quorate",
+  ),
+  user: flag.text(null, "user in that cluster"),
+  "password-file": flag.text(null, "password of that user", FILE),
+};
+
+/** The member that a restore creates. */
+export const MEMBER = {
+  ...QUORATE,
+  "data-dir": flag.text(null, "data directory of the member", DIR),
+  nonce: flag.text(null, "identifies this restore, so that a retry does not repeat it"),
+  "in-place": flag.boolean(false, "replace existing data"),
+  member: flag.text(null, "name of the member"),
+  "initial-cluster": flag.text(null, "members of the restored cluster"),
+  "initial-cluster-token": flag.text(null, "token of the restored cluster"),
+  "peer-urls": flag.text(null, "peer URLs of the member", URLS),
+  "bump-revision": flag.integer(1_000_000_000, "added to the revision", { min: 0 }),
+  incarnation: flag.integer(1, "incarnation of the member", { min: 0 }),
+};
+
+/** A command accepts and ignores the flags of the others, so that a script can give them all the same. */
+export const EVERY_FLAG = {
+  ...STORE,
+  ...PLACE,
+  ...ONE_TIME,
+  ...SOURCE,
+  ...TARGET,
+  ...AGENT,
+  ...WORK,
+  ...EXTRACT,
+  ...BACKUP,
+  ...SNAPSHOT,
+  ...FOLLOW,
+  ...MEMBER,
+};

@@ -1,0 +1,142 @@
+/** What `archive` and `transfer` have in common: how a command is declared, found, explained and given its flags. */
+import type { Writable } from "node:stream";
+import { columnsOf, fitText } from "../base/terminal-text.ts";
+import { type Command, commandHelp, commandLines } from "../process/command.ts";
+import {
+  type Dialect,
+  describeProblem,
+  PLAIN,
+  readFlags,
+  scanFlags,
+} from "../process/flag-parser.ts";
+import type { FlagTable, FlagValues } from "../process/flag.ts";
+import { EVERY_FLAG, ONE_TIME } from "./flags.ts";
+import { misconfigured, TransferError } from "./transfer/result.ts";
+
+/** What a program needs from its process. */
+export interface ProcessIo {
+  readonly stdout: Writable;
+  readonly stderr: Writable;
+  readonly signal: AbortSignal;
+}
+
+/** What a command needs from its process. */
+export interface TransferIo {
+  /** Prints the result. */
+  readonly print: (line: string) => void;
+  /** Writes a line for users. */
+  readonly log: (line: string) => void;
+  /** Aborted by SIGTERM. Then unfinished uploads are aborted. */
+  readonly signal: AbortSignal;
+  /** Milliseconds since 1970. */
+  readonly now: () => number;
+}
+
+/** The text of each flag on the command line. */
+export type Given = ReadonlyMap<string, string>;
+
+export interface Runnable<Result> extends Command {
+  readonly flags: FlagTable;
+  readonly run: (given: Given, io: TransferIo) => Promise<Result>;
+}
+
+const DIALECT: Dialect = {
+  ...PLAIN,
+  ignoresEmpty: true,
+  error: (problem) => new TransferError("Misconfigured", describeProblem(problem)),
+};
+
+/** `run` sees only the flags that the command declares. */
+export function command<Own extends FlagTable, Result>(
+  declared: Command & { readonly flags: Own },
+  run: (options: FlagValues<Own>, io: TransferIo) => Promise<Result>,
+): Runnable<Result> {
+  return { ...declared, run: (given, io) => run(optionsOf(declared.flags, given), io) };
+}
+
+/** Throws "Misconfigured" for a flag that no command knows. */
+export function scanOptions(args: readonly string[]): Given {
+  return scanFlags(EVERY_FLAG, args, DIALECT).given;
+}
+
+/** Throws "Misconfigured" for an invalid value. */
+export function optionsOf<Own extends FlagTable>(flags: Own, given: Given): FlagValues<Own> {
+  return readFlags(flags, given, DIALECT).values;
+}
+
+export function findCommand<Each extends Command>(commands: readonly Each[], name: string): Each {
+  const names = commands.map(({ words }) => words).join(", ");
+  const found = commands.find(({ words }) => words === name);
+  return found ?? misconfigured(`unknown command '${name}', must be one of ${names}`);
+}
+
+/** Read apart from the other flags, since the file also reports their errors. */
+export function resultPathOf(given: Given): string | null {
+  return optionsOf({ result: ONE_TIME.result }, given).result;
+}
+
+/** Runs a command until its deadline. `aborts` has the messages for an early end. */
+export async function runOnce<Result>(
+  { run }: Runnable<Result>,
+  given: Given,
+  io: TransferIo,
+  aborts: Readonly<Record<"Interrupted" | "DeadlineExceeded", string>>,
+): Promise<Result> {
+  const deadline = AbortSignal.timeout(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
+  try {
+    return await run(given, { ...io, signal: AbortSignal.any([io.signal, deadline]) });
+  } catch (thrown) {
+    if (!io.signal.aborted && !deadline.aborted) throw thrown;
+    // After an abort the operation may fail with any error; the reason of the abort is what matters.
+    const reason = io.signal.aborted ? "Interrupted" : "DeadlineExceeded";
+    throw new TransferError(reason, aborts[reason]);
+  }
+}
+
+/** Adds to a result how long it took. */
+export async function timed<Result>(
+  { now }: TransferIo,
+  work: () => Promise<Result>,
+): Promise<Result & { readonly seconds: number }> {
+  const began = now();
+  return { ...(await work()), seconds: Math.ceil((now() - began) / 1000) };
+}
+
+/** Prints the help of a command or of the program if the arguments ask for it, and returns whether they do. */
+export function maybeHelp(
+  program: string,
+  commands: readonly Command[],
+  args: readonly string[],
+  { stdout }: ProcessIo,
+): boolean {
+  if (args[0] !== "help" && !args.includes("--help") && !args.includes("-h")) return false;
+  const found = commands.find(({ words }) => words === args[args[0] === "help" ? 1 : 0]);
+  const text =
+    found === undefined
+      ? `${program} COMMAND [FLAGS]\n\n${commandLines(commands)}\n'${program} COMMAND --help' lists the flags of a command.\n`
+      : commandHelp(program, found, found.help);
+  stdout.write(fitText(`Usage: ${text}`, columnsOf(stdout)));
+  return true;
+}
+
+export function transferIo({ stdout, stderr, signal }: ProcessIo): TransferIo {
+  return {
+    print: (line) => void stdout.write(`${line}\n`),
+    log: (line) => void stderr.write(`${line}\n`),
+    signal,
+    now: () => Date.now(),
+  };
+}
+
+/** Runs a program as the whole process, and ends that with its exit code. */
+export async function runAsProcess(
+  { run }: { readonly run: (args: readonly string[], io: ProcessIo) => Promise<number> },
+  args: readonly string[],
+): Promise<void> {
+  const abort = new AbortController();
+  // Only the first signal is handled: a second one ends the process as usual.
+  for (const name of ["SIGINT", "SIGTERM"] as const)
+    process.once(name, () => abort.abort(new Error(`received ${name}`)));
+  const { stdout, stderr } = process;
+  process.exit(await run(args, { stdout, stderr, signal: abort.signal }));
+}
