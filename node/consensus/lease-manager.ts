@@ -4,6 +4,7 @@
  * After a stall (more than half an election timeout between two ticks), no lease is renewed or expires until a quorum
  * has confirmed this member as the leader: another one may have been elected meanwhile.
  */
+import { toError } from "../../src/api/api-errors.ts";
 import { encodeLeaseCheckpoint } from "../../src/api/gen/command.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { encodeLeaseRevokeRequest } from "../../src/api/gen/lease.ts";
@@ -13,7 +14,7 @@ import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 import type { RequestIds } from "./request-ids.ts";
-import { linearize, proposeInternal, toQuorateError } from "./propose.ts";
+import { linearize, proposeInternal } from "./propose.ts";
 
 /** `notLeader`: the leader must renew the lease. `lost`: leadership could not be confirmed, so the client should retry. */
 export type Renewal =
@@ -103,7 +104,7 @@ export class LeaseManager {
 
   /** Another cluster may manage the leases by now. */
   #assertNotFrozen(): void {
-    if (this.#context.machine.alarms.isFrozen) throw toQuorateError(FOLLOW_ERRORS.frozen);
+    if (this.#context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
   }
 
   #noteStall(now: number): void {

@@ -1,5 +1,11 @@
 /** Proposes commands, and ends calls with the applied reply or with an error that etcd's clients know. */
-import { API_ERRORS, GRPC_STATUS, undecodable, type ApiError } from "../../src/api/api-errors.ts";
+import {
+  API_ERRORS,
+  GRPC_STATUS,
+  toError,
+  undecodable,
+  type ApiError,
+} from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { decodeCommand } from "../../src/api/gen/command.ts";
 import { DecodeError, DEPTH_MAX, TooDeepError } from "../../src/api/reader.ts";
@@ -40,10 +46,6 @@ export const READ_ERRORS: Readonly<Record<ReadFailure, ApiError>> = {
 
 export function fail(call: ServerCall, error: ApiError): void {
   call.end(GRPC_STATUS[error.code] as Status, error.text);
-}
-
-export function toQuorateError(error: ApiError): QuorateError {
-  return new QuorateError(error.code, error.text);
 }
 
 /** Ends the call with what was thrown: a known error as it is, anything else as INTERNAL with its message. */
@@ -216,8 +218,7 @@ export function proposeInternal(
       },
       onFailure: (failure) => {
         times.failed.observe((performance.now() - began) / 1000);
-        const error = PROPOSAL_ERRORS[failure];
-        reject(new QuorateError(error.code, error.text));
+        reject(toError(PROPOSAL_ERRORS[failure]));
       },
     });
   });
@@ -228,10 +229,7 @@ export function linearize(context: Pick<MemberContext, "loop">): Promise<void> {
   return new Promise((resolve, reject) => {
     const waiter: ReadWaiter = {
       onReadable: () => resolve(),
-      onReadFailure: (failure) => {
-        const error = READ_ERRORS[failure];
-        reject(new QuorateError(error.code, error.text));
-      },
+      onReadFailure: (failure) => reject(toError(READ_ERRORS[failure])),
     };
     context.loop.linearize(waiter);
   });

@@ -2,6 +2,7 @@
  * Makes this cluster follow the one that has taken over from it, without a copy of the data: both have the same data up to the
  * switch, which froze this one. So every other history is refused.
  */
+import { toError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import {
   FollowAction,
@@ -15,7 +16,7 @@ import { type Client, LogGoneError } from "../../src/client/client.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { standbyReaderName } from "../consensus/log-readers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { linearize, toQuorateError } from "../consensus/propose.ts";
+import { linearize } from "../consensus/propose.ts";
 import { openOther } from "./connection.ts";
 import { proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
@@ -25,7 +26,7 @@ const CREATE_AGAIN = "create this cluster again from a snapshot of the other one
 export async function beginFollowing(context: MemberContext): Promise<void> {
   await linearize(context);
   const { alarms, following } = context.machine;
-  if (following.isActive) throw toQuorateError(FOLLOW_ERRORS.alreadyFollowing);
+  if (following.isActive) throw toError(FOLLOW_ERRORS.alreadyFollowing);
   if (!alarms.isFrozen)
     throw refusal(
       "no cluster has taken over from this one by a switch, which would have frozen it",

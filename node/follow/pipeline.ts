@@ -1,11 +1,12 @@
 /** Proposes what the source has done, in order, without waiting for each command. */
+import { toError } from "../../src/api/api-errors.ts";
 import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import { encodeCommand, INTERNAL_ORIGIN } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { PROPOSAL_ERRORS, toQuorateError } from "../consensus/propose.ts";
+import { PROPOSAL_ERRORS } from "../consensus/propose.ts";
 import type { FollowedCommand, FollowedLog } from "./source.ts";
 
 /** Limits of what is proposed and not yet applied. */
@@ -85,7 +86,7 @@ export class Pipeline implements FollowedLog {
       onReply: (reply) => this.#onSettled(data.length, reply),
       onFailure: (failure) => {
         this.#onSettled(data.length, null);
-        this.#fail(toQuorateError(PROPOSAL_ERRORS[failure]));
+        this.#fail(toError(PROPOSAL_ERRORS[failure]));
       },
     });
   }
@@ -93,7 +94,7 @@ export class Pipeline implements FollowedLog {
   #onSettled(bytes: number, reply: Reply | null): void {
     this.#commands--;
     this.#bytes -= bytes;
-    if (reply?.kind === "error") this.#fail(toQuorateError(reply.error));
+    if (reply?.kind === "error") this.#fail(toError(reply.error));
     this.#wake();
   }
 

@@ -2,6 +2,7 @@
  * Makes this cluster take writes without a switch. The source may have used further revisions, which its clients remember in
  * watches and comparisons. So this cluster goes on far above them, and compacts everything before.
  */
+import { toError } from "../../src/api/api-errors.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
 import { encodePromotion, FollowAction } from "../../src/api/gen/command.ts";
 import type { FollowPromoteResponse } from "../../src/api/gen/follow.ts";
@@ -9,7 +10,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { proposeInternal, toQuorateError } from "../consensus/propose.ts";
+import { proposeInternal } from "../consensus/propose.ts";
 import type { Connection } from "./connection.ts";
 import { findFreeze } from "./freeze.ts";
 import { proposeChange } from "./propose-change.ts";
@@ -50,7 +51,7 @@ export async function promote(
   }
   const body = Buffer.from(encodePromotion({ bumpRevision: BUMP_REVISION }));
   const reply = await proposeInternal(context, CommandField.promotion, body);
-  if (reply.kind === "error") throw toQuorateError(reply.error);
+  if (reply.kind === "error") throw toError(reply.error);
   return { revision: reply.revision - BUMP_REVISION, raisedRevision: reply.revision, warnings };
 }
 

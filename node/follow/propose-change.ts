@@ -1,7 +1,8 @@
 import { encodeFollowChange, followChange, type FollowChange } from "../../src/api/gen/command.ts";
+import { toError } from "../../src/api/api-errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { proposeInternal, toQuorateError } from "../consensus/propose.ts";
+import { proposeInternal } from "../consensus/propose.ts";
 
 /** Changes how this cluster follows the other one. Rejects if the change is rejected. */
 export async function proposeChange(
@@ -10,5 +11,5 @@ export async function proposeChange(
 ): Promise<void> {
   const body = Buffer.from(encodeFollowChange(followChange(change)));
   const reply = await proposeInternal(context, CommandField.follow, body);
-  if (reply.kind === "error") throw toQuorateError(reply.error);
+  if (reply.kind === "error") throw toError(reply.error);
 }

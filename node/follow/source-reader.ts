@@ -2,6 +2,7 @@
  * Follows another cluster while this member leads one that does. All members apply what the source has done, together with its
  * position, so another leader goes on from there.
  */
+import { toError } from "../../src/api/api-errors.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
@@ -15,7 +16,6 @@ import {
 } from "../../src/api/gen/follow.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { toQuorateError } from "../consensus/propose.ts";
 import type { Comparison } from "./compare-hashes.ts";
 import type { Connection } from "./connection.ts";
 import { SourceGoneError } from "./source.ts";
@@ -150,13 +150,13 @@ export class SourceReader {
   async catchUp(): Promise<void> {
     const { isActive, record } = this.#context.machine.following;
     if (!isActive) return;
-    if (record.state === FollowState.diverged) throw toQuorateError(FOLLOW_ERRORS.diverged);
+    if (record.state === FollowState.diverged) throw toError(FOLLOW_ERRORS.diverged);
     const limit = AbortSignal.timeout(CATCH_UP_MS_MAX);
     const isNewest = (await this.#connection?.catchUp(limit).catch(() => null)) ?? null;
     // A cluster that has just taken over needs the other one no more.
     if (isNewest === true || !this.#context.machine.following.isActive) return;
     const isReplaced = isNewest === false || this.#isSourceReplaced();
-    throw toQuorateError(isReplaced ? FOLLOW_ERRORS.sourceFrozen : FOLLOW_ERRORS.unreachable);
+    throw toError(isReplaced ? FOLLOW_ERRORS.sourceFrozen : FOLLOW_ERRORS.unreachable);
   }
 
   /** What is known without a connection. A source begins to follow only the cluster that has taken over from it. */
@@ -187,8 +187,8 @@ export class SourceReader {
   }
 
   #assertMayEnd(): void {
-    if (!this.#context.machine.following.isActive) throw toQuorateError(FOLLOW_ERRORS.notFollowing);
-    if (this.#switching !== null) throw toQuorateError(FOLLOW_ERRORS.switching);
+    if (!this.#context.machine.following.isActive) throw toError(FOLLOW_ERRORS.notFollowing);
+    if (this.#switching !== null) throw toError(FOLLOW_ERRORS.switching);
   }
 
   /** Opens one connection after the other until the signal is aborted. */

@@ -2,7 +2,7 @@
  * Maintenance.Downgrade: announces a downgrade of the cluster by one minor version, or cancels it. It changes the reported
  * cluster version only; the format of stored data does not depend on it.
  */
-import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import {
   decodeDowngradeRequest,
@@ -18,7 +18,7 @@ import {
   type MinorVersion,
 } from "../consensus/cluster-version.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
-import { fail, failWith, linearize, toQuorateError } from "../consensus/propose.ts";
+import { fail, failWith, linearize } from "../consensus/propose.ts";
 import { PROTOCOL_MIN } from "../peer/handshake.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
@@ -60,16 +60,15 @@ function runAction(
 /** Rejects if the cluster cannot be downgraded to `version` now. */
 async function validate(context: MemberContext, version: string): Promise<MinorVersion> {
   const target = parseMinor(version);
-  if (target === null) throw toQuorateError(API_ERRORS.wrongDowngradeFormat);
+  if (target === null) throw toError(API_ERRORS.wrongDowngradeFormat);
   await linearize(context);
   const allowed = olderMinor(clusterVersionOf(context.machine));
   if (target.major !== allowed.major || target.minor !== allowed.minor) {
-    throw toQuorateError(API_ERRORS.invalidDowngradeTarget);
+    throw toError(API_ERRORS.invalidDowngradeTarget);
   }
-  if (context.machine.versions.downgrade.enabled)
-    throw toQuorateError(API_ERRORS.downgradeInProcess);
-  if (context.machine.alarms.isFrozen) throw toQuorateError(FOLLOW_ERRORS.frozen);
-  if (neededProtocol(context) > PROTOCOL_MIN) throw toQuorateError(FOLLOW_ERRORS.downgrade);
+  if (context.machine.versions.downgrade.enabled) throw toError(API_ERRORS.downgradeInProcess);
+  if (context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
+  if (neededProtocol(context) > PROTOCOL_MIN) throw toError(FOLLOW_ERRORS.downgrade);
   return target;
 }
 
@@ -86,7 +85,7 @@ async function cancel(context: MemberContext): Promise<string> {
   try {
     await linearize(context);
     if (!context.machine.versions.downgrade.enabled) {
-      throw toQuorateError(API_ERRORS.noInflightDowngrade);
+      throw toError(API_ERRORS.noInflightDowngrade);
     }
     await proposeDowngrade(context, null);
     context.logger.info({}, "canceled the downgrade of the cluster");

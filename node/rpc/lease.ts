@@ -1,5 +1,5 @@
 /** The Lease service. Grants and revokes go through the Raft log; the leader answers renewals and remaining times. */
-import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
+import { API_ERRORS, toError, type ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { rangeRequest } from "../../src/api/gen/kv.ts";
 import {
@@ -23,7 +23,7 @@ import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/ser
 import { grantedTtl, LEASE_TTL_MAX, NO_LEASE } from "../../src/lease/lessor.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
-import { fail, failWith, linearize, proposeCall, toQuorateError } from "../consensus/propose.ts";
+import { fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, lostIdentity, outdated, renewed, type Principal } from "./principal.ts";
@@ -144,9 +144,9 @@ class KeepAliveCall implements StreamReceiver {
     const context = this.#context;
     await linearize(context);
     const { auth, following } = context.machine;
-    if (following.isActive) throw toQuorateError(FOLLOW_ERRORS.following);
+    if (following.isActive) throw toError(FOLLOW_ERRORS.following);
     const error = auth.enabled ? this.#permissionError(id) : null;
-    if (error !== null) throw toQuorateError(error);
+    if (error !== null) throw toError(error);
     return await renewedTtl(context, id, context.leases.renew(id));
   }
 
@@ -183,7 +183,7 @@ async function renewedTtl(
     "read",
     async () => {
       const again = await context.leases.renew(id);
-      if (again.kind !== "renewed") throw toQuorateError(API_ERRORS.notLeader);
+      if (again.kind !== "renewed") throw toError(API_ERRORS.notLeader);
       return again.ttl;
     },
     (leader) => context.peers.renewLease(leader, id),
@@ -227,7 +227,7 @@ function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
     // The permission must be checked against users and leases that are as new as the leader's answer.
     if (context.machine.auth.enabled && !context.isLeader()) await linearize(context);
     const error = outdated(context, principal) ?? check(context, principal, response);
-    if (error !== null) throw toQuorateError(error);
+    if (error !== null) throw toError(error);
     const revision = Math.max(context.machine.store.revision, response.header?.revision ?? 0);
     return { ...response, header: headerOf(context, revision) };
   };
@@ -258,7 +258,7 @@ async function timeToLiveAsLeader(
   const { following, lessor, store } = context.machine;
   // This member may have lost leadership meanwhile, and only the leader knows the remaining time. Nobody does in a cluster that
   // follows another one: there each lease has its whole time left.
-  if (!lessor.isPrimary && !following.isActive) throw toQuorateError(API_ERRORS.notLeader);
+  if (!lessor.isPrimary && !following.isActive) throw toError(API_ERRORS.notLeader);
   const header = headerOf(context, store.revision);
   const time = lessor.timeToLive(request.id, performance.now());
   if (time === undefined) return { header, id: request.id, ttl: -1, grantedTtl: 0, keys: [] };

@@ -1,5 +1,5 @@
 /** Validates a membership change and proposes it. The cluster makes one change at a time. */
-import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
+import { API_ERRORS, toError, type ApiError } from "../../src/api/api-errors.ts";
 import { encodeMembershipChange } from "../../src/api/gen/command.ts";
 import type { MembershipChange } from "../../src/api/gen/command.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -11,7 +11,7 @@ import {
   type ObservedMembership,
   reconfigurationError,
 } from "../consensus/strict-reconfig.ts";
-import { linearize, proposeInternal, toQuorateError } from "../consensus/propose.ts";
+import { linearize, proposeInternal } from "../consensus/propose.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 
 /** Retries while another membership change is in progress. */
@@ -40,7 +40,7 @@ export async function validateUpToDate(
   if (context.leader() !== NO_MEMBER && isQuorumConnected(observeMembership(context)))
     await linearize(context);
   const error = validate();
-  if (error !== null) throw toQuorateError(error);
+  if (error !== null) throw toError(error);
 }
 
 /** Resolves once the change is applied here. Validates it again whenever another change came first. */
@@ -60,7 +60,7 @@ export async function changeMembers(
         body,
         EntryKind.membership,
       );
-      if (reply.kind === "error") throw toQuorateError(reply.error);
+      if (reply.kind === "error") throw toError(reply.error);
       return;
     } catch (error) {
       // With this error the change is not in the log.

@@ -2,7 +2,7 @@
  * KV.RangeStream: sends a range in messages of growing size, and reads further rows while the client receives them. If the client
  * pauses, the stream holds neither the revision nor memory: the rest may be compacted, as in etcd.
  */
-import type { ApiError } from "../../src/api/api-errors.ts";
+import { toError, type ApiError } from "../../src/api/api-errors.ts";
 import { encodeRangeStreamHead } from "../../src/api/fast-encoders.ts";
 import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
 import { checkRangeStream } from "../../src/api/validate.ts";
@@ -10,14 +10,7 @@ import { copyBytes, type Key } from "../../src/base/bytes.ts";
 import { Status, type ServerCall } from "../../src/grpc/service.ts";
 import type { RangePage, RangeQuery, RevisionError } from "../../src/mvcc/range.ts";
 import type { RowFields } from "../../src/mvcc/row-fields.ts";
-import {
-  corruptError,
-  fail,
-  failWith,
-  linearize,
-  takeoverError,
-  toQuorateError,
-} from "../consensus/propose.ts";
+import { corruptError, fail, failWith, linearize, takeoverError } from "../consensus/propose.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import type { Principal } from "./principal.ts";
 import { failOutdated, failRevision, recordDuration, toQuery } from "./range.ts";
@@ -71,7 +64,7 @@ export class RangeStream implements RequestStream {
   async #run(query: RangeQuery, serializable: boolean, principal: Principal | null): Promise<void> {
     try {
       const error = await this.#errorBefore(serializable);
-      if (error !== null) throw toQuorateError(error);
+      if (error !== null) throw toError(error);
       if (this.#call.ended || failOutdated(this.#context, this.#call, principal)) return;
       if (query.countOnly) await this.#sendCount(query);
       else await this.#sendRows(query, principal);

@@ -6,11 +6,11 @@ import {
   credentials,
   Metadata,
 } from "@grpc/grpc-js";
-import { GRPC_STATUS } from "../../../src/api/api-errors.ts";
+import { codeOfStatus } from "../../../src/api/api-errors.ts";
 import { Auth, Maintenance } from "../../../src/api/gen/methods.ts";
 import { type SnapshotResponse, snapshotRequest } from "../../../src/api/gen/maintenance.ts";
 import type { MethodSpec } from "../../../src/api/method.ts";
-import { type ErrorCode, QuorateError } from "../../../src/base/errors.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
 import { readUserPem } from "../../../src/base/user-file.ts";
 import { type Route, routeTo } from "../../../src/client/route.ts";
 import { secureChannel } from "../../../src/client/tls.ts";
@@ -149,12 +149,11 @@ export class Remote {
   #named(error: unknown): QuorateError {
     const status = error instanceof Error && "code" in error ? error.code : undefined;
     const details = error instanceof Error && "details" in error ? error.details : error;
-    const code = CODES.find((name) => GRPC_STATUS[name] === status) ?? "unavailable";
+    const code = codeOfStatus(status) ?? "unavailable";
     return new QuorateError(code, `${this.#endpoint}: ${String(details)}`, error);
   }
 }
 
-const CODES: readonly ErrorCode[] = Object.keys(GRPC_STATUS) as ErrorCode[];
 const AUTH_IS_OFF = "etcdserver: authentication is not enabled";
 
 function endpointOf({ endpoints: text }: RemoteFlags): string {
