@@ -11,7 +11,7 @@ import { decodeCommand } from "../../src/api/gen/command.ts";
 import { DecodeError, DEPTH_MAX, TooDeepError } from "../../src/api/reader.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { ServerCall, Status } from "../../src/grpc/service.ts";
+import type { ServerCall, UnaryCall, Status } from "../../src/grpc/service.ts";
 import {
   CommandField,
   commandName,
@@ -79,7 +79,7 @@ export function takeoverError(
 }
 
 /** Writes the reply of an applied entry. Errors do not come here. */
-export type Answer = (context: MemberContext, call: ServerCall, reply: Reply) => void;
+export type Answer = (context: MemberContext, call: UnaryCall, reply: Reply) => void;
 
 /** A client's write that waits for its entry. */
 export class ProposalCall implements Proposal, Trace {
@@ -90,12 +90,12 @@ export class ProposalCall implements Proposal, Trace {
   index = 0;
   readonly mayWait = true;
   readonly #context: MemberContext;
-  readonly #call: ServerCall;
+  readonly #call: UnaryCall;
   readonly #answer: Answer;
 
   constructor(
     context: MemberContext,
-    call: ServerCall,
+    call: UnaryCall,
     sequence: number,
     entry: { readonly kind: EntryKind; readonly data: Uint8Array },
     answer: Answer,
@@ -137,7 +137,7 @@ export class ProposalCall implements Proposal, Trace {
  */
 export function proposeCall(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   field: CommandField,
   body: Uint8Array,
   answer: Answer,
@@ -162,7 +162,7 @@ export function proposeCall(
 
 function propose(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   field: CommandField,
   body: Uint8Array,
   answer: Answer,

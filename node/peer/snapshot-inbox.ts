@@ -7,7 +7,7 @@ import type { SnapshotHeader } from "../../src/api/gen/peer.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/service.ts";
 import {
   type SnapshotAnswers,
   SnapshotReceiver,
@@ -18,7 +18,7 @@ interface Transfer {
   readonly header: SnapshotHeader;
   readonly receiver: SnapshotReceiver;
   /** The stream that carries the transfer now. */
-  call: ServerCall;
+  call: StreamCall;
 }
 
 export class SnapshotInbox {
@@ -33,7 +33,7 @@ export class SnapshotInbox {
   }
 
   /** Takes a stream that a peer has opened. Its first message has the header. */
-  open(call: ServerCall): StreamReceiver {
+  open(call: StreamCall): StreamReceiver {
     let isFirst = true;
     return {
       onMessage: (message) => {
@@ -50,7 +50,7 @@ export class SnapshotInbox {
     this.#transfer?.receiver.abort("the member is stopping");
   }
 
-  #onHeader(call: ServerCall, message: Uint8Array): void {
+  #onHeader(call: StreamCall, message: Uint8Array): void {
     try {
       const { header } = decodeSnapshotChunk(copyBytes(message));
       if (header === null) throw new Error("the snapshot does not begin with a header");
@@ -67,7 +67,7 @@ export class SnapshotInbox {
   }
 
   /** A leader sends one snapshot at a time to a peer, so a second one in the same term means that it has given up the first. */
-  #begin(call: ServerCall, header: SnapshotHeader): SnapshotReceiver {
+  #begin(call: StreamCall, header: SnapshotHeader): SnapshotReceiver {
     const before = this.#transfer;
     if (before !== null && !before.receiver.hasEnded) {
       if (before.receiver.isComplete || header.term < before.header.term)
@@ -81,7 +81,7 @@ export class SnapshotInbox {
     return receiver;
   }
 
-  #resume(call: ServerCall, { streamId, term }: SnapshotHeader): void {
+  #resume(call: StreamCall, { streamId, term }: SnapshotHeader): void {
     const transfer = this.#transfer;
     const isSame = transfer?.header.streamId === streamId && transfer.header.term === term;
     if (!isSame || transfer.receiver.hasEnded)
@@ -91,7 +91,7 @@ export class SnapshotInbox {
   }
 }
 
-function answersOf(call: ServerCall): SnapshotAnswers {
+function answersOf(call: StreamCall): SnapshotAnswers {
   return {
     reply: (reply) => call.send(encodeSnapshotReply({ ...reply, resumable: true })),
     end: () => call.end(Status.ok, ""),

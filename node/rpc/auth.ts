@@ -26,7 +26,7 @@ import type { ResponseHeader } from "../../src/api/gen/header.ts";
 import { digestOf, newTokenPrefix } from "../../src/auth/token.ts";
 import { hasNoPassword } from "../../src/auth/users.ts";
 import { KEY_BYTES_MAX } from "../../src/bbolt/format.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import { isHashedPassword } from "../../src/state-machine/auth-commands.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
@@ -102,7 +102,7 @@ interface GivenPassword {
 
 function hashThen(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   given: GivenPassword,
   propose: (hash: string) => void,
 ): void {
@@ -149,7 +149,7 @@ export const roleList: Unary = (context, call, _, principal) => {
 };
 
 /** Needs no permission: clients call it to find out whether they need a password. */
-export function authStatus(context: MemberContext, call: ServerCall): void {
+export function authStatus(context: MemberContext, call: UnaryCall): void {
   linearize(context).then(
     () => {
       const { enabled, revision: authRevision } = context.machine.auth;
@@ -163,7 +163,7 @@ export function authStatus(context: MemberContext, call: ServerCall): void {
 /** Answers after a linearizable read, unless users or roles have changed since the caller was authorized. */
 function readAuth(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   principal: Principal | null,
   answer: (header: ResponseHeader) => Uint8Array | ApiError,
 ): void {
@@ -180,7 +180,7 @@ function readAuth(
 /** A password is checked again if users or roles have changed meanwhile. */
 const AUTHENTICATE_ATTEMPTS = 10;
 
-export function authenticate(context: MemberContext, call: ServerCall, message: Uint8Array): void {
+export function authenticate(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
   const { name, password } = decodeAuthenticateRequest(message);
   login(context, name, password).then(
     ({ token, reply }) => {

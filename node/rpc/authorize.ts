@@ -47,7 +47,7 @@ export class Guard<Request> {
   }
 
   /** Runs the handler if the caller has the permission. Ends the call with any error that is thrown. */
-  request(call: ServerCall, message: Uint8Array, run: Unary): void {
+  request<Call extends ServerCall>(call: Call, message: Uint8Array, run: Unary<Call>): void {
     const context = this.#context;
     try {
       // Authentication may be on already if the token is newer than the entries applied here.
@@ -79,7 +79,11 @@ export class Guard<Request> {
    * Before a call is denied, this member catches up with the cluster: the user, the token or the permission may be newer than the
    * entries that it has applied.
    */
-  #runIfPermitted(call: ServerCall, message: Uint8Array, run: Unary): void {
+  #runIfPermitted<Call extends ServerCall>(
+    call: Call,
+    message: Uint8Array,
+    run: Unary<Call>,
+  ): void {
     const context = this.#context;
     const found = context.machine.auth.enabled ? this.#checkAccess(call, message) : UNKNOWN;
     if (found.kind === "allowed") run(context, call, message, found.principal);

@@ -13,7 +13,7 @@ import {
 import type { Member as ApiMember } from "../../src/api/gen/cluster.ts";
 import { MembershipChangeKind, storedMember } from "../../src/api/gen/command.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { parsePeerUrls } from "../peer/dialer.ts";
@@ -45,7 +45,7 @@ export const memberList: Unary = (context, call, message, principal) => {
   else linearize(context).then(answer, (error: unknown) => failWith(call, error));
 };
 
-export function memberAdd(context: MemberContext, call: ServerCall, message: Uint8Array): void {
+export function memberAdd(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
   const { peerUrls: given, isLearner } = decodeMemberAddRequest(message);
   const peerUrls = parsePeerUrls(given);
   if (peerUrls === null) {
@@ -68,7 +68,7 @@ export function memberAdd(context: MemberContext, call: ServerCall, message: Uin
   );
 }
 
-export function memberRemove(context: MemberContext, call: ServerCall, message: Uint8Array): void {
+export function memberRemove(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
   const id = decodeMemberRemoveRequest(message).id as MemberId;
   const change = { kind: MembershipChangeKind.remove, member: storedMember({ id }) };
   const validate = (): ApiError | null => strictReconfigError(context, "remove", id);
@@ -86,7 +86,7 @@ export function memberRemove(context: MemberContext, call: ServerCall, message: 
     );
 }
 
-export function memberUpdate(context: MemberContext, call: ServerCall, message: Uint8Array): void {
+export function memberUpdate(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
   const { id, peerUrls: given } = decodeMemberUpdateRequest(message);
   const peerUrls = parsePeerUrls(given);
   if (peerUrls === null) {

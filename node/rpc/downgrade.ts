@@ -9,7 +9,7 @@ import {
   DowngradeAction,
   encodeDowngradeResponse,
 } from "../../src/api/gen/maintenance.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import {
   clusterVersionOf,
   olderMinor,
@@ -23,7 +23,7 @@ import { PROTOCOL_MIN } from "../peer/handshake.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 
-export function downgrade(context: MemberContext, call: ServerCall, message: Uint8Array): void {
+export function downgrade(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
   const { action, version } = decodeDowngradeRequest(message);
   const running = runAction(context, action, version);
   if (running === null) {

@@ -20,7 +20,7 @@ import type { ResponseHeader } from "../../src/api/gen/header.ts";
 import { rangeRequest, txnRequest } from "../../src/api/gen/kv.ts";
 import { KV } from "../../src/api/gen/methods.ts";
 import { equalBytes, copyBytes } from "../../src/base/bytes.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import {
   replyWith,
   queueKey,
@@ -41,7 +41,7 @@ import type { LocalCalls } from "./local-call.ts";
 
 type Header = ResponseHeader | null;
 
-export function campaign(local: LocalCalls, call: ServerCall, message: Uint8Array): void {
+export function campaign(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const request = decodeCampaignRequest(copyBytes(message));
   const session = sessionOf(local, call);
   replyWith(call, encodeCampaignResponse, (signal) => runForLeader(session, request, signal));
@@ -79,7 +79,7 @@ async function runForLeader(
   return { header, leader };
 }
 
-export function proclaim(local: LocalCalls, call: ServerCall, message: Uint8Array): void {
+export function proclaim(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const { leader, value } = decodeProclaimRequest(copyBytes(message));
   const session = sessionOf(local, call);
   replyWith(call, encodeProclaimResponse, async (signal) => {
@@ -102,7 +102,7 @@ async function putValue(
   return header;
 }
 
-export function resign(local: LocalCalls, call: ServerCall, message: Uint8Array): void {
+export function resign(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const { leader } = decodeResignRequest(copyBytes(message));
   const session = sessionOf(local, call);
   replyWith(call, encodeResignResponse, async () => {
@@ -117,7 +117,7 @@ async function deleteKey({ local, caller }: Session, { key, rev }: LeaderKey): P
   return (await local.unary(caller, KV.txn, txn, NEVER_ABORTED)).header;
 }
 
-export function leader(local: LocalCalls, call: ServerCall, message: Uint8Array): void {
+export function leader(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const { name } = decodeLeaderRequest(copyBytes(message));
   const { caller } = sessionOf(local, call);
   replyWith(call, encodeLeaderResponse, async (signal): Promise<LeaderResponse> => {

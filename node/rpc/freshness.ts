@@ -8,7 +8,7 @@ import type { ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, failWith, linearize } from "../consensus/propose.ts";
 import { SharedAnswers } from "../follow/shared-answers.ts";
@@ -115,7 +115,7 @@ export class Freshness {
 const AGE_HEADER = "quorate-stale-ms";
 
 /** Answers a serializable read, unless the data are too old. */
-export function whenNewEnough(context: MemberContext, call: ServerCall, read: () => void): void {
+export function whenNewEnough(context: MemberContext, call: UnaryCall, read: () => void): void {
   const { error, ageMs } = context.freshness;
   if (error !== null) {
     fail(call, error);
@@ -131,7 +131,7 @@ export function whenNewEnough(context: MemberContext, call: ServerCall, read: ()
  */
 export function whenFresh(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   read: (isFresh: boolean) => void,
 ): void {
   if (!context.machine.following.isActive) read(false);

@@ -1,12 +1,12 @@
 /** Sends replies without copying their long rows. */
 import { openWriter, type Writer } from "../../src/api/writer.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 
 /**
  * Replies with the message that `append` writes, and returns its size. Long rows must not change afterwards: they are not copied,
  * since copying hundreds of megabytes would block all other clients.
  */
-export function replyGathered(call: ServerCall, append: (writer: Writer) => void): number {
+export function replyGathered(call: UnaryCall, append: (writer: Writer) => void): number {
   const writer = openWriter();
   writer.gather();
   append(writer);

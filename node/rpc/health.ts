@@ -5,12 +5,17 @@ import {
   encodeHealthListResponse,
   ServingStatus,
 } from "../../src/api/gen/health.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import {
+  Status,
+  type StreamCall,
+  type UnaryCall,
+  type StreamReceiver,
+} from "../../src/grpc/service.ts";
 import { failWith } from "../consensus/propose.ts";
 
 export class HealthService {
   #status: number = ServingStatus.notServing;
-  readonly #watching = new Set<ServerCall>();
+  readonly #watching = new Set<StreamCall>();
 
   /** Called after the first linearizable read has succeeded. */
   setServing(): void {
@@ -18,7 +23,7 @@ export class HealthService {
     for (const call of this.#watching) this.#send(call);
   }
 
-  check(call: ServerCall, message: Uint8Array): void {
+  check(call: UnaryCall, message: Uint8Array): void {
     try {
       const { service } = decodeHealthCheckRequest(message);
       if (service !== "") call.end(Status.notFound, "unknown service");
@@ -28,13 +33,13 @@ export class HealthService {
     }
   }
 
-  list(call: ServerCall): void {
+  list(call: UnaryCall): void {
     const value = { status: this.#status };
     call.reply(encodeHealthListResponse({ statuses: [{ key: "", value }] }));
   }
 
   /** Sends the status now, and again when it changes. */
-  openWatch(call: ServerCall): StreamReceiver {
+  openWatch(call: StreamCall): StreamReceiver {
     return {
       onMessage: (message) => {
         try {
@@ -53,7 +58,7 @@ export class HealthService {
     };
   }
 
-  #send(call: ServerCall): void {
+  #send(call: StreamCall): void {
     call.send(encodeHealthCheckResponse({ status: this.#status }));
   }
 }

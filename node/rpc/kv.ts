@@ -13,7 +13,7 @@ import type { RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
 import { encodePutResponseRaw } from "../../src/api/fast-encoders.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../src/api/validate.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { isPortable, toPortable, type Write } from "../../src/state-machine/portable-write.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
@@ -94,7 +94,7 @@ export const compact: Unary = (context, call, message, principal) => {
 
 function proposeWrite(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   write: Write,
   message: Uint8Array,
   principal: Principal | null,
@@ -126,7 +126,7 @@ function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
   return { kind, value: decodeDeleteRangeRequest(message) };
 }
 
-function answerPut(context: MemberContext, call: ServerCall, reply: Reply): void {
+function answerPut(context: MemberContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind === "op" && reply.op.kind === "put" && reply.op.previous === null) {
     call.reply(encodePutResponseRaw(context.header(reply.revision), null));
   } else {
@@ -134,14 +134,14 @@ function answerPut(context: MemberContext, call: ServerCall, reply: Reply): void
   }
 }
 
-function answerOp(context: MemberContext, call: ServerCall, reply: Reply): void {
+function answerOp(context: MemberContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "op") return;
   replyOp(context, call, reply.op, reply.revision, () => reply.pin?.release());
 }
 
 const answerCompaction = answerWithHeader(encodeCompactionResponse);
 
-function answerPhysicalCompaction(context: MemberContext, call: ServerCall, reply: Reply): void {
+function answerPhysicalCompaction(context: MemberContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "compaction") return;
   reply.physical.then(
     () => answerCompaction(context, call, reply),

@@ -19,7 +19,12 @@ import type {
 import { Peer } from "../../src/api/gen/methods.ts";
 import { checkLeaseGrant } from "../../src/api/validate.ts";
 import { fromKey } from "../../src/base/bytes.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import {
+  Status,
+  type StreamCall,
+  type UnaryCall,
+  type StreamReceiver,
+} from "../../src/grpc/service.ts";
 import { grantedTtl, LEASE_TTL_MAX, NO_LEASE } from "../../src/lease/lessor.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
@@ -59,7 +64,7 @@ function freshLease(context: MemberContext): bigint {
   }
 }
 
-function answerGrant(context: MemberContext, call: ServerCall, reply: Reply): void {
+function answerGrant(context: MemberContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "leaseGrant") return;
   const { id, ttl } = reply;
   const header = headerOf(context, reply.revision);
@@ -73,21 +78,21 @@ export const revoke: Unary = (context, call, message, principal) => {
 
 const answerRevoke = answerWithHeader(encodeLeaseRevokeResponse);
 
-export function openKeepAlive(context: MemberContext, call: ServerCall): StreamReceiver {
+export function openKeepAlive(context: MemberContext, call: StreamCall): StreamReceiver {
   return new KeepAliveCall(context, call);
 }
 
 /** Responses are sent in the order of the requests. */
 class KeepAliveCall implements StreamReceiver {
   readonly #context: MemberContext;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   /** Settles when the last pending response was sent. Null if none is pending: the next one is then sent at once. */
   #pending: Promise<void> | null = null;
   #halfClosed = false;
   /** Null until the first message that arrives while authentication is on. */
   #principal: Principal | null = null;
 
-  constructor(context: MemberContext, call: ServerCall) {
+  constructor(context: MemberContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
   }

@@ -14,6 +14,8 @@ import {
   type Method,
   type Router,
   type ServerCall,
+  type StreamCall,
+  type UnaryCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
 
@@ -114,7 +116,7 @@ export function toCallError(status: Status, text: string): QuorateError {
   return new QuorateError(codeOfStatus(status) ?? "internal", text);
 }
 
-class LocalCall implements ServerCall, LocalStream {
+class LocalCall implements UnaryCall, StreamCall, LocalStream {
   context: unknown = null;
   messages: MessageCounts | null = null;
   ended = false;

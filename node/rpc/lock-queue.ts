@@ -32,7 +32,7 @@ import {
 import type { WatchCreateRequest, WatchResponse } from "../../src/api/gen/watch.ts";
 import { fromKey, copyBytes, prefixEnd, toKey } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { Status, type ServerCall } from "../../src/grpc/service.ts";
+import { Status, type ServerCall, type UnaryCall } from "../../src/grpc/service.ts";
 import { NO_LEASE } from "../../src/lease/lessor.ts";
 import { toCallError, type Caller, type LocalCalls } from "./local-call.ts";
 
@@ -67,7 +67,7 @@ export function sessionOf(local: LocalCalls, call: ServerCall): Session {
  * Replies with the result of `work`, which `cancelWork` aborts. As in etcd, every error has the status UNKNOWN and its own text.
  */
 export function replyWith<Response>(
-  call: ServerCall,
+  call: UnaryCall,
   encode: (response: Response) => Uint8Array,
   work: (signal: AbortSignal) => Promise<Response>,
 ): void {

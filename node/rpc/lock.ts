@@ -10,7 +10,7 @@ import {
 import type { LockRequest, LockResponse } from "../../src/api/gen/lock.ts";
 import { KV } from "../../src/api/gen/methods.ts";
 import { EMPTY, copyBytes } from "../../src/base/bytes.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import {
   replyWith,
   queueKey,
@@ -28,7 +28,7 @@ import {
 } from "./lock-queue.ts";
 import type { LocalCalls } from "./local-call.ts";
 
-export function lock(local: LocalCalls, call: ServerCall, message: Uint8Array): void {
+export function lock(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const request = decodeLockRequest(copyBytes(message));
   const session = sessionOf(local, call);
   replyWith(call, encodeLockResponse, (signal) => acquire(session, request, signal));
@@ -71,7 +71,7 @@ async function acquire(
   throw toError(API_ERRORS.lockSessionExpired);
 }
 
-export function unlock(local: LocalCalls, call: ServerCall, message: Uint8Array): void {
+export function unlock(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {
   const { key } = decodeUnlockRequest(copyBytes(message));
   const { caller } = sessionOf(local, call);
   replyWith(call, encodeUnlockResponse, async (signal) => {

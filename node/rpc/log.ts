@@ -14,7 +14,7 @@ import {
   type LogResponse,
 } from "../../src/api/gen/log.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/service.ts";
 import type { Entry, Index } from "../../src/raft/types.ts";
 import { EntryMemory } from "../../src/wal/reader.ts";
 import type { LogStream } from "../consensus/log-readers.ts";
@@ -36,7 +36,7 @@ const SPARE_MAX = 3;
 const SPARE_BYTES_MAX = 2 * MESSAGE_BYTES;
 const READER_NAME = /^[\w.-]{0,64}$/;
 
-export function openLog(context: MemberContext, call: ServerCall): StreamReceiver {
+export function openLog(context: MemberContext, call: StreamCall): StreamReceiver {
   return new LogCall(context, call);
 }
 
@@ -50,7 +50,7 @@ type Phase = "new" | "idle" | "due" | "blocked";
 
 class LogCall implements StreamReceiver, LogStream {
   readonly #context: MemberContext;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   #open: LogOpen | null = null;
   #phase: Phase = "new";
   /** The index of the next entry to send. */
@@ -68,7 +68,7 @@ class LogCall implements StreamReceiver, LogStream {
   #pings = 0;
   heardAtMs = 0;
 
-  constructor(context: MemberContext, call: ServerCall) {
+  constructor(context: MemberContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
   }

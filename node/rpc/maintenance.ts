@@ -14,7 +14,7 @@ import {
 } from "../../src/api/gen/maintenance.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { ServerCall, UnaryCall } from "../../src/grpc/service.ts";
 import { isFreeze } from "../../src/state-machine/alarms.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
@@ -37,7 +37,7 @@ const ALARM_NAMES: Readonly<Record<number, string>> = {
 };
 
 /** The state of this member, which a learner reports too. */
-export function status(context: MemberContext, call: ServerCall): void {
+export function status(context: MemberContext, call: UnaryCall): void {
   const { machine } = context;
   const raft = context.raftStatus();
   const errors = machine.alarms
@@ -84,7 +84,7 @@ export const alarm: Unary = (context, call, message, principal) => {
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, principal);
 };
 
-function answerAlarm(context: MemberContext, call: ServerCall, reply: Reply): void {
+function answerAlarm(context: MemberContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "alarm") return;
   call.reply(
     encodeAlarmResponse({ header: headerOf(context, reply.revision), alarms: reply.alarms }),
@@ -109,7 +109,7 @@ export const hashKv: Unary = (context, call, message, principal) => {
 /** Answers with the hash, unless `check` returns an error once the hash is ready. */
 export function hashKvChecked(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   message: Uint8Array,
   check: () => ApiError | null,
 ): void {
@@ -144,7 +144,7 @@ export function cancelHash(call: ServerCall): void {
 }
 
 /** Compacts this member's files while it serves requests. */
-export function defragment(context: MemberContext, call: ServerCall): void {
+export function defragment(context: MemberContext, call: UnaryCall): void {
   const before = context.dbSize();
   context.space.defragment().then(
     () => {
@@ -155,7 +155,7 @@ export function defragment(context: MemberContext, call: ServerCall): void {
   );
 }
 
-export function moveLeader(context: MemberContext, call: ServerCall, message: Uint8Array): void {
+export function moveLeader(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
   const target = decodeMoveLeaderRequest(message).targetId as MemberId;
   transferLeadership(context, target).then(
     (error) => {

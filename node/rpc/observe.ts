@@ -5,7 +5,7 @@ import { KV } from "../../src/api/gen/methods.ts";
 import { EventType } from "../../src/api/gen/mvcc.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/service.ts";
 import { failWith } from "../consensus/propose.ts";
 import {
   queuePrefix,
@@ -20,19 +20,19 @@ import type { LocalCalls } from "./local-call.ts";
 /** Bytes that may wait for a slow client before the watch pauses. */
 const QUEUED_BYTES_MAX = 256 * 1024;
 
-export function openObserve(local: LocalCalls, call: ServerCall): StreamReceiver {
+export function openObserve(local: LocalCalls, call: StreamCall): StreamReceiver {
   return new ObserveCall(sessionOf(local, call), call);
 }
 
 class ObserveCall implements StreamReceiver {
   readonly #session: Session;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   readonly #abort = new AbortController();
   #started = false;
   /** Callbacks that mark responses as consumed, once the client has received enough of what is queued for it. */
   #unconsumed: (() => void)[] = [];
 
-  constructor(session: Session, call: ServerCall) {
+  constructor(session: Session, call: StreamCall) {
     this.#session = session;
     this.#call = call;
   }

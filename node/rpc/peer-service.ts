@@ -18,7 +18,7 @@ import {
   Status,
   type Method,
   type Router,
-  type ServerCall,
+  type StreamCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -93,7 +93,7 @@ export function buildPeerRouter(
 /** Returns null for a method that is not served. */
 type PeerRow<Spec> = (spec: Spec) => Method | null;
 
-function stream(open: (call: ServerCall) => StreamReceiver): PeerRow<{ kind: "bidiStream" }> {
+function stream(open: (call: StreamCall) => StreamReceiver): PeerRow<{ kind: "bidiStream" }> {
   return ({ kind }) => ({ kind, open });
 }
 
@@ -120,12 +120,12 @@ function unary<Request, Response>(
 /** Receives a peer's Raft messages, after a handshake. */
 class PeerStream implements StreamReceiver {
   readonly #context: PeerContext;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   readonly #received: ReceivedBytes;
   /** The last handshake that was accepted. */
   #theirs: Handshake | null = null;
 
-  constructor(context: PeerContext, call: ServerCall, received: ReceivedBytes) {
+  constructor(context: PeerContext, call: StreamCall, received: ReceivedBytes) {
     this.#context = context;
     this.#call = call;
     this.#received = received;

@@ -7,7 +7,7 @@ import { encodeRangeStreamHead } from "../../src/api/fast-encoders.ts";
 import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
 import { checkRangeStream } from "../../src/api/validate.ts";
 import { copyBytes, type Key } from "../../src/base/bytes.ts";
-import { Status, type ServerCall } from "../../src/grpc/service.ts";
+import { Status, type StreamCall } from "../../src/grpc/service.ts";
 import type { RangePage, RangeQuery, RevisionError } from "../../src/mvcc/range.ts";
 import type { RowFields } from "../../src/mvcc/row-fields.ts";
 import { corruptError, fail, failWith, linearize, takeoverError } from "../consensus/propose.ts";
@@ -36,13 +36,13 @@ const PAUSE_MS = 1_000;
 
 export class RangeStream implements RequestStream {
   readonly #context: MemberContext;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   readonly #abort = new AbortController();
   #reader: ReadAhead | null = null;
   /** This stream's share of `ResponseBudget.streamedBytes`. */
   #counted = 0;
 
-  constructor(context: MemberContext, call: ServerCall) {
+  constructor(context: MemberContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
   }

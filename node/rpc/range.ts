@@ -19,7 +19,7 @@ import {
 } from "../../src/api/fast-encoders.ts";
 import { assertDefined } from "../../src/base/assert.ts";
 import { copyBytes, toKey } from "../../src/base/bytes.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { ServerCall, UnaryCall } from "../../src/grpc/service.ts";
 import { toRangeEnd } from "../../src/state-machine/range-end.ts";
 import {
   isIndexed,
@@ -120,7 +120,7 @@ class LocalRange implements Trace {
 /** Reads the state that is applied here. */
 export function serveRange(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   query: RangeQuery,
   principal: Principal | null,
 ): void {
@@ -221,7 +221,7 @@ export function failRevision(call: ServerCall, { kind }: RevisionError): void {
 /** `isRead` is true for rows from disk. Those from memory may change after this returns. */
 function answerRange(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   outcome: RangeOutcome,
   isRead: boolean = false,
 ): void {
@@ -252,7 +252,7 @@ function expectedBytesOf({ machine: { store } }: MemberContext, query: RangeQuer
 /** A range that is read in slices, and sent as the client receives it. */
 class LargeRange implements OutgoingReply {
   readonly #context: MemberContext;
-  readonly #call: ServerCall;
+  readonly #call: UnaryCall;
   readonly #query: RangeQuery;
   readonly #abort = new AbortController();
   readonly #principal: Principal | null;
@@ -268,7 +268,7 @@ class LargeRange implements OutgoingReply {
 
   constructor(
     context: MemberContext,
-    call: ServerCall,
+    call: UnaryCall,
     query: RangeQuery,
     principal: Principal | null,
   ) {

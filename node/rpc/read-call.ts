@@ -1,5 +1,5 @@
 /** What a range and a transaction that only reads have in common while they wait for their read index. */
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, READ_ERRORS } from "../consensus/propose.ts";
@@ -9,7 +9,7 @@ import type { Principal } from "./principal.ts";
 
 export abstract class ReadCall<Request> implements ReadWaiter, Trace {
   protected readonly context: MemberContext;
-  protected readonly call: ServerCall;
+  protected readonly call: UnaryCall;
   protected readonly request: Request;
   protected readonly principal: Principal | null;
   /** See `whenFresh`. */
@@ -19,7 +19,7 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
 
   constructor(
     context: MemberContext,
-    call: ServerCall,
+    call: UnaryCall,
     request: Request,
     principal: Principal | null,
     isFresh: boolean,

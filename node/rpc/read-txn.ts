@@ -1,7 +1,7 @@
 /** Transactions that only read. They need no log entry, and no read index either if every range is serializable. */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { TxnRequest } from "../../src/api/gen/kv.ts";
-import type { ServerCall } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import { isEmptyTxn } from "../../src/state-machine/authorize.ts";
 import { Executor } from "../../src/state-machine/txn.ts";
 import type { Timeline } from "../metrics/log-timeline.ts";
@@ -17,7 +17,7 @@ import { replyOp } from "./txn-response.ts";
 /** `request` must own its bytes. */
 export function readOnlyTxn(
   context: MemberContext,
-  call: ServerCall,
+  call: UnaryCall,
   request: TxnRequest,
   principal: Principal | null,
 ): void {

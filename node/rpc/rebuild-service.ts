@@ -6,7 +6,7 @@ import type { RebuildRequest } from "../../src/api/gen/peer.ts";
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { SealedView } from "../../src/backend/buffer.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/service.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { failWith, linearize } from "../consensus/propose.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
@@ -28,13 +28,13 @@ export interface RebuildLoad {
 
 export class RebuildStream implements StreamReceiver {
   readonly #context: MemberContext;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   readonly #load: RebuildLoad;
   #sender: SnapshotSender | null = null;
   #asked = false;
   #closed = false;
 
-  constructor(context: MemberContext, call: ServerCall, load: RebuildLoad) {
+  constructor(context: MemberContext, call: StreamCall, load: RebuildLoad) {
     this.#context = context;
     this.#call = call;
     this.#load = load;

@@ -14,7 +14,7 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import {
   Status,
   type Router,
-  type ServerCall,
+  type StreamCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
 import { failWith } from "../consensus/propose.ts";
@@ -39,7 +39,7 @@ export class Reflection {
     this.#router = router;
   }
 
-  open(call: ServerCall): StreamReceiver {
+  open(call: StreamCall): StreamReceiver {
     return {
       onMessage: (message) => {
         try {
@@ -53,7 +53,7 @@ export class Reflection {
     };
   }
 
-  #answer(call: ServerCall, request: ServerReflectionRequest): void {
+  #answer(call: StreamCall, request: ServerReflectionRequest): void {
     const messageResponse = this.#find(request.messageRequest);
     if (messageResponse === null) {
       call.end(Status.invalidArgument, "the reflection request is empty");

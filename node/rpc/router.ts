@@ -4,6 +4,7 @@ import {
   type Method,
   type Router,
   type ServerCall,
+  type StreamCall,
   Status,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
@@ -68,7 +69,7 @@ function buildMethod(
     },
     onCancel,
   });
-  const stream = (open: (call: ServerCall) => StreamReceiver): Method => ({
+  const stream = (open: (call: StreamCall) => StreamReceiver): Method => ({
     kind,
     open: (call) => {
       if (!admit(call)) return IGNORE_ALL;
@@ -109,7 +110,7 @@ function buildAdmission(
 /** Checks the first message of a stream like a unary request, and ignores any further ones. */
 function receiveRequest(
   guard: Guard<unknown>,
-  call: ServerCall,
+  call: StreamCall,
   stream: RequestStream,
 ): StreamReceiver {
   let isReceived = false;

@@ -1,7 +1,7 @@
 /** What a row of `rpcs.ts` can say about its RPC. The types follow from the schema. */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
-import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
+import type { ServerCall, StreamCall, UnaryCall, StreamReceiver } from "../../src/grpc/service.ts";
 import type { CommandName, CommandValue, Permission } from "../../src/state-machine/authorize.ts";
 import type { MinorVersion } from "../consensus/cluster-version.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
@@ -12,9 +12,9 @@ import type { Reflection } from "./reflection.ts";
 import type { SnapshotStreams } from "./snapshot.ts";
 
 /** Handles a request. `principal` is null while authentication is off, and for methods that need no authentication. */
-export type Unary = (
+export type Unary<Call = UnaryCall> = (
   context: MemberContext,
-  call: ServerCall,
+  call: Call,
   message: Uint8Array,
   principal: Principal | null,
 ) => void;
@@ -97,10 +97,10 @@ type UnaryRow<Request, Response> =
   | (Guarded<Request> & { readonly onLeader: LeaderRpc<Request, Response> })
   // Calls other RPCs on behalf of the client.
   | (Guarded<Request> & {
-      readonly compose: (local: LocalCalls, call: ServerCall, message: Uint8Array) => void;
+      readonly compose: (local: LocalCalls, call: UnaryCall, message: Uint8Array) => void;
     })
   // Served to anyone, in any state of the member.
-  | { readonly always: (parts: ListenerParts, call: ServerCall, message: Uint8Array) => void };
+  | { readonly always: (parts: ListenerParts, call: UnaryCall, message: Uint8Array) => void };
 
 type StreamRow<Request> =
   // Checked before any message, and again when users or roles change. So the check cannot depend on a request.
@@ -108,15 +108,15 @@ type StreamRow<Request> =
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
       readonly open: (
         context: MemberContext,
-        call: ServerCall,
+        call: StreamCall,
         parts: ListenerParts,
       ) => StreamReceiver;
     })
   // The first message is checked like a unary request.
   | (Guarded<Request> & {
-      readonly answer: (context: MemberContext, call: ServerCall) => RequestStream;
+      readonly answer: (context: MemberContext, call: StreamCall) => RequestStream;
     })
-  | { readonly alwaysOpen: (parts: ListenerParts, call: ServerCall) => StreamReceiver };
+  | { readonly alwaysOpen: (parts: ListenerParts, call: StreamCall) => StreamReceiver };
 
 export type AnyRow = OneOf<UnaryRow<unknown, { header: unknown }> | StreamRow<unknown>>;
 

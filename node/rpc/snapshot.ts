@@ -14,7 +14,12 @@ import {
 import { crc32c } from "../../src/base/checksum.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { SealedView } from "../../src/backend/buffer.ts";
-import { Status, type ServerCall, type StreamReceiver } from "../../src/grpc/service.ts";
+import {
+  Status,
+  type StreamCall,
+  type UnaryCall,
+  type StreamReceiver,
+} from "../../src/grpc/service.ts";
 import { EtcdDatabase } from "../etcd-database/database.ts";
 import { EtcdExport } from "../etcd-database/export.ts";
 import { ETCD_BUCKETS, EtcdBucket, MetaKey } from "../etcd-database/layout.ts";
@@ -51,7 +56,7 @@ export class SnapshotStreams {
     this.stallMs = stallMs;
   }
 
-  readonly open = (context: SnapshotContext, call: ServerCall): StreamReceiver =>
+  readonly open = (context: SnapshotContext, call: StreamCall): StreamReceiver =>
     new SnapshotCall(context, call, this);
 
   /** False if there are too many. */
@@ -68,7 +73,7 @@ export class SnapshotStreams {
 
 class SnapshotCall implements StreamReceiver {
   readonly #context: SnapshotContext;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   readonly #streams: SnapshotStreams;
   #begun = false;
   /** Settles `#drained`. */
@@ -84,7 +89,7 @@ class SnapshotCall implements StreamReceiver {
   #blob: Buffer = Buffer.allocUnsafeSlow(BLOB_BYTES);
   #filled = 0;
 
-  constructor(context: SnapshotContext, call: ServerCall, streams: SnapshotStreams) {
+  constructor(context: SnapshotContext, call: StreamCall, streams: SnapshotStreams) {
     this.#context = context;
     this.#call = call;
     this.#streams = streams;
@@ -207,7 +212,7 @@ async function withView<T>(
 }
 
 /** CRC-32C of the whole store as an etcd database. It contains the members' names, so other clusters have another hash. */
-export function hash(context: MemberContext, call: ServerCall): void {
+export function hash(context: MemberContext, call: UnaryCall): void {
   const { revision } = context.machine.store;
   const began = performance.now();
   withView(context, (sealed) => hashAll(sealed, call)).then(
@@ -219,7 +224,7 @@ export function hash(context: MemberContext, call: ServerCall): void {
   );
 }
 
-async function hashAll(sealed: SealedView, call: ServerCall): Promise<number> {
+async function hashAll(sealed: SealedView, call: UnaryCall): Promise<number> {
   const exported = await EtcdExport.open(sealed, await snapshotVersionOf(sealed.view));
   let crc = 0;
   for (const name of ETCD_BUCKETS) {

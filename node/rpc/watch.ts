@@ -10,7 +10,7 @@ import type { WatchCreateRequest, WatchResponse } from "../../src/api/gen/watch.
 import { encodeWatchEventsRaw } from "../../src/api/fast-encoders.ts";
 import type { Grants } from "../../src/auth/permission.ts";
 import { copyBytes, toKey } from "../../src/base/bytes.ts";
-import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
+import type { StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
 import type {
   Watcher,
   WatchResponseParts as Delivery,
@@ -29,7 +29,7 @@ const NO_WATCHER = -1;
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
 
-export function openWatch(context: MemberContext, call: ServerCall): StreamReceiver {
+export function openWatch(context: MemberContext, call: StreamCall): StreamReceiver {
   return new WatchCall(context, call);
 }
 
@@ -42,7 +42,7 @@ function mayWatch({ read }: Grants, { key, end, isSingleKey }: Watcher): boolean
 
 class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   readonly #context: MemberContext;
-  readonly #call: ServerCall;
+  readonly #call: StreamCall;
   readonly #stream: WatchStream;
   /** The user of the watchers. Null if none was created while authentication was on. */
   #principal: Principal | null = null;
@@ -51,7 +51,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   /** Sent with the next `canceled` response. */
   #cancelReason = "";
 
-  constructor(context: MemberContext, call: ServerCall) {
+  constructor(context: MemberContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
     this.#stream = context.watch.open(this);

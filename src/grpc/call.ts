@@ -1,4 +1,4 @@
-/** One gRPC call on one HTTP/2 stream. Services see it as `ServerCall`. */
+/** One gRPC call on one HTTP/2 stream. Services see it as `UnaryCall` or `StreamCall`. */
 import type { PeerCertificate } from "node:tls";
 import { inflateGzip } from "./receive/compression.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
@@ -11,7 +11,8 @@ import {
   Status,
   type MessageCounts,
   type Method,
-  type ServerCall,
+  type StreamCall,
+  type UnaryCall,
   type StreamReceiver,
 } from "./service.ts";
 import type { Stream, StreamConsumer } from "./stream.ts";
@@ -37,7 +38,7 @@ const TRAILERS_OK: Uint8Array = TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES);
 
 const UNFINISHED = "grpc: too many unfinished messages";
 export class Call
-  implements ServerCall, StreamConsumer, MessageSink, DeadlineEntry, TurnEndListener
+  implements UnaryCall, StreamCall, StreamConsumer, MessageSink, DeadlineEntry, TurnEndListener
 {
   context: unknown = null;
   trace: unknown = null;

@@ -34,7 +34,7 @@ export interface MessageCounts {
   sent: number;
 }
 
-/** One call, as its handler sees it. After the call has ended, every method does nothing. */
+/** What unary and streaming calls have in common. After the call has ended, every method does nothing. */
 export interface ServerCall {
   /** `/package.Service/Method`. */
   readonly path: string;
@@ -51,47 +51,52 @@ export interface ServerCall {
   trace?: unknown;
   /** Streams: set by the observer when the call begins, to have its messages counted; null if they are not. */
   messages?: MessageCounts | null;
-
-  /** Unary: sends the headers of the reply at once, with this one among them. Does nothing if they were sent. */
-  sendHeader(name: string, value: string): void;
-  /**
-   * Unary: sends the reply and status OK. The bytes are written or copied before this returns, so that the service can
-   * encode all replies into one shared buffer.
-   */
-  reply(message: Uint8Array): void;
-  /** Unary: like `reply`, but without a copy. The parts of the message must not change afterwards. */
-  replyWhole(parts: readonly Uint8Array[]): void;
-  /**
-   * Unary: sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. `next` is called for
-   * each part when the client has window for it; the part must not change afterwards. If `next` returns null before `size`
-   * bytes were sent, the stream is reset. `onDropped` is called if the client has gone before the last part.
-   */
-  replyParts(size: number, next: () => Uint8Array | null, onDropped: () => void): void;
-  /** Streams: queues one message. The bytes are written or copied before this returns. Never blocks; see `queuedBytes`. */
-  send(message: Uint8Array): void;
-  /** Streams: queues one message in parts, which must not change afterwards. */
-  sendParts(parts: readonly Uint8Array[]): void;
   /**
    * Calls back once the socket has sent all that was queued so far, so that the memory of its parts may be reused. This can take
    * a second longer. Never calls back for parts that were dropped, nor if the connection is lost.
    */
   onSent(callback: () => void): void;
-  /** Streams: bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
-  readonly queuedBytes: number;
-  /** Streams: calls back once, as soon as `queuedBytes` is at most half of `below`. */
-  onDrained(below: number, callback: () => void): void;
   /** Bytes queued for all calls of this kind (unary or streaming) on the connection, this call included. */
   readonly connectionQueuedBytes: number;
   /** Whether so much is queued on the connection that the service should produce more only after `onConnectionDrained`. */
   readonly hasBackpressure: boolean;
-  /** Unary: counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read. */
-  expectReply(bytes: number): void;
   /**
    * Calls back once, when half of the allowed bytes or less are queued; calls are served in order. Not called after the end.
    */
   onConnectionDrained(callback: () => void): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
   end(status: Status, text: string): void;
+}
+
+export interface UnaryCall extends ServerCall {
+  /** Sends the headers of the reply at once, with this one among them. Does nothing if they were sent. */
+  sendHeader(name: string, value: string): void;
+  /**
+   * Sends the reply and status OK. The bytes are written or copied before this returns, so that the service can
+   * encode all replies into one shared buffer.
+   */
+  reply(message: Uint8Array): void;
+  /** Like `reply`, but without a copy. The parts of the message must not change afterwards. */
+  replyWhole(parts: readonly Uint8Array[]): void;
+  /**
+   * Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. `next` is called for
+   * each part when the client has window for it; the part must not change afterwards. If `next` returns null before `size`
+   * bytes were sent, the stream is reset. `onDropped` is called if the client has gone before the last part.
+   */
+  replyParts(size: number, next: () => Uint8Array | null, onDropped: () => void): void;
+  /** Counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read. */
+  expectReply(bytes: number): void;
+}
+
+export interface StreamCall extends ServerCall {
+  /** Queues one message. The bytes are written or copied before this returns. Never blocks; see `queuedBytes`. */
+  send(message: Uint8Array): void;
+  /** Queues one message in parts, which must not change afterwards. */
+  sendParts(parts: readonly Uint8Array[]): void;
+  /** Bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
+  readonly queuedBytes: number;
+  /** Calls back once, as soon as `queuedBytes` is at most half of `below`. */
+  onDrained(below: number, callback: () => void): void;
 }
 
 /** Receives what the client sends on a streaming call. Nothing is called after `onClose`. */
@@ -108,13 +113,13 @@ export type Method =
   | {
       readonly kind: "unary";
       /** `message` is valid until this returns. If this throws, the call ends with INTERNAL and the error is reported. */
-      readonly handle: (call: ServerCall, message: Uint8Array) => void;
+      readonly handle: (call: UnaryCall, message: Uint8Array) => void;
       /** Called if the client cancels or the deadline passes before the reply; null if the service ignores that. */
       readonly onCancel: ((call: ServerCall) => void) | null;
     }
   | {
       readonly kind: "serverStream" | "bidiStream";
-      readonly open: (call: ServerCall) => StreamReceiver;
+      readonly open: (call: StreamCall) => StreamReceiver;
     };
 
 /** Methods by full path. */

@@ -11,7 +11,7 @@ import { event, keyValue } from "../../src/api/gen/mvcc.ts";
 import { decodeWatchRequest, encodeWatchResponse, watchResponse } from "../../src/api/gen/watch.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";
 import { GrpcServer } from "../../src/grpc/server.ts";
-import type { Method, Router, ServerCall } from "../../src/grpc/service.ts";
+import type { Method, Router, StreamCall } from "../../src/grpc/service.ts";
 
 const header = responseHeader({
   clusterId: 0xfedc_ba98_7654_3210n,
@@ -64,7 +64,7 @@ const events = Array.from({ length: PUTS_PER_RESPONSE }, () => event({ kv: watch
 /** The responses by watch id. All streams share them. */
 const deliveries: Buffer[] = [];
 /** The number of watchers of each stream. */
-const streams = new Map<ServerCall, number>();
+const streams = new Map<StreamCall, number>();
 let puts = 0;
 
 /** Every watcher gets every put. */

@@ -4,7 +4,7 @@ import { afterEach, describe, it } from "node:test";
 import { Backlog } from "../../../../src/grpc/send/backlog.ts";
 import { FrameType } from "../../../../src/grpc/frame.ts";
 import { BACKPRESSURE_BYTES } from "../../../../src/grpc/limits.ts";
-import type { Limits, ServerCall } from "../../../../src/grpc/service.ts";
+import type { Limits, UnaryCall } from "../../../../src/grpc/service.ts";
 import { until } from "../../../support/tools.ts";
 import { startEcho, type EchoServer } from "../../../unit/src/grpc/support/echo-server.ts";
 import {
@@ -41,7 +41,7 @@ async function reply(raw: RawClient, server: EchoServer, count: number): Promise
   return calls.map((_, at) => at * 2 + 1);
 }
 
-async function hold(raw: RawClient, server: EchoServer, count: number): Promise<ServerCall[]> {
+async function hold(raw: RawClient, server: EchoServer, count: number): Promise<UnaryCall[]> {
   for (let at = 0; at < count; at++) {
     raw.write(unaryRequest(at * 2 + 1, "/t.T/Hold", Buffer.alloc(1)));
   }

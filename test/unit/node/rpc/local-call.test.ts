@@ -13,6 +13,8 @@ import {
   Status,
   type Method,
   type ServerCall,
+  type StreamCall,
+  type UnaryCall,
   type StreamReceiver,
 } from "../../../../src/grpc/service.ts";
 import { type Caller, LocalCalls } from "../../../../node/rpc/local-call.ts";
@@ -43,7 +45,7 @@ function calls(methods: Readonly<Record<string, Method>>): { local: LocalCalls; 
   return { local, counted };
 }
 
-function unary(handle: (call: ServerCall, message: Uint8Array) => void): Method {
+function unary(handle: (call: UnaryCall, message: Uint8Array) => void): Method {
   return { kind: "unary", handle, onCancel: null };
 }
 
@@ -165,8 +167,8 @@ describe("LocalCalls.unary", () => {
 
 describe("LocalCalls.openStream", () => {
   /** A bidirectional method that is driven by the test. */
-  function driven(): { method: Method; call: () => ServerCall; received: string[] } {
-    let opened: ServerCall | null = null;
+  function driven(): { method: Method; call: () => StreamCall; received: string[] } {
+    let opened: StreamCall | null = null;
     const received: string[] = [];
     const receiver: StreamReceiver = {
       onMessage: (message) => received.push(Buffer.from(message).toString()),

@@ -8,7 +8,7 @@ import { Maintenance } from "../../../../src/api/gen/methods.ts";
 import { Client, type SnapshotPiece } from "../../../../src/client/client.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
-import { type Method, type ServerCall, Status } from "../../../../src/grpc/service.ts";
+import { type Method, type StreamCall, Status } from "../../../../src/grpc/service.ts";
 import { freePorts } from "../../../support/cluster.ts";
 
 const IDLE_MS = 200;
@@ -18,7 +18,7 @@ const { signal } = new AbortController();
 
 async function withMember(
   sizeBytes: number,
-  send: (call: ServerCall) => unknown,
+  send: (call: StreamCall) => unknown,
   read: (pieces: AsyncIterable<SnapshotPiece>) => Promise<void>,
 ): Promise<void> {
   const snapshot: Method = {
@@ -60,7 +60,7 @@ describe("snapshotPieces", { timeout: 30_000 }, () => {
   });
 
   it("waits for a large database to begin, and does not count the time of a slow reader", async () => {
-    const send = async (call: ServerCall): Promise<void> => {
+    const send = async (call: StreamCall): Promise<void> => {
       await sleep(2 * IDLE_MS);
       call.send(PIECE);
       call.end(Status.ok, "");

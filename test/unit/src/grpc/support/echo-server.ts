@@ -10,7 +10,7 @@ import {
   type Limits,
   type MessageCounts,
   type Method,
-  type ServerCall,
+  type UnaryCall,
 } from "../../../../../src/grpc/service.ts";
 
 export interface EchoServer {
@@ -20,14 +20,14 @@ export interface EchoServer {
   readonly events: string[];
   readonly errors: unknown[];
   /** Calls of /t.T/Hold, which the test itself must answer. */
-  readonly held: ServerCall[];
+  readonly held: UnaryCall[];
   /** Counts the messages of all streams. */
   readonly messages: MessageCounts;
 }
 
 export const PART: Buffer = Buffer.alloc(10_000, 7);
 
-function methods(events: string[], held: ServerCall[]): Map<string, Method> {
+function methods(events: string[], held: UnaryCall[]): Map<string, Method> {
   return new Map<string, Method>([
     [
       "/t.T/Echo",
@@ -130,7 +130,7 @@ export async function startEcho(
 ): Promise<EchoServer> {
   const events: string[] = [];
   const errors: unknown[] = [];
-  const held: ServerCall[] = [];
+  const held: UnaryCall[] = [];
   const messages: MessageCounts = { received: 0, sent: 0 };
   const observer: CallObserver = {
     onStart: ({ kind }, _path, call) => {
