@@ -10,9 +10,8 @@ import {
   printHelp,
   type RunCommand,
 } from "./base/command-io.ts";
-import { hint, meantBy, similar } from "./base/hints.ts";
 import { isCommand } from "./is-command.ts";
-import { type OfflineCommand, runOffline, usageError } from "./offline/command.ts";
+import type { OfflineCommand } from "./offline/command.ts";
 
 interface Listed extends Command {
   /** A module with `run` reads its arguments itself. It may list commands of its own. */
@@ -120,13 +119,16 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
 /** `words` name a command or a group of them. */
 async function runNamed(words: string, args: readonly string[], io: CommandIo): Promise<number> {
   const module = await COMMANDS.find((listed) => listed.words === words)?.load();
-  if (module !== undefined)
-    return await ("run" in module
-      ? module.run(args, io)
-      : runOffline(words, module.COMMAND, args, io));
+  if (module !== undefined && "run" in module) return await module.run(args, io);
+  const { runOffline, usageError } = await import("./offline/command.ts");
+  if (module !== undefined) return await runOffline(words, module.COMMAND, args, io);
   const names = nextWords(COMMANDS, words);
   const [first = "help"] = args;
-  if (["help", "--help", "-h"].includes(first)) {
+  // Flags may precede the word, as in `wal --data-dir DIR verify`.
+  const word = (first.startsWith("-") ? args : [first]).find((arg) => names.includes(arg));
+  if (word !== undefined)
+    return await runNamed(`${words} ${word}`, args.toSpliced(args.indexOf(word), 1), io);
+  if (first === "help" || args.includes("--help") || args.includes("-h")) {
     const lines = commandLines(within(COMMANDS, words));
     printHelp(
       io,
@@ -134,10 +136,7 @@ async function runNamed(words: string, args: readonly string[], io: CommandIo): 
     );
     return 0;
   }
-  // Flags may precede the word, as in `wal --data-dir DIR verify`.
-  const word = (first.startsWith("-") ? args : [first]).find((arg) => names.includes(arg));
-  if (word !== undefined)
-    return await runNamed(`${words} ${word}`, args.toSpliced(args.indexOf(word), 1), io);
+  const { hint, similar } = await import("./base/hints.ts");
   throw usageError(
     `unknown command '${first}': ${hint(similar(first, names), `quorate ${words}`)}`,
   );
@@ -151,6 +150,7 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
 }
 
 async function hintFor(name: string): Promise<string> {
+  const { hint, meantBy, similar } = await import("./base/hints.ts");
   const own = nextWords(COMMANDS, "");
   const ofCtl = nextWords((await import("./ctl/commands.ts")).CTL_COMMANDS, "");
   const guess = ofCtl.includes(name) ? name : (meantBy(name) ?? similar(name, [...own, ...ofCtl]));

@@ -1,18 +1,14 @@
 /** `quorate ctl` has the commands, arguments, output and exit codes of etcdctl, so that an image needs no second tool. */
 import { ClientError } from "../../../src/client/client.ts";
 import { fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
-import { scanEnvironment } from "../../../src/process/flag-parser.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
 import type { Found } from "./commands.ts";
 import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { parseLine, takeWord } from "./flags.ts";
-import { GLOBAL_FLAGS } from "./globals.ts";
+import { GLOBAL_FLAGS, variableOf } from "./globals.ts";
 import { KV_COMMANDS } from "./kv.ts";
-
-/** Of the variables that stand in for the flags of all commands. The later one counts. */
-const PREFIXES = ["ETCDCTL_", "QUORATECTL_"];
 
 /** Resolves with etcdctl's exit code, or with ENDED_BY_SIGNAL. */
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
@@ -31,9 +27,9 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
       printHelp(io, (await import("./commands.ts")).helpOf(command));
       return Exit.success;
     }
-    const variables = PREFIXES.flatMap((prefix) => [
-      ...scanEnvironment(GLOBAL_FLAGS, io.environment, prefix),
-    ]);
+    const variables = Object.keys(GLOBAL_FLAGS)
+      .map((name) => [name, variableOf(io.environment, name)] as const)
+      .filter(([, text]) => text !== "");
     const line = parseLine(table, rest, variables);
     context = await Context.open(line, io, command);
     if (command.misuse !== undefined && !fitsUsage(command, line.args))

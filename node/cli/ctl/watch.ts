@@ -8,7 +8,7 @@ import * as flag from "../../../src/process/flag.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { type Line, parseLine } from "./flags.ts";
-import { FIELD_FORMATS } from "./globals.ts";
+import { FIELD_FORMATS, variableOf } from "./globals.ts";
 import { messageJson } from "./go-json.ts";
 import { quote, splitLine } from "./go-text.ts";
 import { bytesOf, fieldsRow, simpleRow } from "./kv-text.ts";
@@ -28,13 +28,6 @@ interface WatchArguments {
   readonly range: KeyRange;
   /** Run for each event, unless empty. */
   readonly program: readonly string[];
-}
-
-function fromEnvironment(
-  environment: Readonly<Record<string, string | undefined>>,
-  name: string,
-): string {
-  return environment[`QUORATECTL_${name}`] ?? environment[`ETCDCTL_${name}`] ?? "";
 }
 
 /** `given` is the key and range end from the environment. */
@@ -178,8 +171,8 @@ export const WATCH_COMMAND = command({
   formats: FIELD_FORMATS,
   async run(ctl) {
     const { environment } = ctl.io;
-    const key = fromEnvironment(environment, "WATCH_KEY");
-    const end = fromEnvironment(environment, "WATCH_RANGE_END");
+    const key = variableOf(environment, "watch-key");
+    const end = variableOf(environment, "watch-range-end");
     if (key === "" && end !== "")
       throw badArgs(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quote(end)}`);
     const given = key === "" ? [] : end === "" ? [key] : [key, end];

@@ -32,6 +32,11 @@ describe("commands", () => {
     for (const { words } of COMMANDS) assert.ok(helpText().includes(`\n  ${words}  `), words);
   });
 
+  it("a variable QUORATECTL_NAME hides ETCDCTL_NAME, even if it is empty", async () => {
+    const environment = { ETCDCTL_WRITE_OUT: "wrong", QUORATECTL_WRITE_OUT: "" };
+    assert.equal((await command(["ctl", "version"], { environment })).code, 0);
+  });
+
   it("version prints the version", async () => {
     const { code, stdout, stderr } = await command(["version"]);
     assert.deepEqual([code, stderr], [0, ""]);

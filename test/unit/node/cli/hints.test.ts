@@ -38,6 +38,7 @@ describe("a natural first try", () => {
     assert.deepEqual(await command(["help"]), { code: 0, stdout: helpText(), stderr: "" });
     for (const [line, same] of [
       ["help snapshot restore", "snapshot restore --help"],
+      ["wal --data-dir d verify -h", "wal verify --help"],
       ["help ctl get", "ctl get --help"],
       ["ctl help lease grant", "ctl lease grant --help"],
       ["ctl lease help", "ctl lease"],
