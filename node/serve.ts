@@ -37,7 +37,7 @@ import { HealthService } from "./rpc/health.ts";
 import { LocalCalls } from "./rpc/local-call.ts";
 import { buildRouter } from "./rpc/router.ts";
 import { StreamWatchdog } from "./rpc/stream-watchdog.ts";
-import { toPlainUrl } from "./config/flag-reader.ts";
+import { toPlainUrl } from "./config/urls.ts";
 import { SlowRequests } from "./metrics/slow-requests.ts";
 import { type MemberTls, openTls, requirePeerCertificates } from "./tls/open.ts";
 import { HANDSHAKE_MS_MAX } from "./tls/handshake.ts";

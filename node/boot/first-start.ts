@@ -5,7 +5,7 @@ import type { HostUrl } from "../../src/base/urls.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";
 import { GrpcServer } from "../../src/grpc/server.ts";
 import type { Config } from "../config/config.ts";
-import { isUnix } from "../config/flag-reader.ts";
+import { isUnix } from "../config/urls.ts";
 import { listenAll } from "../http/listen.ts";
 import { DataDir } from "../storage/data-dir.ts";
 import type { Credentials } from "../tls/credentials.ts";

@@ -6,7 +6,8 @@ import {
   startingWith,
 } from "../../src/base/command-completion.ts";
 import { commandWords } from "../../src/process/command.ts";
-import { FLAG_SECTIONS } from "../config/flags.ts";
+import { flagWords } from "../../src/process/flag.ts";
+import { FLAGS } from "../config/flags.ts";
 import type { CommandIo } from "./base/command-io.ts";
 import { loadCommands } from "./commands.ts";
 import { SCRIPTS, scriptOf } from "./base/completion-scripts.ts";
@@ -45,13 +46,8 @@ async function candidatesFor(words: readonly string[]): Promise<readonly Candida
 }
 
 async function allCommands(first: string): Promise<readonly CommandWords[]> {
-  const member = FLAG_SECTIONS.flatMap(([, flags]) => flags);
   return [
-    {
-      name: "",
-      help: "",
-      flags: member.map(({ name, help }) => ({ name, takesValue: true, help: help ?? "" })),
-    },
+    { name: "", help: "", flags: flagWords(FLAGS) },
     ...[
       ...(await loadCommands(first)),
       ...Object.keys(SCRIPTS).map((shell) => ({ words: `completion ${shell}`, help: "" })),

@@ -3,9 +3,9 @@ import { JWT_METHODS, JwtTokens } from "../../src/auth/jwt.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { readUserBytes, readUserPem } from "../../src/base/user-file.ts";
 import { parseDuration } from "../../src/process/duration.ts";
-import { throwConfigError, type FlagReader } from "./flag-reader.ts";
+import { throwConfigError } from "./flag.ts";
+import { FLAGS, type MemberFlags } from "./flags.ts";
 
-const TTL_DEFAULT_SECONDS = 300;
 const JWT_TTL_DEFAULT_MS = 5 * 60_000;
 const COST_MIN = 4;
 const COST_MAX = 31;
@@ -26,25 +26,18 @@ export type AuthTokenOptions =
 export interface AuthConfig {
   readonly authToken: AuthTokenOptions;
   readonly bcryptCost: number;
-  /** Whether the common name of a verified client certificate identifies the user. */
-  readonly clientCertAuth: boolean;
 }
 
 /** Does not read the key files; `openTokens` does. */
-export function readAuth(read: FlagReader, warnings: string[]): AuthConfig {
-  let bcryptCost = read.atLeast("bcrypt-cost", 0);
+export function readAuth(flags: MemberFlags, warnings: string[]): AuthConfig {
+  let bcryptCost = flags["bcrypt-cost"];
   if (bcryptCost < COST_MIN || bcryptCost > COST_MAX) {
     const given = `--bcrypt-cost=${bcryptCost}`;
-    bcryptCost = read.defaults.integer("bcrypt-cost");
+    bcryptCost = Number(FLAGS["bcrypt-cost"].default);
     warnings.push(`${given} is not between ${COST_MIN} and ${COST_MAX}: using ${bcryptCost}`);
   }
-  const ttl = read.atLeast("auth-token-ttl", 0);
-  const ttlMs = 1000 * (ttl === 0 ? TTL_DEFAULT_SECONDS : ttl);
-  return {
-    authToken: parseAuthToken(read.text("auth-token"), ttlMs, warnings),
-    bcryptCost,
-    clientCertAuth: read.flag("client-cert-auth"),
-  };
+  const ttlMs = 1000 * flags["auth-token-ttl"];
+  return { authToken: parseAuthToken(flags["auth-token"], ttlMs, warnings), bcryptCost };
 }
 
 function parseAuthToken(text: string, ttlMs: number, warnings: string[]): AuthTokenOptions {

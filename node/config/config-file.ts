@@ -1,11 +1,10 @@
 /** `--config-file`: a YAML file with flag names as keys, and with etcd's sections for some of them. */
 import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
-import { assertDefined } from "../../src/base/assert.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { OLDER_KEYS } from "./etcd-flags.ts";
-import type { Flag } from "./flag.ts";
-import { FLAGS, nearestFlag } from "./flags.ts";
+import { currentName } from "../../src/process/flag-parser.ts";
+import { ACCEPTED_FLAGS, FLAG_NAMES, type FlagName, nearestFlag } from "./flags.ts";
 import { parseInteger } from "../../src/process/go-values.ts";
 import { editDistance, nearest } from "../../src/base/nearest.ts";
 import { isAboutSecurity } from "./security-keys.ts";
@@ -13,7 +12,8 @@ import { isAboutSecurity } from "./security-keys.ts";
 const requireHere = createRequire(import.meta.url);
 
 export interface FileSettings {
-  readonly values: ReadonlyMap<Flag, string>;
+  /** By the names of the flags, which may be former ones. */
+  readonly values: ReadonlyMap<string, string>;
   /** File and line of each value, by flag name, for error messages. */
   readonly places: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
@@ -42,7 +42,7 @@ interface Entry {
 /** Throws "configuration" with one line that names file, line and cause. */
 export function readYaml(file: string, text: string): FileSettings {
   const warnings: string[] = [];
-  const values = new Map<Flag, string>();
+  const values = new Map<string, string>();
   const places = new Map<string, string>();
   const unread: Entry[] = [];
   for (const entry of entriesOf(file, text)) {
@@ -71,10 +71,10 @@ export function readYaml(file: string, text: string): FileSettings {
     }
     const read = textOf(flag, value, `${place}: ${path}`, warnings);
     if (read === null) continue;
-    if (flag.currentName !== null)
-      warnings.push(`${place}: ${path} is a key of an older etcd: write ${flag.currentName}`);
+    const name = currentName(ACCEPTED_FLAGS, flag);
+    if (name !== flag) warnings.push(`${place}: ${path} is a key of an older etcd: write ${name}`);
     values.set(flag, read);
-    places.set(flag.currentName ?? flag.name, place);
+    places.set(name, place);
   }
   for (const entry of unread) warnings.push(explainUnread(file, entry, values));
   if (values.size === 0) warnings.push(`${file} sets no flags: all flags have their defaults`);
@@ -108,7 +108,7 @@ function explainUnread(file: string, entry: Entry, values: FileSettings["values"
 /** Whether the member is as protected as if the entry had set `flag`. */
 function isInEffect(
   { path, value, skipped }: Entry,
-  flag: Flag,
+  flag: string,
   values: FileSettings["values"],
 ): boolean {
   // In `{key:value}` and `{key=value}`, YAML takes the value for a part of the key.
@@ -118,15 +118,15 @@ function isInEffect(
   if (isEmpty(value) || (yaml().isSeq(value) && value.items.length === 0)) return true;
   if (yaml().isSeq(value) && !value.items.every((item) => yaml().isScalar(item))) return false;
   const text = textOf(flag, value, "", []) ?? "";
-  const actual = values.get(flag) ?? flag.fallback;
+  const actual = values.get(flag) ?? FLAG_NAMES.get(flag)?.default ?? "";
   if (text === "" || text === actual || (text === "false" && actual === "")) return true;
   // A trusted CA requires certificates all by itself.
-  const trusted = FLAGS.get(flag.name.replace(/client-cert-auth$/, "trusted-ca-file")) ?? flag;
+  const trusted = flag.replace(/client-cert-auth$/, "trusted-ca-file");
   return trusted !== flag && (values.get(trusted) ?? "") !== "";
 }
 
 /** Keys in etcd's sections that are not a flag name with a prefix. Null for keys that a member does not need. */
-const SECTION_KEYS: Readonly<Record<string, string | null>> = {
+const SECTION_KEYS: Readonly<Record<string, FlagName | null>> = {
   "client-transport-security.allow-plaintext": "client-allow-plaintext",
   "client-transport-security.allowed-cn": "client-cert-allowed-cn",
   "client-transport-security.allowed-hostname": "client-cert-allowed-hostname",
@@ -155,15 +155,13 @@ const SECTIONS: ReadonlySet<string> = new Set(
   SECTION_PREFIXES.map(([start]) => start.slice(0, -1)),
 );
 
-/** Undefined for an unknown key, null for one of etcd's that has no flag. Ignores case, as etcd does. */
-function flagOf(written: string): Flag | null | undefined {
+/** The flag's name. Undefined for an unknown key, null for one of etcd's that has no flag. Ignores case, as etcd does. */
+function flagOf(written: string): string | null | undefined {
   const path = written.toLowerCase();
-  if (Object.hasOwn(SECTION_KEYS, path)) {
-    const name = SECTION_KEYS[path] ?? null;
-    return name === null ? null : FLAGS.get(name);
-  }
+  if (Object.hasOwn(SECTION_KEYS, path)) return SECTION_KEYS[path];
   const section = SECTION_PREFIXES.find(([start]) => path.startsWith(start));
-  return FLAGS.get(section === undefined ? path : section[1] + path.slice(section[0].length));
+  const name = section === undefined ? path : section[1] + path.slice(section[0].length);
+  return FLAG_NAMES.has(name) ? name : undefined;
 }
 
 /** Whether the key is in a section of etcd, or in a misspelled one. */
@@ -179,16 +177,16 @@ function sectionOf(path: string): readonly [section: string, prefix: string] {
   return SECTION_PREFIXES.find(([start]) => start === section) ?? ["", ""];
 }
 
-function nearestOf(path: string): Flag {
+function nearestOf(path: string): string {
   const [section, prefix] = sectionOf(path);
   const key = path.slice(path.lastIndexOf(".") + 1).toLowerCase();
   // Some write the name of the flag, with its prefix, into the section.
-  const exact = flagOf(section + key) ?? (key.startsWith(prefix) ? FLAGS.get(key) : undefined);
-  return exact ?? assertDefined(FLAGS.get(nearestFlag(prefix + key)), "the nearest flag exists");
+  const isFlag = key.startsWith(prefix) && FLAG_NAMES.has(key);
+  return flagOf(section + key) ?? (isFlag ? key : nearestFlag(prefix + key));
 }
 
 /** How the flag is written in place of `path`. */
-function keyOf({ name }: Flag, path: string): string {
+function keyOf(name: string, path: string): string {
   const [section, prefix] = sectionOf(path);
   const key = name.slice(name.startsWith(prefix) ? prefix.length : 0);
   return path.toLowerCase().startsWith(section) ? key : section + key;
@@ -301,7 +299,7 @@ const MS_NANOSECONDS = 1_000_000;
 
 /** The value as it would be on the command line; null if the key has none. */
 function textOf(
-  { kind }: Flag,
+  flag: string,
   value: Yaml.Node | null,
   where: string,
   warnings: string[],
@@ -315,7 +313,8 @@ function textOf(
   if (!yaml().isScalar(value)) return rejectMapping(where);
   const text = textOfScalar(value);
   if (text === null || value.type !== "PLAIN") return text;
-  if (kind === "flag") return YAML_BOOLEANS.get(text.toLowerCase()) ?? text;
+  const kind = FLAG_NAMES.get(flag)?.kind;
+  if (kind === "boolean") return YAML_BOOLEANS.get(text.toLowerCase()) ?? text;
   // YAML may write a whole number as 1e9 or 10.0.
   const number = parseInteger(text) ?? Number(text);
   if (!Number.isSafeInteger(number) || (kind !== "duration" && kind !== "integer")) return text;

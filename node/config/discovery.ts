@@ -1,6 +1,8 @@
 /** `--discovery…`: how a new member finds the others if no flag names them. */
 import type { ClientOptions } from "../../src/client/client.ts";
-import { throwConfigError, type FlagReader } from "./flag-reader.ts";
+import { splitList } from "../../src/process/flag.ts";
+import { throwConfigError } from "./flag.ts";
+import type { FlagOf, MemberFlags } from "./flags.ts";
 import { initialClusterText } from "./initial-cluster.ts";
 
 export type Discovery =
@@ -12,23 +14,23 @@ export type Discovery =
   | { readonly kind: "url"; readonly url: string };
 
 /** Null if flags or a boot file name the members. */
-export function readDiscovery(read: FlagReader): Discovery | null {
+export function readDiscovery(flags: MemberFlags): Discovery | null {
   const sources = [
     "initial-cluster",
     "boot-dir",
     "discovery",
     "discovery-srv",
     "discovery-endpoints",
-  ];
+  ] as const;
   const given = sources.filter(
-    (name) => (name === "initial-cluster" ? initialClusterText(read) : read.text(name)) !== "",
+    (name) => (name === "initial-cluster" ? initialClusterText(flags) : (flags[name] ?? "")) !== "",
   );
   const found = given.find((name) => name.startsWith("discovery"));
   const [first = "", second = ""] = given;
   if (found !== undefined && given.length > 1) {
     throwConfigError(`--${first} and --${second} both determine the members: remove one`);
   }
-  const token = read.text("discovery-token");
+  const token = flags["discovery-token"];
   if ((token !== "") !== (found === "discovery-endpoints")) {
     throwConfigError(
       "--discovery-token and --discovery-endpoints belong together: give both or neither",
@@ -36,48 +38,48 @@ export function readDiscovery(read: FlagReader): Discovery | null {
   }
   if (found === undefined) return null;
   if (found === "discovery-srv") {
-    return { kind: "dns", domain: read.text(found), service: read.text("discovery-srv-name") };
+    return { kind: "dns", domain: flags[found], service: flags["discovery-srv-name"] };
   }
-  if (read.text("initial-cluster-state") === "existing") {
+  if (flags["initial-cluster-state"] === "existing") {
     throwConfigError(
       `--${found} is for new clusters: name the members of this one in --initial-cluster`,
     );
   }
   if (found === "discovery-endpoints") {
-    return { kind: "cluster", token, client: clientOptions(read, read.list(found)) };
+    return { kind: "cluster", token, client: clientOptions(flags, splitList(flags[found])) };
   }
-  const url = read.text(found);
+  const url = flags.discovery;
   if (!/^https?:\/\/[^/]+\/./.test(url)) {
     throwConfigError(`--discovery=${url} must be a URL with a token, such as https://HOST/TOKEN`);
   }
   return { kind: "url", url: url.replace(/\/$/, "") };
 }
 
-function clientOptions(read: FlagReader, endpoints: readonly string[]): ClientOptions {
-  const file = (name: string): { readonly file: string } | undefined =>
-    read.text(name) === "" ? undefined : { file: read.text(name) };
+function clientOptions(flags: MemberFlags, endpoints: readonly string[]): ClientOptions {
+  const file = (name: FlagOf<string>): { readonly file: string } | undefined =>
+    flags[name] === "" ? undefined : { file: flags[name] };
   const [ca, cert, key] = [file("discovery-cacert"), file("discovery-cert"), file("discovery-key")];
   const secure =
-    !read.flag("discovery-insecure-transport") ||
+    !flags["discovery-insecure-transport"] ||
     endpoints.some((each) => each.startsWith("https:")) ||
     [ca, cert, key].some((each) => each !== undefined);
-  const insecureSkipVerify = read.flag("discovery-insecure-skip-tls-verify");
-  const requestMs = read.signedDuration("discovery-request-timeout");
-  const dialMs = Math.max(0, read.signedDuration("discovery-dial-timeout"));
+  const insecureSkipVerify = flags["discovery-insecure-skip-tls-verify"];
+  const requestMs = flags["discovery-request-timeout"];
+  const dialMs = flags["discovery-dial-timeout"];
   return {
     endpoints,
     ...(secure && { tls: { ca, cert, key, insecureSkipVerify } }),
-    ...userOf(read),
+    ...userOf(flags),
     attemptTimeoutMs: Math.max(1, requestMs),
     timeoutMs: Math.max(1, requestMs + dialMs),
   };
 }
 
 /** `--discovery-user` may contain the password after a colon. */
-function userOf(read: FlagReader): Pick<ClientOptions, "user"> {
-  const [name = "", ...rest] = read.text("discovery-user").split(":");
+function userOf(flags: MemberFlags): Pick<ClientOptions, "user"> {
+  const [name = "", ...rest] = flags["discovery-user"].split(":");
   if (name === "") return {};
-  const password = read.text("discovery-password") || rest.join(":");
+  const password = flags["discovery-password"] || rest.join(":");
   if (password === "") throwConfigError("--discovery-user needs --discovery-password: add it");
   return { user: { name, password } };
 }

@@ -1,8 +1,10 @@
 /** `--feature-gates=Name=true,Name=false`: etcd's switches for new or optional features. */
-import { GATES } from "./gate-flags.ts";
+import { readFlags } from "../../src/process/flag-parser.ts";
+import { GATE_FLAGS, GATES } from "./gate-flags.ts";
 import { parseBoolean } from "../../src/process/go-values.ts";
 import { nearest } from "../../src/base/nearest.ts";
-import { throwConfigError, type FlagReader } from "./flag-reader.ts";
+import { throwConfigError } from "./flag.ts";
+import { DIALECT, type Settings } from "./sources.ts";
 
 export interface FeatureGates {
   /** Whether each gate is on, by its name. */
@@ -14,12 +16,13 @@ export interface FeatureGates {
 const STAGES: Readonly<Record<string, "alpha" | "beta">> = { AllAlpha: "alpha", AllBeta: "beta" };
 
 /** Throws "configuration" for a name that etcd does not know, and for a value that is not a boolean. */
-export function readFeatureGates(read: FlagReader): FeatureGates {
-  const named = parseGates(read.text("feature-gates"));
+export function readFeatureGates(text: string, settings: Settings): FeatureGates {
+  const named = parseGates(text);
+  const older = readFlags(GATE_FLAGS, settings.values, DIALECT);
   const enabled = new Map(Object.keys(STAGES).map((name) => [name, named.get(name) ?? false]));
   const warnings: string[] = [];
   for (const [name, { stage, flag, always }] of GATES) {
-    const own = named.get(name) ?? (flag !== "" && read.isSet(flag) ? read.flag(flag) : undefined);
+    const own = named.get(name) ?? (older.isSet(flag) ? older.values[flag] : undefined);
     if (own !== undefined && always !== null && own !== always) {
       warnings.push(`--feature-gates: ${name}=${own} is accepted, but has no effect`);
     }

@@ -1,39 +1,26 @@
-/** The type of a flag's definition. The flags are in `flags.ts`. */
+/** What a flag of a member declares beyond its value. The flags are in `flags.ts`. */
+import { QuorateError } from "../../src/base/errors.ts";
+import type { Flag } from "../../src/process/flag.ts";
 
-/**
- * How a flag's value is read. `flag` is a boolean that needs no value on the command line. `void` needs no value
- * either, and ignores any.
- */
-export type FlagKind =
-  | "text"
-  | "flag"
-  | "void"
-  | "integer"
-  | "number"
-  | "duration"
-  | "urls"
-  | "list";
-
-export interface Flag {
-  readonly name: string;
-  readonly kind: FlagKind;
-  readonly fallback: string;
-  /** One line for --help. Null for a flag of etcd that has no effect on a member. */
-  readonly help: string | null;
-  /** Null, or the current name if this is a name that etcd 3.5 or 3.6 used. */
-  readonly currentName: string | null;
+export interface MemberFlag<Value = unknown, Field = string | undefined> extends Flag<Value> {
+  readonly isOwned: boolean;
+  /** The field of `Config` that has the value. Without one, a reader in this folder combines the flag with others. */
+  readonly field: Field;
 }
 
-export function flag(name: string, kind: FlagKind, fallback: string, help: string): Flag {
-  return { name, kind, fallback, help, currentName: null };
+/** The operator sets this flag itself, or it would break the operator's assumptions. `server.extraArgs` must not contain it. */
+export const owned = rowMaker(true);
+/** A cluster on Kubernetes may set this flag in `server.extraArgs`. */
+export const free = rowMaker(false);
+
+function rowMaker(isOwned: boolean) {
+  return <Value, const Field extends string | undefined = undefined>(
+    flag: Flag<Value>,
+    field?: Field,
+  ): MemberFlag<Value, NoInfer<Field>> => ({ ...flag, isOwned, field: field as Field });
 }
 
-/** Flags of etcd that have no effect on a member. */
-export function ignored(kind: FlagKind, ...names: readonly string[]): Flag[] {
-  return names.map((name) => ({ name, kind, fallback: "", help: null, currentName: null }));
-}
-
-/** A former name of a flag. If both names are given in one place, the current one counts. */
-export function formerName(name: string, { name: currentName, kind, fallback }: Flag): Flag {
-  return { name, kind, fallback, help: null, currentName };
+/** Throws "configuration". `message` is one line that says what to change. */
+export function throwConfigError(message: string): never {
+  throw new QuorateError("configuration", message);
 }

@@ -1,6 +1,7 @@
 /** `--follow-…`: how the leader reaches the cluster that this one follows. */
 import type { TlsOptions } from "../../src/client/client.ts";
-import { type FlagReader, throwConfigError, toPlainUrl } from "./flag-reader.ts";
+import { throwConfigError } from "./flag.ts";
+import type { MemberFlags } from "./flags.ts";
 
 export interface FollowConfig {
   /** Empty if the flag is not set. */
@@ -13,33 +14,32 @@ export interface FollowConfig {
   readonly maxStalenessMs: number;
 }
 
-export function readFollow(read: FlagReader): FollowConfig {
-  const maxStalenessMs = read.duration("follow-max-staleness");
+export function readFollow(flags: MemberFlags): FollowConfig {
   return {
-    endpoints: read.urls("follow-endpoints").map(toPlainUrl),
-    tls: tlsOf(read),
-    user: userOf(read),
-    maxStalenessMs: maxStalenessMs === 0 ? Number.POSITIVE_INFINITY : maxStalenessMs,
+    endpoints: flags["follow-endpoints"],
+    tls: tlsOf(flags),
+    user: userOf(flags),
+    maxStalenessMs: flags["follow-max-staleness"],
   };
 }
 
-function tlsOf(read: FlagReader): TlsOptions | null {
-  const [ca, cert, key] = ["trusted-ca", "cert", "key"].map((name) => {
-    const file = read.text(`follow-${name}-file`);
+function tlsOf(flags: MemberFlags): TlsOptions | null {
+  const [ca, cert, key] = (["trusted-ca", "cert", "key"] as const).map((name) => {
+    const file = flags[`follow-${name}-file`];
     return file === "" ? undefined : { file };
   });
   if (cert !== undefined && key === undefined)
     throwConfigError("--follow-cert-file needs --follow-key-file: add it");
   if (key !== undefined && cert === undefined)
     throwConfigError("--follow-key-file needs --follow-cert-file: add it");
-  const serverName = read.text("follow-server-name") || undefined;
+  const serverName = flags["follow-server-name"] || undefined;
   const isSet = [ca, cert, serverName].some((each) => each !== undefined);
   return isSet ? { ca, cert, key, serverName } : null;
 }
 
-function userOf(read: FlagReader): FollowConfig["user"] {
-  const name = read.text("follow-user");
-  const passwordFile = read.text("follow-password-file");
+function userOf(flags: MemberFlags): FollowConfig["user"] {
+  const name = flags["follow-user"];
+  const passwordFile = flags["follow-password-file"];
   if (name !== "" && passwordFile === "")
     throwConfigError("--follow-user needs --follow-password-file: add it");
   if (name === "" && passwordFile !== "")

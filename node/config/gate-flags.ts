@@ -1,5 +1,5 @@
 /** The feature gates of etcd 3.6 and 3.7, and the flags of etcd 3.5 that they replaced. */
-import { type Flag, flag } from "./flag.ts";
+import { boolean, type Flag } from "../../src/process/flag.ts";
 
 export interface Gate {
   readonly stage: "alpha" | "beta";
@@ -95,8 +95,10 @@ export const GATES: ReadonlyMap<string, Gate> = new Map<string, Gate>([
   ],
 ]);
 
-export const GATE_FLAGS: readonly Flag[] = Array.from(GATES).flatMap(([name, gate]) =>
-  gate.flag === ""
-    ? []
-    : [flag(gate.flag, "flag", String(gate.always ?? false), `as the gate ${name}`)],
+export const GATE_FLAGS: Readonly<Record<string, Flag<boolean>>> = Object.fromEntries(
+  Array.from(GATES).flatMap(([name, { flag, always }]) =>
+    flag === ""
+      ? []
+      : [[flag, boolean(always ?? false, `as the gate ${name}`, { checkedOnUse: true })]],
+  ),
 );

@@ -1,11 +1,12 @@
 /** `name=peer-url,name=peer-url`: the members of a cluster, as in flags and boot tickets. */
-import { type FlagReader, parsePeerUrl, throwConfigError, toPlainUrl } from "./flag-reader.ts";
-import { DEFAULT_PEER_URL } from "./flags.ts";
+import { throwConfigError } from "./flag.ts";
+import { DEFAULT_PEER_URL, type MemberFlags } from "./flags.ts";
+import { parsePeerUrl, toPlainUrl } from "./urls.ts";
 
 /** The value of --initial-cluster. For a new cluster, etcd's default counts as none, as in etcd: files often spell it out. */
-export function initialClusterText(read: FlagReader): string {
-  const text = read.text("initial-cluster");
-  const isNew = read.text("initial-cluster-state") !== "existing";
+export function initialClusterText(flags: MemberFlags): string {
+  const text = flags["initial-cluster"];
+  const isNew = flags["initial-cluster-state"] !== "existing";
   return isNew && text === `default=${DEFAULT_PEER_URL}` ? "" : text;
 }
 

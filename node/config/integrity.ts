@@ -1,6 +1,6 @@
 /** Which checks look for damaged data, and how often. */
 import type { FeatureGates } from "./feature-gates.ts";
-import type { FlagReader } from "./flag-reader.ts";
+import type { MemberFlags } from "./flags.ts";
 
 export interface IntegrityConfig {
   /** Whether the member compares its data with the others before it serves clients. */
@@ -13,12 +13,12 @@ export interface IntegrityConfig {
   readonly scrubMs: number;
 }
 
-export function readIntegrity(read: FlagReader, gates: FeatureGates["enabled"]): IntegrityConfig {
+export function readIntegrity(flags: MemberFlags, gates: FeatureGates["enabled"]): IntegrityConfig {
   const compactHashCheck = gates.get("CompactHashCheck") ?? false;
   return {
     initialCheck: gates.get("InitialCorruptCheck") ?? false,
-    checkMs: read.duration("corrupt-check-time"),
-    compactHashCheckMs: compactHashCheck ? read.duration("compact-hash-check-time") : 0,
-    scrubMs: read.duration("scrub-interval"),
+    checkMs: flags["corrupt-check-time"],
+    compactHashCheckMs: compactHashCheck ? flags["compact-hash-check-time"] : 0,
+    scrubMs: flags["scrub-interval"],
   };
 }

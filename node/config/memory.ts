@@ -2,7 +2,7 @@
 import type { MemoryReport } from "../../src/api/boot.ts";
 import { CACHE_BYTES } from "../../src/backend/level.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";
-import type { FlagReader } from "./flag-reader.ts";
+import type { FlagOf, MemberFlags } from "./flags.ts";
 
 export interface MemoryBudgets {
   readonly proposalBudgetBytes: number;
@@ -19,8 +19,7 @@ export interface MemoryBudgets {
   readonly incompleteRequestBytes: number;
 }
 
-const KIB = 1024;
-const MIB = 1024 * KIB;
+const MIB = 1024 * 1024;
 /** Node.js with its threads, young objects and the buffers of a fixed size, in a member that is in use. */
 const PROCESS_BYTES = 128 * MIB;
 /** V8 collects unused buffers only when they have grown by so much, whatever the limit. */
@@ -32,23 +31,21 @@ const SHARED_BYTES_MIN = 64 * MIB;
  * A budget that no flag sets gets a share of what the limit leaves beside the process, and at most its default. All have their
  * defaults below 4 GiB, from where on the operator changes a limit without a restart. `limitBytes` is null if there is no limit.
  */
-export function readMemoryBudgets(read: FlagReader, limitBytes: number | null): MemoryBudgets {
+export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null): MemoryBudgets {
   const sharedBytes = Math.max(SHARED_BYTES_MIN, (limitBytes ?? Infinity) - PROCESS_BYTES);
   const share = (parts: number, most: number, needed: number = 0): number =>
     Math.min(most, Math.max(needed, Math.floor(sharedBytes / parts)));
-  const budget = (flag: string, least: number, parts: number, needed: number = 0): number => {
-    const bytes = read.atLeast(flag, least);
-    return read.isSet(flag) ? bytes : share(parts, bytes, needed);
-  };
-  const requestBytes = read.atLeast("max-request-bytes", 1);
+  const budget = (name: FlagOf<number>, parts: number, needed: number = 0): number =>
+    flags.isSet(name) ? flags[name] : share(parts, flags[name], needed);
+  const requestBytes = flags["max-request-bytes"];
   return {
-    proposalBudgetBytes: budget("proposal-budget-bytes", MIB, 16, requestBytes),
-    storeBufferBytes: budget("store-buffer-bytes", MIB, 16),
-    raftCacheBytes: budget("raft-cache-bytes", 0, 64),
-    valueCacheBytes: budget("value-cache-bytes", 0, 64),
+    proposalBudgetBytes: budget("proposal-budget-bytes", 16, requestBytes),
+    storeBufferBytes: budget("store-buffer-bytes", 16),
+    raftCacheBytes: budget("raft-cache-bytes", 64),
+    valueCacheBytes: budget("value-cache-bytes", 64),
     blockCacheBytes: share(32, CACHE_BYTES),
-    responseBudgetBytes: budget("response-budget-bytes", MIB, 8),
-    watchStreamBytes: budget("watch-stream-bytes", 64 * KIB, 1024),
+    responseBudgetBytes: budget("response-budget-bytes", 8),
+    watchStreamBytes: budget("watch-stream-bytes", 1024),
     connectionBacklogBytes: share(64, defaultLimits.backpressureBytes),
     // Clients are slowed down at a quarter, which has to hold the largest request.
     incompleteRequestBytes: share(2, defaultLimits.heldBytesMax, 4 * requestBytes),

@@ -1,5 +1,4 @@
 /** Tells which keys of a configuration file are meant to protect a member, even if they are misspelled. */
-import type { Flag } from "./flag.ts";
 import { editDistance } from "../../src/base/nearest.ts";
 
 const SECURITY_WORD =
@@ -8,13 +7,13 @@ const SECURITY_WORD =
 const MISSPELLED_SHARE_MAX = 1 / 3;
 
 /** `nearest` is the flag that is most similar to the last part of `path`. */
-export function isAboutSecurity(path: string, nearest: Flag): boolean {
+export function isAboutSecurity(path: string, nearest: string): boolean {
   const written = path.toLowerCase().replaceAll("_", "-");
   if (SECURITY_WORD.test(written)) return true;
   const key = written.slice(written.lastIndexOf(".") + 1);
-  const names = [nearest.name, nearest.name.replace(/^(peer|client|discovery)-/, "")];
+  const names = [nearest, nearest.replace(/^(peer|client|discovery)-/, "")];
   return (
-    SECURITY_WORD.test(nearest.name) &&
+    SECURITY_WORD.test(nearest) &&
     names.some((name) => editDistance(key, name) <= Math.ceil(name.length * MISSPELLED_SHARE_MAX))
   );
 }

@@ -1,6 +1,7 @@
 /** Cipher suites and protocol versions: translates the names of etcd's flags to those of OpenSSL. */
 import { getCiphers, type SecureVersion } from "node:tls";
-import { throwConfigError, type FlagReader } from "./flag-reader.ts";
+import { throwConfigError } from "./flag.ts";
+import type { FlagOf, MemberFlags } from "./flags.ts";
 
 /** Options for `node:tls`. */
 export interface Protocol {
@@ -57,15 +58,15 @@ const VERSIONS: Readonly<Record<string, SecureVersion>> = {
 };
 
 /** Reads --cipher-suites, --tls-min-version and --tls-max-version, and warns about weak and unsupported suites. */
-export function readProtocol(read: FlagReader, warnings: string[]): Protocol {
-  const minVersion = version(read, "tls-min-version") ?? "TLSv1.2";
-  const maxVersion = version(read, "tls-max-version") ?? "TLSv1.3";
+export function readProtocol(flags: MemberFlags, warnings: string[]): Protocol {
+  const minVersion = version(flags, "tls-min-version") ?? "TLSv1.2";
+  const maxVersion = version(flags, "tls-max-version") ?? "TLSv1.3";
   if (minVersion > maxVersion) {
     throwConfigError(
-      `--tls-min-version=${read.text("tls-min-version")} is above --tls-max-version=${read.text("tls-max-version")}: lower it`,
+      `--tls-min-version=${flags["tls-min-version"]} is above --tls-max-version=${flags["tls-max-version"]}: lower it`,
     );
   }
-  const given = read.list("cipher-suites");
+  const given = flags["cipher-suites"];
   if (given.length > 0 && minVersion === "TLSv1.3") {
     throwConfigError("--cipher-suites cannot be configured when only TLS1.3 is enabled: remove it");
   }
@@ -86,8 +87,8 @@ export function readProtocol(read: FlagReader, warnings: string[]): Protocol {
   };
 }
 
-function version(read: FlagReader, flag: string): SecureVersion | null {
-  const text = read.text(flag);
+function version(flags: MemberFlags, flag: FlagOf<string>): SecureVersion | null {
+  const text = flags[flag];
   if (text === "") return null;
   return VERSIONS[text] ?? throwConfigError(`--${flag}=${text} must be TLS1.2 or TLS1.3`);
 }

@@ -1,6 +1,8 @@
 /** Reads the TLS flags and checks that they fit together. `node/tls/material.ts` reads the files that they name. */
 import { type HostUrl, withoutZone } from "../../src/base/urls.ts";
-import { isSecure, throwConfigError, toPlainUrl, type FlagReader } from "./flag-reader.ts";
+import { throwConfigError } from "./flag.ts";
+import type { FlagOf, MemberFlags } from "./flags.ts";
+import { isSecure, toPlainUrl } from "./urls.ts";
 import { readProtocol, type Protocol } from "./tls-ciphers.ts";
 
 /** A file and the flag that names it, for error messages. */
@@ -40,56 +42,65 @@ export interface TlsSettings {
 }
 
 /** URLs by the flag that has them. */
-export type UrlsByFlag = Readonly<Record<string, readonly HostUrl[]>>;
+type UrlsByFlag = Readonly<Record<string, readonly HostUrl[]>>;
+
+const LISTENERS = {
+  client: ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"],
+  peer: ["listen-peer-urls"],
+} as const;
 
 /**
- * Reads the flags for one side, which listens on `urls`. Throws "configuration" if they contradict each other. Flags that etcd
+ * Reads the flags for one side. Throws "configuration" if they contradict each other. Flags that etcd
  * ignores in this combination are ignored too, each with a warning.
  */
 export function readTlsSettings(
-  read: FlagReader,
+  flags: MemberFlags,
   side: "client" | "peer",
-  urls: UrlsByFlag,
   warnings: string[],
 ): TlsSettings {
+  const urls = Object.fromEntries(LISTENERS[side].map((name) => [name, flags[name]]));
   const prefix = side === "peer" ? "peer-" : "";
   const isUsed = side === "peer" || Object.values(urls).flat().some(isSecure);
-  const pair = readPair(read, prefix, isUsed ? null : warnings);
-  const clientPair = readPair(read, `${prefix}client-`, isUsed && pair !== null ? null : warnings);
-  const auto = read.flag(`${prefix}auto-tls`);
+  const pair = readPair(flags, prefix, isUsed ? null : warnings);
+  const clientPair = readPair(flags, `${prefix}client-`, isUsed && pair !== null ? null : warnings);
+  const auto = flags[`${prefix}auto-tls`];
   if (auto && pair !== null)
     warnings.push(`--${prefix}auto-tls is ignored: --${prefix}cert-file is given`);
   const settings: TlsSettings = {
     side,
     pair,
     clientPair: side === "client" && pair === null ? null : clientPair,
-    ...readClientChecks(read, side, auto && pair === null, warnings),
-    checkAddress: side === "peer" && !read.flag("peer-skip-client-san-verification"),
+    ...readClientChecks(flags, side, auto && pair === null, warnings),
+    checkAddress: side === "peer" && !flags["peer-skip-client-san-verification"],
     selfSigned:
       auto && pair === null
         ? {
             hosts: Object.values(urls).flatMap((of) => of.map((url) => withoutZone(url.hostname))),
-            years: read.atLeast("self-signed-cert-validity", 1),
+            years: flags["self-signed-cert-validity"],
           }
         : null,
-    allowPlaintext: read.flag(`${side}-allow-plaintext`),
-    protocol: readProtocol(read, side === "client" ? warnings : []),
+    allowPlaintext: flags[`${side}-allow-plaintext`],
+    protocol: readProtocol(flags, side === "client" ? warnings : []),
   };
   rejectContradictions(settings, urls);
-  warn(read, settings, urls, warnings);
+  warn(flags, settings, urls, warnings);
   return settings;
 }
 
-function readFile(read: FlagReader, flag: string): NamedFile | null {
-  const path = read.text(flag);
+function readFile(flags: MemberFlags, flag: FlagOf<string>): NamedFile | null {
+  const path = flags[flag];
   return path === "" ? null : { flag, path };
 }
 
 /** Half a pair is an error, or with `warnings` is ignored. */
-function readPair(read: FlagReader, prefix: string, warnings: string[] | null): NamedPair | null {
-  const [certificateFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`];
-  const certificate = readFile(read, certificateFlag);
-  const key = readFile(read, keyFlag);
+function readPair(
+  flags: MemberFlags,
+  prefix: `${"" | "peer-"}${"" | "client-"}`,
+  warnings: string[] | null,
+): NamedPair | null {
+  const [certificateFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`] as const;
+  const certificate = readFile(flags, certificateFlag);
+  const key = readFile(flags, keyFlag);
   if (certificate !== null && key !== null) return { certificate, key };
   if (certificate === null && key === null) return null;
   const [given, missing] = key === null ? [certificateFlag, keyFlag] : [keyFlag, certificateFlag];
@@ -104,26 +115,26 @@ type ClientChecks = Pick<
 >;
 
 function readClientChecks(
-  read: FlagReader,
+  flags: MemberFlags,
   side: "client" | "peer",
   isSelfSigned: boolean,
   warnings: string[],
 ): ClientChecks {
   const prefix = side === "peer" ? "peer-" : "";
-  const trusted = readFile(read, `${prefix}trusted-ca-file`);
-  const isAsked = read.flag(`${prefix}client-cert-auth`) || trusted !== null;
+  const trusted = readFile(flags, `${prefix}trusted-ca-file`);
+  const isAsked = flags[`${prefix}client-cert-auth`] || trusted !== null;
   const [list, names, hosts] = [
     `${side}-crl-file`,
     `${side}-cert-allowed-cn`,
     `${side}-cert-allowed-hostname`,
-  ];
+  ] as const;
   if (isAsked && !isSelfSigned) {
     return {
       trusted,
-      revocations: readFile(read, list),
+      revocations: readFile(flags, list),
       clientsMustProve: true,
-      allowedNames: read.list(names),
-      allowedHosts: read.list(hosts),
+      allowedNames: flags[names],
+      allowedHosts: flags[hosts],
     };
   }
   if (isAsked) {
@@ -131,7 +142,7 @@ function readClientChecks(
       `--${prefix}auto-tls turns off --${prefix}client-cert-auth and --${prefix}trusted-ca-file, so no certificate is checked: replace it with --${prefix}cert-file`,
     );
   }
-  for (const flag of [list, names, hosts].filter((each) => read.text(each) !== "")) {
+  for (const flag of [list, names, hosts].filter((each) => flags[each].length > 0)) {
     warnings.push(
       `--${flag} has no effect without client certificates: add --${prefix}trusted-ca-file`,
     );
@@ -163,7 +174,12 @@ function rejectContradictions(settings: TlsSettings, urls: UrlsByFlag): void {
     );
 }
 
-function warn(read: FlagReader, settings: TlsSettings, urls: UrlsByFlag, warnings: string[]): void {
+function warn(
+  flags: MemberFlags,
+  settings: TlsSettings,
+  urls: UrlsByFlag,
+  warnings: string[],
+): void {
   const prefix = settings.side === "peer" ? "peer-" : "";
   const plain = Object.values(urls)
     .flat()
@@ -182,7 +198,7 @@ function warn(read: FlagReader, settings: TlsSettings, urls: UrlsByFlag, warning
       `--${settings.side}-allow-plaintext: ${secure.join(", ")} served without TLS as well${withoutCertificate}`,
     );
   }
-  if (!read.flag(`${prefix}client-cert-auth`) || !settings.clientsMustProve) return;
+  if (!flags[`${prefix}client-cert-auth`] || !settings.clientsMustProve) return;
   if (!Object.values(urls).flat().some(isSecure)) {
     warnings.push(
       `--${prefix}client-cert-auth has no effect, since no URL of --${Object.keys(urls)[0]} uses TLS: write https://`,

@@ -2,7 +2,7 @@
 import { QuorateError } from "../../src/base/errors.ts";
 import { dialHost, hostUrl } from "../../src/base/urls.ts";
 import type { Config } from "../config/config.ts";
-import { portOf } from "../config/flag-reader.ts";
+import { portOf } from "../config/urls.ts";
 import type { Discovery } from "../config/discovery.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
 import { type ResolveSrv, searchSrv, urlsByDns } from "./srv.ts";

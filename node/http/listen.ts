@@ -5,7 +5,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { dialHost, type HostUrl } from "../../src/base/urls.ts";
 import type { ListenAddress } from "../../src/grpc/accept.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
-import { isSecure, isUnix, portOf, socketPath } from "../config/flag-reader.ts";
+import { isSecure, isUnix, portOf, socketPath } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
 
 interface Listener {

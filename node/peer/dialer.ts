@@ -8,7 +8,7 @@ import type { ChannelCredentials, Client } from "@grpc/grpc-js";
 import { dialHost, hostUrl, parseHostUrl } from "../../src/base/urls.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
 import { DIRECT, grpcTarget } from "../../src/client/resolver.ts";
-import { isSecure, portOf } from "../config/flag-reader.ts";
+import { isSecure, portOf } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import { grpcJs } from "./grpc-js.ts";
 

@@ -4,7 +4,7 @@ import type { Logger } from "../../src/base/ports.ts";
 import { hostUrl } from "../../src/base/urls.ts";
 import type { Members } from "../../src/state-machine/members.ts";
 import type { Config } from "../config/config.ts";
-import { isSecure } from "../config/flag-reader.ts";
+import { isSecure } from "../config/urls.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";
 import { DataDir } from "../storage/data-dir.ts";
 import { Credentials } from "./credentials.ts";

@@ -116,6 +116,10 @@ export function namesOf<Row extends Flag>(table: Readonly<Record<string, Row>>):
   return names;
 }
 
+export function currentName(table: FlagTable, name: string): string {
+  return Object.keys(table).find((each) => table[each]?.formerNames?.includes(name)) ?? name;
+}
+
 /** Replaces former names. If a flag is given by both names, the current one counts. */
 export function byCurrentName(
   table: FlagTable,
@@ -123,8 +127,8 @@ export function byCurrentName(
 ): Map<string, string> {
   const given = new Map<string, string>();
   for (const [name, text] of written) {
-    const renamed = Object.keys(table).find((each) => table[each]?.formerNames?.includes(name));
-    if (renamed === undefined || !written.has(renamed)) given.set(renamed ?? name, text);
+    const current = currentName(table, name);
+    if (current === name || !written.has(current)) given.set(current, text);
   }
   return given;
 }

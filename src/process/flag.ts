@@ -121,16 +121,17 @@ export function choice<const Choice extends string, Default extends NoInfer<Choi
   return { ...text(initial, help, options), read };
 }
 
-/** Comma-separated, without empty and repeated items. */
 export function list(
   initial: string,
   help: string,
   options: FlagOptions = {},
 ): Flag<readonly string[]> {
-  return map(text(initial, help, options), (given) => {
-    const items = given.split(",").map((item) => item.trim());
-    return [...new Set(items)].filter((item) => item !== "");
-  });
+  return map(text(initial, help, options), splitList);
+}
+
+/** The comma-separated items, without empty and repeated ones. */
+export function splitList(given: string): readonly string[] {
+  return [...new Set(given.split(",").map((item) => item.trim()))].filter((item) => item !== "");
 }
 
 /** The same flag with a value that is converted or checked further. */

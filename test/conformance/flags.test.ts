@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 
 import { loadConfig } from "../../node/config/config.ts";
-import { FLAGS } from "../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../node/config/flags.ts";
 import { run, tool } from "../support/tools.ts";
 
 /** An invalid value that both products report only after they have read all other flags. So neither starts. */
@@ -52,7 +52,7 @@ describe("etcd's flags and configuration file", () => {
       ([, name = ""]) => name,
     );
     assert.ok(names.length > 100, "etcd lists its flags");
-    const unknown = names.filter((name) => name !== "version" && !FLAGS.has(name));
+    const unknown = names.filter((name) => name !== "version" && !FLAG_NAMES.has(name));
     assert.deepEqual(unknown, []);
   });
 

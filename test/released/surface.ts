@@ -4,7 +4,7 @@ import { Writable, Readable } from "node:stream";
 import { parse } from "yaml";
 import { flagLines } from "../../src/process/command.ts";
 import { runCommand } from "../../node/cli/commands.ts";
-import { FLAGS } from "../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../node/config/flags.ts";
 import { metricsOf } from "../../src/backup/archive/serve.ts";
 import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../src/backup/archive/commands.ts";
 import { ArchiveState } from "../../src/backup/archive/state.ts";
@@ -91,7 +91,7 @@ const WORD = /"([A-Z][a-z]+(?:[A-Z][a-zA-Z]*)*|quorate\.io\/[a-z-]+)"/g;
 
 export async function surface(): Promise<Surface> {
   return {
-    flags: sorted([...FLAGS.values()].map(({ name, fallback }) => [name, fallback])),
+    flags: sorted(Array.from(FLAG_NAMES, ([name, flag]) => [name, flag.default ?? ""])),
     commands: await commands(),
     operatorFlags: sorted(flagsIn(operatorHelp()).map((flag) => [flag, ""])),
     pluginCommands: pluginCommands(),

@@ -1,6 +1,6 @@
 /** Every setting of etcd 3.7 at zero, empty and negative: as a flag, as a variable and as a key of the configuration file. */
 import { readFileSync } from "node:fs";
-import { FLAGS } from "../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../node/config/flags.ts";
 
 export type Source = "flag" | "variable" | "key";
 
@@ -86,7 +86,7 @@ const NAMED_MEMBERS: Readonly<Record<string, string>> = {
 export const EDGE_SETTINGS: readonly EdgeSetting[] = [
   ...(["flag", "variable"] as const).flatMap((source) =>
     NAMES.flatMap((name) => {
-      const negative = FLAGS.get(name)?.kind === "duration" ? "-1s" : "-1";
+      const negative = FLAG_NAMES.get(name)?.kind === "duration" ? "-1s" : "-1";
       return ["0", "", negative].map((value) => edgeSetting(source, name, value));
     }),
   ),

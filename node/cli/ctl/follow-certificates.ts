@@ -13,7 +13,7 @@ import {
 } from "../../../src/x509/chain.ts";
 import { findNameError } from "../../../src/x509/hosts.ts";
 import { leafOf } from "../../../src/x509/shown.ts";
-import { portOf } from "../../config/flag-reader.ts";
+import { portOf } from "../../config/urls.ts";
 import { shakeHands } from "../../tls/handshake.ts";
 import { hasWeakKey, tryHandshake } from "../../tls/trial.ts";
 

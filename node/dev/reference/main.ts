@@ -6,7 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { commandsPage } from "./commands.ts";
-import { flagsPage } from "./flags.ts";
+import { flagsPage, ownedFlagsModule } from "./flags.ts";
 import { metricsPage } from "./metrics.ts";
 import { permissionsPage } from "./permissions.ts";
 import { routesPage } from "./routes.ts";
@@ -23,6 +23,7 @@ export const PAGES: readonly Page[] = [
   { path: "docs/reference/metrics.md", text: metricsPage },
   { path: "docs/reference/permissions.md", text: permissionsPage },
   { path: "docs/reference/routes.md", text: routesPage },
+  { path: "operator/api/owned-flags.ts", text: ownedFlagsModule },
 ];
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {

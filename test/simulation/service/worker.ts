@@ -35,9 +35,9 @@ const OLDER_VERSION = {
 };
 /** Members fill the files of their log with zeros first. Small ones take less time, and a short run uses several. */
 const SMALL_LOG_FILES = {
-  file: "node/config/config.ts",
-  find: 'read.atLeast("wal-segment-bytes", 4 * MIB)',
-  replace: 'read.atLeast("wal-segment-bytes", MIB / 16)',
+  file: "node/config/flags.ts",
+  find: '{ min: 4 * MIB }), "walSegmentBytes"',
+  replace: '{ min: MIB / 16 }), "walSegmentBytes"',
 };
 /** An archiver notes that nothing was written so often that it happens in a short run. */
 const FREQUENT_TAILS = {

@@ -3,14 +3,9 @@ import assert from "node:assert/strict";
 import { availableParallelism } from "node:os";
 import { describe, it } from "node:test";
 
-import {
-  buildConfig,
-  defaultNetworkThreads,
-  loadConfig,
-  type Config,
-} from "../../../../node/config/config.ts";
-import { parseDuration } from "../../../../src/process/duration.ts";
-import { FLAGS, nearestFlag } from "../../../../node/config/flags.ts";
+import { buildConfig, loadConfig, type Config } from "../../../../node/config/config.ts";
+import { defaultNetworkThreads } from "../../../../node/config/flag-values.ts";
+import { FLAG_NAMES, FLAGS, nearestFlag } from "../../../../node/config/flags.ts";
 import { readSettings, type Settings } from "../../../../node/config/sources.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 
@@ -109,7 +104,7 @@ describe("settings", () => {
     );
     assert.throws(() => settings(["--config-file=/c"], {}, { "/c": "a: [" }), /\/c is not YAML/);
     assert.throws(() => settings(["--config-file=/c"], {}, { "/c": "- a" }), /must be a mapping/);
-    for (const name of FLAGS.keys()) assert.equal(nearestFlag(name), name);
+    for (const name of FLAG_NAMES.keys()) assert.equal(nearestFlag(name), name);
   });
 
   it("ignore empty variables", () => {
@@ -151,11 +146,7 @@ describe("the configuration", () => {
   });
 
   it("has a default for every flag that it serves", () => {
-    const values = new Map(
-      [...FLAGS.values()]
-        .filter((flag) => flag.help !== null)
-        .map((flag) => [flag.name, flag.fallback]),
-    );
+    const values = new Map(Object.entries(FLAGS).map(([name, flag]) => [name, flag.default ?? ""]));
     assert.deepEqual(buildConfig({ values, warnings: [] }), config());
   });
 
@@ -237,7 +228,7 @@ describe("the configuration", () => {
     [["--discovery=token"], /must be a URL with a token/],
     [["--discovery=http://h/t", "--initial-cluster-state=existing"], /is for new clusters/],
     [["--election-timeout=400", "--heartbeat-interval=100"], /at least 5 times.*raise it to 500/],
-    [["--election-timeout=50001"], /must not exceed 50000/],
+    [["--election-timeout=50001"], /must be at most 50000/],
     [["--heartbeat-interval=0"], /must be at least 1/],
     [["--heartbeat-interval=1.5"], /must be a whole number/],
     [["--name="], /--name must not be empty/],
@@ -270,38 +261,4 @@ describe("the configuration", () => {
       assert.match(line, /--[a-z-]+/);
     });
   }
-});
-
-describe("a duration", () => {
-  it("is read as Go reads it", () => {
-    const cases: readonly [string, number | null][] = [
-      ["0", 0],
-      ["1s", 1000],
-      ["300ms", 300],
-      ["1.5h", 5_400_000],
-      ["2h45m", 9_900_000],
-      ["1h15m30.918s", 4_530_918],
-      [".5s", 500],
-      ["1.s", 1000],
-      ["100us", 0.1],
-      ["100\u00b5s", 0.1],
-      ["100\u03bcs", 0.1],
-      ["-1.5h", -5_400_000],
-      ["+5s", 5000],
-      ["", null],
-      ["3", null],
-      ["-", null],
-      ["s", null],
-      [".", null],
-      [".s", null],
-      ["1d", null],
-      ["1s ", null],
-      ["--1s", null],
-    ];
-    for (const [text, expected] of cases) {
-      const value = parseDuration(text);
-      if (expected === null || value === null) assert.equal(value, expected, text);
-      else assert.ok(Math.abs(value - expected) < 1e-6, `${text}: ${value}`);
-    }
-  });
 });

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 
 import { loadConfig } from "../../../../node/config/config.ts";
-import { FLAGS } from "../../../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../../../node/config/flags.ts";
 import { readSettings, type Settings } from "../../../../node/config/sources.ts";
 
 /** The flags of etcd 3.5.21, 3.6.8 and 3.7.4, by the versions that have them, and the keys of their configuration files. */
@@ -13,16 +13,15 @@ const { flags, keys } = JSON.parse(
 ) as { readonly flags: Readonly<Record<string, string[]>>; readonly keys: string[] };
 
 const SAMPLES: Readonly<Record<string, string>> = {
-  flag: "false",
-  void: "anything",
+  boolean: "false",
   integer: "5",
   duration: "5s",
 };
 
 /** A valid value of the flag: its default, or a sample of its kind. */
 function sample(name: string): string {
-  const flag = FLAGS.get(name);
-  return flag?.fallback || (SAMPLES[flag?.kind ?? ""] ?? "");
+  const flag = FLAG_NAMES.get(name);
+  return flag?.default || (SAMPLES[flag?.kind ?? ""] ?? "");
 }
 
 function settings(
@@ -51,13 +50,15 @@ describe("a flag of etcd", () => {
       const alone = names.filter((name) => !["version", "listen-client-urls"].includes(name));
       for (const name of alone) {
         const { warnings } = loadConfig([`--${name}=${sample(name)}`], {});
-        const { help = null, currentName = null } = FLAGS.get(name) ?? {};
-        const served =
-          (currentName === null ? help : (FLAGS.get(currentName)?.help ?? null)) !== null;
+        const served = FLAG_NAMES.get(name)?.help !== "";
         assert.equal(warnings.length, served ? 0 : 1, `${name}: ${warnings.join()}`);
       }
     });
   }
+
+  it("that etcd ignores takes any value, or none", () => {
+    assert.equal(loadConfig(["--cluster-active-size=anything", "-v"], {}).warnings.length, 2);
+  });
 
   it("is accepted in a file", () => {
     for (const key of keys) {

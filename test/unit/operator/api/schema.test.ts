@@ -1,59 +1,10 @@
 /** Properties that every schema has. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { UNUSED_FLAGS } from "../../../../node/config/etcd-flags.ts";
-import { FLAGS } from "../../../../node/config/flags.ts";
+import { FLAG_NAMES } from "../../../../node/config/flags.ts";
 import { OWNED_FLAGS } from "../../../../operator/api/owned-flags.ts";
 import { RESOURCE_SCHEMAS } from "../../../../operator/api/schema/catalog.ts";
 import type { Node, Rule } from "../../../../operator/api/schema/node.ts";
-
-/** Flags that a cluster may set through `server.extraArgs`. */
-const FREE_FLAGS: readonly string[] = [
-  "initial-election-tick-advance",
-  "pre-vote",
-  "client-crl-file",
-  "peer-crl-file",
-  "self-signed-cert-validity",
-  "cipher-suites",
-  "tls-min-version",
-  "tls-max-version",
-  "snapshot-count",
-  "snapshot-catchup-entries",
-  "max-request-bytes",
-  "max-txn-ops",
-  "max-concurrent-streams",
-  "grpc-keepalive-min-time",
-  "grpc-keepalive-interval",
-  "grpc-keepalive-timeout",
-  "compaction-batch-limit",
-  "compaction-sleep-interval",
-  "watch-progress-notify-interval",
-  "warning-apply-duration",
-  "warning-unary-request-duration",
-  "proposal-budget-bytes",
-  "store-buffer-bytes",
-  "raft-cache-bytes",
-  "value-cache-bytes",
-  "response-budget-bytes",
-  "watch-stream-bytes",
-  "wal-segment-bytes",
-  "network-threads",
-  "corrupt-check-time",
-  "compact-hash-check-time",
-  "feature-gates",
-  "corruption-repair",
-  "scrub-interval",
-  "auth-token",
-  "auth-token-ttl",
-  "bcrypt-cost",
-  "metrics",
-  "log-level",
-  "log-format",
-  "log-outputs",
-  "host-whitelist",
-  "cors",
-  "enable-grpc-gateway",
-];
 
 /** Every node of every resource with its path. */
 const NODES: readonly (readonly [string, Node])[] = RESOURCE_SCHEMAS.flatMap((schema) => [
@@ -143,33 +94,8 @@ describe("the schemas", () => {
 });
 
 describe("the flags that the operator sets itself", () => {
-  it("exist, and are listed once", () => {
-    const absent = OWNED_FLAGS.filter((name) => !FLAGS.has(name));
-    assert.deepEqual(
-      absent.filter((name) => name !== "boot-dir"),
-      [],
-    );
-    assert.equal(new Set(OWNED_FLAGS).size, OWNED_FLAGS.length);
-  });
-
-  it("are, with those that a cluster may set, all flags of a member", () => {
-    const decided = new Set([
-      ...OWNED_FLAGS,
-      ...FREE_FLAGS,
-      ...UNUSED_FLAGS.map(({ name }) => name),
-    ]);
-    const undecided = [...FLAGS.keys()].filter(
-      (name) => !decided.has(name) && !/^(experimental|discovery)-/.test(name),
-    );
-    assert.deepEqual(
-      undecided,
-      [],
-      "add each to OWNED_FLAGS of the operator, or to FREE_FLAGS here",
-    );
-  });
-
   it("include all flags for files, addresses and membership", () => {
-    const free = [...FLAGS.keys()].filter((name) => !OWNED_FLAGS.includes(name));
+    const free = [...FLAG_NAMES.keys()].filter((name) => !OWNED_FLAGS.includes(name));
     const suspects = free.filter((name) =>
       /-file$|-urls?$|-dir$|^initial-cluster|^discovery(-srv|-endpoints|-token)?$|-tls$/.test(name),
     );

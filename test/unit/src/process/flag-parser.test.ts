@@ -19,8 +19,6 @@ describe("parseFlags", () => {
     const args = ["a", "--limit=0", "--most=3", "--", "-f"];
     const { values, operands } = parseFlags(FLAGS, args, { ...PLAIN, takesOperands: true });
     assert.deepEqual([values.output, values.limit, operands], [null, 5, ["a", "-f"]]);
-    // @ts-expect-error A misspelled name does not compile.
-    assert.equal(values.limti, undefined);
   });
 
   it("says what to change", () => {

@@ -1,0 +1,39 @@
+/** Reads the values of flags that have a syntax of their own. */
+import { availableParallelism } from "node:os";
+import { throwConfigError } from "./flag.ts";
+
+const LOG_LEVELS: readonly string[] = ["debug", "info", "warn", "error", "fatal", "panic"];
+/** Further names that etcd's logger accepts. */
+const OTHER_LEVELS: ReadonlyMap<string, string> = new Map([
+  ["", "info"],
+  ["warning", "warn"],
+  ["dpanic", "panic"],
+]);
+
+export function logLevel(text: string): string {
+  const lower = text.toLowerCase();
+  const level = OTHER_LEVELS.get(lower) ?? lower;
+  if (LOG_LEVELS.includes(level)) return level;
+  return throwConfigError(`--log-level=${text} is not one of ${LOG_LEVELS.join(", ")}`);
+}
+
+/** systemd writes the standard error of a service into the journal. */
+export function logOutputs(given: readonly string[]): readonly string[] {
+  const outputs = given.map((each) =>
+    each === "systemd/journal" ? "stderr" : each.replace(/^file:\/\//, ""),
+  );
+  return outputs.length === 0 ? ["default"] : [...new Set(outputs)];
+}
+
+/** With fewer processors the event loop and the log need them. More threads would bring the event loop more than it can serve. */
+export function defaultNetworkThreads(processors: number): number {
+  return processors >= 4 ? 2 : 0;
+}
+
+export function networkThreads(text: string): number {
+  if (text === "auto" || text === "") return defaultNetworkThreads(availableParallelism());
+  if (!/^\d{1,3}$/.test(text)) {
+    throwConfigError(`--network-threads=${text} must be auto or a number of threads, such as 2`);
+  }
+  return Number(text);
+}
