@@ -3,8 +3,9 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { parseArgs } from "node:util";
 import { withoutScheme } from "../../src/base/urls.ts";
+import { parseFlags } from "../../src/process/flag-parser.ts";
+import { boolean, choice, flagHelp, integer, map, text } from "../../src/process/flag.ts";
 import { onEndSignal } from "../runtime/end-signals.ts";
 import { greetingText } from "../cli/base/greeting.ts";
 import { type DevPki, openDevPki } from "./pki.ts";
@@ -14,6 +15,14 @@ const CLIENT_PORT = 2379;
 const PORT_STEP = 10_000;
 const PORT_MAX = 65_535;
 const STOP_WITHIN_MS = 25_000;
+const NAME_COLUMNS = 14;
+
+const FLAGS = {
+  members: map(choice(["1", "3", "5"], "3", "members of the cluster: 1, 3 or 5"), Number),
+  port: integer(CLIENT_PORT, "client port of the first member"),
+  "data-dir": text(null, "where the members keep their data and logs (default: below .quorate)"),
+  tls: boolean(false, "generate certificates, and use TLS everywhere"),
+};
 
 interface MemberPlan {
   readonly name: string;
@@ -112,25 +121,11 @@ interface StartOptions {
 }
 
 function readOptions(args: readonly string[]): StartOptions {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      members: { type: "string", default: "3" },
-      port: { type: "string", default: String(CLIENT_PORT) },
-      "data-dir": { type: "string" },
-      tls: { type: "boolean", default: false },
-    },
-  });
-  const { members, port, tls } = values;
-  const count = Number(members);
-  if (![1, 3, 5].includes(count)) throw new Error(`--members=${members} must be 1, 3 or 5`);
-  const last = Number(port) + 1 + (count - 1) * PORT_STEP;
-  if (!/^[1-9]\d*$/.test(port) || last > PORT_MAX) {
-    const most = PORT_MAX - 1 - (count - 1) * PORT_STEP;
-    throw new Error(`--port=${port} must be a number from 1 to ${most}`);
-  }
-  const name = defaultDirectory(count, Number(port), tls);
-  return { count, port: Number(port), directory: values["data-dir"] ?? name, tls };
+  const { values } = parseFlags(FLAGS, args);
+  const { members: count, port, tls } = values;
+  const most = PORT_MAX - 1 - (count - 1) * PORT_STEP;
+  if (port < 1 || port > most) throw new Error(`--port=${port} must be a number from 1 to ${most}`);
+  return { count, port, directory: values["data-dir"] ?? defaultDirectory(count, port, tls), tls };
 }
 
 /** Members store their URLs, so clusters with other URLs need another directory. */
@@ -140,6 +135,10 @@ function defaultDirectory(count: number, port: number, tls: boolean): string {
 }
 
 async function main(): Promise<void> {
+  if (process.argv.includes("--help")) {
+    process.stdout.write(`npm start -- [FLAGS]\n\n${flagHelp(FLAGS, NAME_COLUMNS)}`);
+    return;
+  }
   let options: StartOptions;
   try {
     options = readOptions(process.argv.slice(2));

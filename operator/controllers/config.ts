@@ -1,7 +1,8 @@
 /** The operator's flags. Each may also be set by an environment variable `QUORATE_OPERATOR_<NAME>`. */
 import { hostname } from "node:os";
-import { parseArgs } from "node:util";
 import { QuorateError } from "../../src/base/errors.ts";
+import { type Dialect, PLAIN, readFlags, scanEnvironment, scanFlags } from "../../src/process/flag-parser.ts";
+import { boolean, choice, duration, flagHelp, type FlagValues, integer, list, text } from "../../src/process/flag.ts";
 import type { LeaseTimes } from "../kube/election.ts";
 
 export interface OperatorConfig {
@@ -43,49 +44,42 @@ export interface Environment {
 /** No image is published under this name. It is the default of the chart too, and installations that provide it rely on that. */
 export const DEFAULT_REPOSITORY = "ghcr.io/quorate/quorate";
 const CLUSTER_DOMAIN = "cluster.local";
-const LEVELS: readonly string[] = ["trace", "debug", "info", "warn", "error", "fatal", "silent"];
+const LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"] as const;
+const POSITIVE = { sign: "positive" } as const;
+const NAME_COLUMNS = 34;
 
-/** Name, default value and help text of each flag. */
-const FLAGS: readonly (readonly [string, string, string])[] = [
-  ["watch-namespaces", "", "comma-separated list of namespaces to watch; empty: all"],
-  ["leader-elect", "true", "reconcile only while this replica holds the leader election lease"],
-  ["leader-election-namespace", "", "namespace of the lease; empty: the operator's namespace"],
-  ["leader-election-name", "quorate-operator", "name of the lease"],
-  [
-    "leader-election-lease-duration",
-    "15s",
-    "how long other replicas wait after the last renewal they saw",
-  ],
-  [
-    "leader-election-renew-deadline",
-    "10s",
-    "how long the leader tries to renew the lease before it exits",
-  ],
-  ["leader-election-retry-period", "2s", "time between two attempts to acquire or renew the lease"],
-  ["metrics-host", "", "listen address of probes and metrics; empty: all addresses"],
-  ["metrics-port", "8080", "port of /livez, /readyz and /metrics"],
-  ["workers", "4", "objects of each kind that are reconciled at the same time"],
-  ["image-repository", "", "default image of members, without a tag; empty: the operator's image"],
-  [
-    "cluster-domain",
-    "",
-    "DNS domain of the Kubernetes cluster; empty: taken from /etc/resolv.conf",
-  ],
-  ["kubeconfig", "", "kubeconfig file; empty: the pod's service account, or KUBECONFIG"],
-  ["context", "", "context of the kubeconfig; empty: the current context"],
-  ["log-level", "info", LEVELS.join(", ")],
-];
+const FLAGS = {
+  "watch-namespaces": list("", "comma-separated list of namespaces to watch; empty: all"),
+  "leader-elect": boolean(true, "reconcile only while this replica holds the leader election lease", { takesWord: true }),
+  "leader-election-namespace": text("", "namespace of the lease; empty: the operator's namespace"),
+  "leader-election-name": text("quorate-operator", "name of the lease"),
+  "leader-election-lease-duration": duration("15s", "how long other replicas wait after the last renewal they saw", POSITIVE),
+  "leader-election-renew-deadline": duration("10s", "how long the leader tries to renew the lease before it exits", POSITIVE),
+  "leader-election-retry-period": duration("2s", "time between two attempts to acquire or renew the lease", POSITIVE),
+  "metrics-host": text("", "listen address of probes and metrics; empty: all addresses"),
+  "metrics-port": integer(8080, "port of /livez, /readyz and /metrics", { min: 0, max: 65_535 }),
+  workers: integer(4, "objects of each kind that are reconciled at the same time", { min: 1, max: 100 }),
+  "image-repository": text("", "default image of members, without a tag; empty: the operator's image"),
+  "cluster-domain": text("", "DNS domain of the Kubernetes cluster; empty: taken from /etc/resolv.conf"),
+  kubeconfig: text("", "kubeconfig file; empty: the pod's service account, or KUBECONFIG"),
+  context: text("", "context of the kubeconfig; empty: the current context"),
+  "log-level": choice(LEVELS, "info", LEVELS.join(", ")),
+};
+
+/** A whole number may be written in any way that JavaScript knows, such as 8.08e3. */
+const DIALECT: Dialect = { ...PLAIN, parseInteger: (given) => (Number.isInteger(+given) ? +given : null) };
+
+function read(args: readonly string[], env: Environment["env"]): FlagValues<typeof FLAGS> {
+  const given = [...scanEnvironment(FLAGS, env, "QUORATE_OPERATOR_"), ...scanFlags(FLAGS, args, DIALECT).given];
+  return readFlags(FLAGS, new Map(given), DIALECT).values;
+}
 
 export function helpText(): string {
-  const lines = FLAGS.map(([name, fallback, help]) => {
-    const shown = fallback === "" ? "" : ` (${fallback})`;
-    return `  --${name.padEnd(31)} ${help}${shown}\n`;
-  });
   return [
     "quorate-operator [FLAGS]        runs the operator\n",
     "quorate-operator transfer …     transfers one backup; runs in the operator's Jobs\n",
     "quorate-operator archive …      archives a cluster continuously; see archive --help\n\nFlags:\n",
-    ...lines,
+    flagHelp(FLAGS, NAME_COLUMNS),
   ].join("");
 }
 
@@ -94,51 +88,46 @@ export function readCredentialFlags(
   args: readonly string[],
   env: Environment["env"],
 ): { readonly kubeconfig?: string; readonly context?: string } {
-  const flag = reader(args, env);
-  const [kubeconfig, context] = [flag("kubeconfig"), flag("context")];
+  const { kubeconfig, context } = read(args, env);
   return { ...(kubeconfig === "" ? {} : { kubeconfig }), ...(context === "" ? {} : { context }) };
 }
 
 /** Throws a `QuorateError` ("configuration") that names the invalid flag. */
 export function readConfig(args: readonly string[], environment: Environment): OperatorConfig {
   const { env, resolvConf } = environment;
-  const flag = reader(args, env);
-  const namespaces = list(flag("watch-namespaces"));
+  const flags = read(args, env);
+  const namespaces = flags["watch-namespaces"];
   const namespace = env["POD_NAMESPACE"] || (environment.namespace ?? "default");
   const times = {
-    leaseMs: duration("leader-election-lease-duration", flag),
-    renewDeadlineMs: duration("leader-election-renew-deadline", flag),
-    retryMs: duration("leader-election-retry-period", flag),
+    leaseMs: flags["leader-election-lease-duration"],
+    renewDeadlineMs: flags["leader-election-renew-deadline"],
+    retryMs: flags["leader-election-retry-period"],
   };
   if (times.leaseMs <= times.renewDeadlineMs || times.renewDeadlineMs <= times.retryMs) {
-    throw invalid(
-      "leader-election-lease-duration",
-      "must be longer than the renew deadline, which must be longer than the retry period",
+    throw new QuorateError(
+      "configuration",
+      "--leader-election-lease-duration must be longer than the renew deadline, which must be longer than the retry period",
     );
   }
   const election = {
-    namespace: flag("leader-election-namespace") || namespace,
-    name: flag("leader-election-name"),
+    namespace: flags["leader-election-namespace"] || namespace,
+    name: flags["leader-election-name"],
     times,
   };
-  const logLevel = flag("log-level");
-  if (!LEVELS.includes(logLevel)) throw invalid("log-level", `must be one of ${LEVELS.join(", ")}`);
   const operatorImage = env["OPERATOR_IMAGE"] || null;
   return {
     namespaces: namespaces.length === 0 ? null : namespaces,
     namespace,
     instance: env["POD_NAME"] || hostname(),
-    election: boolean("leader-elect", flag) ? election : null,
-    metrics: { host: flag("metrics-host") || null, port: integer("metrics-port", flag, 0, 65_535) },
-    logLevel,
-    workers: integer("workers", flag, 1, 100),
+    election: flags["leader-elect"] ? election : null,
+    metrics: { host: flags["metrics-host"] || null, port: flags["metrics-port"] },
+    logLevel: flags["log-level"],
+    workers: flags.workers,
     operatorImage,
-    repository:
-      flag("image-repository") ||
-      (operatorImage === null ? DEFAULT_REPOSITORY : repositoryOf(operatorImage)),
-    clusterDomain: flag("cluster-domain") || (clusterDomainOf(resolvConf) ?? CLUSTER_DOMAIN),
-    kubeconfig: flag("kubeconfig") || null,
-    context: flag("context") || null,
+    repository: flags["image-repository"] || (operatorImage === null ? DEFAULT_REPOSITORY : repositoryOf(operatorImage)),
+    clusterDomain: flags["cluster-domain"] || (clusterDomainOf(resolvConf) ?? CLUSTER_DOMAIN),
+    kubeconfig: flags.kubeconfig || null,
+    context: flags.context || null,
   };
 }
 
@@ -158,60 +147,4 @@ export function repositoryOf(image: string): string {
   const slash = name.lastIndexOf("/");
   const colon = name.indexOf(":", slash + 1);
   return colon < 0 ? name : name.slice(0, colon);
-}
-
-type Flag = (name: string) => string;
-
-function reader(args: readonly string[], env: Environment["env"]): Flag {
-  const given = parse(args);
-  return (name) => {
-    const variable = env[`QUORATE_OPERATOR_${name.toUpperCase().replaceAll("-", "_")}`];
-    const fallback = FLAGS.find(([known]) => known === name)?.[1] ?? "";
-    return given[name] ?? variable ?? fallback;
-  };
-}
-
-function parse(args: readonly string[]): Readonly<Record<string, string | undefined>> {
-  const options = Object.fromEntries(FLAGS.map(([name]) => [name, { type: "string" as const }]));
-  try {
-    return parseArgs({ args: [...args], options, allowPositionals: false }).values;
-  } catch (thrown) {
-    const text = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new QuorateError(
-      "configuration",
-      text.replace(/\. To specify a positional.*$/s, ""),
-      thrown,
-    );
-  }
-}
-
-function invalid(name: string, problem: string): QuorateError {
-  return new QuorateError("configuration", `--${name} ${problem}`);
-}
-
-function list(text: string): readonly string[] {
-  return text
-    .split(",")
-    .map((part) => part.trim())
-    .filter((part) => part !== "");
-}
-
-function boolean(name: string, flag: Flag): boolean {
-  const text = flag(name);
-  if (text !== "true" && text !== "false") throw invalid(name, "must be true or false");
-  return text === "true";
-}
-
-function integer(name: string, flag: Flag, least: number, most: number): number {
-  const value = Number(flag(name));
-  if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw invalid(name, `must be a whole number from ${least} to ${most}`);
-}
-
-function duration(name: string, flag: Flag): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m)$/.exec(flag(name));
-  const value =
-    Number(match?.[1]) * ({ ms: 1, s: 1000, m: 60_000 }[match?.[2] ?? ""] ?? Number.NaN);
-  if (value > 0) return value;
-  throw invalid(name, "must be a duration such as 15s");
 }

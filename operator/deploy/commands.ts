@@ -1,5 +1,11 @@
 /** Entry point of `npm run deploy`, `npm run undeploy` and `npm run release`. */
-import { parseArgs } from "node:util";
+import {
+  describeProblem,
+  type FlagProblem,
+  PLAIN,
+  scanFlags,
+} from "../../src/process/flag-parser.ts";
+import { flagHelp, type FlagTable, text } from "../../src/process/flag.ts";
 import { deploy } from "./deploy.ts";
 import { BUILDERS } from "./image.ts";
 import { Failure, say } from "./programs.ts";
@@ -7,13 +13,14 @@ import { release } from "./release.ts";
 import { undeploy } from "./undeploy.ts";
 
 const FLAGS = {
-  context: "context of the kubeconfig (the current one)",
-  namespace: "namespace of the sample cluster (that of the context)",
-  registry: "HOST/PATH, under which the image is named quorate",
-  builder: `${BUILDERS.join(", ")} (the first that works)`,
-  "storage-class": "StorageClass of the sample cluster (the default one)",
-  output: "folder for the files (release)",
-} as const;
+  context: text(null, "context of the kubeconfig (the current one)"),
+  namespace: text(null, "namespace of the sample cluster (that of the context)"),
+  registry: text(null, "HOST/PATH, under which the image is named quorate"),
+  builder: text(null, `${BUILDERS.join(", ")} (the first that works)`),
+  "storage-class": text(null, "StorageClass of the sample cluster (the default one)"),
+  output: text(null, "folder for the files (release)"),
+};
+const NAME_COLUMNS = 18;
 type Flag = keyof typeof FLAGS;
 type Values = Partial<Record<Flag, string>>;
 
@@ -41,21 +48,17 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
   },
 };
 
-function readFlags(name: string, { flags }: Script, args: string[]): Values {
+function readFlags(name: string, table: FlagTable, args: string[]): Values {
+  const flags = Object.keys(table);
   // npm takes flags before `--` for its own settings, and the command would go to another context than the one that was named.
   const taken = flags.find(
     (flag) => flag !== "registry" && `npm_config_${flag.replace("-", "_")}` in process.env,
   );
   if (taken !== undefined)
     throw new Failure(`Put -- before the flags: npm run ${name} -- --${taken}=…`);
-  const options = Object.fromEntries(flags.map((flag) => [flag, { type: "string" as const }]));
-  let values: Values;
-  try {
-    values = parseArgs({ args, options }).values;
-  } catch (thrown) {
-    if (!(thrown instanceof TypeError)) throw thrown;
-    throw new Failure(`${thrown.message}\nSee \`npm run ${name} -- --help\`.`);
-  }
+  const error = (problem: FlagProblem): Failure =>
+    new Failure(`${describeProblem(problem)}\nSee \`npm run ${name} -- --help\`.`);
+  const values = Object.fromEntries(scanFlags(table, args, { ...PLAIN, error }).given);
   const empty = flags.find((flag) => values[flag] === "");
   if (empty !== undefined) throw new Failure(`--${empty} is empty.`);
   return values;
@@ -66,10 +69,12 @@ try {
   const script = SCRIPTS[name];
   if (script === undefined)
     throw new Failure(`The commands are ${Object.keys(SCRIPTS).join(", ")}.`);
-  if (args.includes("--help")) {
-    say(`npm run ${name} -- [FLAGS]\n\n${script.does}\n`);
-    for (const flag of script.flags) say(`  --${flag.padEnd(15)} ${FLAGS[flag]}`);
-  } else await script.run(readFlags(name, script, args));
+  const table = Object.fromEntries(script.flags.map((flag) => [flag, FLAGS[flag]]));
+  if (args.includes("--help"))
+    say(
+      `npm run ${name} -- [FLAGS]\n\n${script.does}\n\n${flagHelp(table, NAME_COLUMNS).trimEnd()}`,
+    );
+  else await script.run(readFlags(name, table, args));
 } catch (thrown) {
   if (!(thrown instanceof Failure)) throw thrown;
   process.stderr.write(`\n${thrown.message}\n`);

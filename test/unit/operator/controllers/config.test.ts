@@ -70,22 +70,26 @@ describe("the operator's configuration", () => {
 
   it("has no lease without leader election", () => {
     assert.equal(config(["--leader-elect=false"]).election, null);
+    assert.equal(config(["--leader-elect", "false"]).election, null);
+  });
+
+  it("takes Go's durations, and --leader-elect without a value", () => {
+    const args = ["--leader-election-lease-duration=1h", "--leader-election-renew-deadline=1m30s"];
+    const { times } = config(["--leader-elect", ...args]).election ?? {};
+    assert.deepEqual(times, { leaseMs: 3_600_000, renewDeadlineMs: 90_000, retryMs: 2000 });
   });
 
   it("rejects invalid flags, and names them", () => {
     const refused: readonly (readonly [string, RegExp])[] = [
-      ["--workers=0", /^--workers must be a whole number from 1 to 100$/],
-      ["--workers=two", /^--workers /],
-      ["--metrics-port=70000", /^--metrics-port /],
-      ["--log-level=loud", /^--log-level must be one of /],
-      ["--leader-elect=perhaps", /^--leader-elect must be true or false$/],
-      [
-        "--leader-election-retry-period=2",
-        /^--leader-election-retry-period must be a duration such as 15s$/,
-      ],
+      ["--workers=0", /^--workers=0 must be at least 1$/],
+      ["--workers=two", /^--workers=two must be a whole number$/],
+      ["--metrics-port=70000", /^--metrics-port=70000 must be at most 65535$/],
+      ["--log-level=loud", /^--log-level=loud must be one of: /],
+      ["--leader-elect=perhaps", /^--leader-elect=perhaps must be true or false$/],
+      ["--leader-election-retry-period=2", /^--leader-election-retry-period=2 must be a duration/],
       ["--leader-election-lease-duration=5s", /must be longer than the renew deadline/],
-      ["--wrokers=1", /Unknown option '--wrokers'/],
-      ["stray", /Unexpected argument 'stray'/],
+      ["--wrokers=1", /unknown flag --wrokers: did you mean --workers\?/],
+      ["stray", /'stray' is not a flag/],
     ];
     for (const [arg, text] of refused) {
       assert.throws(() => config([arg]), { code: "configuration", message: text }, arg);
@@ -109,6 +113,6 @@ describe("the operator's configuration", () => {
   });
 
   it("has a help text with every flag", () => {
-    assert.match(helpText(), /--watch-namespaces .*\n(.*\n)*.*--log-level .*\(info\)\n$/);
+    assert.match(helpText(), /--watch-namespaces .*\n(.*\n)*.*--log-level .*\(default: info\)\n$/);
   });
 });
