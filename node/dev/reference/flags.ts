@@ -38,7 +38,10 @@ export function flagsPage(): string {
     ),
     "## Former names",
     "Flags that etcd has renamed. The former name still works.",
-    table(["former name", "name"], former),
+    table(
+      ["former name", "name"],
+      former.toSorted(([a = ""], [b = ""]) => a.localeCompare(b)),
+    ),
     "## Flags without effect",
     "A Quorate member accepts these flags of etcd, checks their values, and logs a warning for each.",
     Object.keys(UNUSED_FLAGS)
