@@ -19,9 +19,9 @@ import {
   type ObjectRef,
   type Resource,
 } from "../../operator/kube/api.ts";
-import { parseJournal } from "../../operator/cluster/model/journal.ts";
 import { JOURNAL_KEY } from "../../operator/cluster/observe/observe.ts";
 import { sleep } from "../../src/process/time.ts";
+import { parseJournal } from "../../operator/cluster/model/stored-journal.ts";
 import type { Judges } from "./judges.ts";
 import { ModelAdmins } from "./model-admin.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";

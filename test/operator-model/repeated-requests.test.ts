@@ -18,6 +18,7 @@ import {
   QUORATE_CLUSTER,
   QUORATE_TASK,
 } from "../../operator/kube/resources.ts";
+import { journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { ModelAdmins } from "./model-admin.ts";
 import { backUpNamespace, restoreNamespace } from "./namespace-backup.ts";
 import { CLUSTER, type Sandbox } from "./sandbox.ts";
@@ -73,7 +74,8 @@ async function afterRestore(act: (sandbox: Sandbox) => Promise<void>): Promise<v
 /** Leaves the cluster as an operator does that keeps no records. */
 function forget(sandbox: Sandbox): void {
   const { store } = sandbox.api;
-  const data = { journal: JSON.stringify({ ...sandbox.journal, tasks: undefined }) };
+  const { tasks: _, ...journal } = sandbox.journal ?? assert.fail("there is no journal");
+  const data = { journal: journalText(journal) };
   store.mergePatch(CONFIG_MAP, at(JOURNAL), { data }, "person");
   const annotations = { "quorate.io/tasks": null, "quorate.io/accepted": null };
   for (const resource of [PERSISTENT_VOLUME_CLAIM, QUORATE_TASK])

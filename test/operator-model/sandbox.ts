@@ -28,6 +28,7 @@ import { customKind } from "./fake-api/kinds.ts";
 import { VirtualTime } from "./virtual-time.ts";
 import { type AdminHook, ModelAdmins } from "./model-admin.ts";
 import { BackupService as RestoreJobs } from "../../operator/backup/backup-service.ts";
+import { parseJournal } from "../../operator/cluster/model/stored-journal.ts";
 import { Archives } from "./archives.ts";
 import { Restores } from "./restores.ts";
 import { StoredBackups } from "./stored-backups.ts";
@@ -142,7 +143,7 @@ export class Sandbox {
   get journal(): Journal | null {
     const ref = { namespace: NAMESPACE, name: `${CLUSTER}-journal` };
     const map = this.api.store.get(CONFIG_MAP, ref) as ConfigMap | null;
-    return map === null ? null : (JSON.parse(map.data?.["journal"] ?? "") as Journal);
+    return map === null ? null : parseJournal(map.data?.["journal"] ?? "");
   }
 
   condition(type: string): string | undefined {

@@ -17,7 +17,7 @@ export const volumes: Theme = {
     const own = claims.filter(({ metadata }) => metadata.name.startsWith("data-"));
     const small = own.find(({ spec }) => spec?.resources?.requests?.storage !== size);
     if (small !== undefined) return `${small.metadata.name} has not grown to ${size}`;
-    if (sandbox.journal?.latched.quotaBytes !== undefined) return "the quota has not followed";
+    if (sandbox.journal?.pinned.quotaBytes !== undefined) return "the quota has not followed";
     return alarmsLeft(sandbox.world.alarms);
   },
 };

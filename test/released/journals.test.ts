@@ -1,7 +1,8 @@
 /** Journals of the operator that releases wrote, one for each step of each operation. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { parseJournal, revised } from "../../operator/cluster/model/journal.ts";
+import { revised } from "../../operator/cluster/model/journal.ts";
+import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { jsonOf, RELEASES } from "./releases.ts";
 
 /** Paths with another value now. Added fields do not count. */
@@ -19,7 +20,12 @@ for (const release of RELEASES)
     assert.ok(journals.length > 40);
     for (const [name, stored] of journals) {
       const journal = parseJournal(JSON.stringify(stored));
-      const written: unknown = JSON.parse(JSON.stringify(revised(journal, {})));
+      const written: unknown = JSON.parse(journalText(revised(journal, {})));
+      assert.deepEqual(Object.keys(written as object), Object.keys(stored));
+      assert.doesNotMatch(
+        JSON.stringify(journal),
+        /"(latched|adopted|proven|asleep|outgrown|odd)":/,
+      );
       assert.deepEqual(changed(stored, written, name), [`${name}.revision`]);
     }
   });

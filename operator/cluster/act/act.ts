@@ -33,6 +33,7 @@ import { taskStatus } from "../model/task-status.ts";
 import { isSameAddress } from "../model/transport.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { savedAmong, rootPasswordIn, savedPasswords } from "../model/passwords.ts";
+import { journalText } from "../model/stored-journal.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 /** Rejects with any error of the action; the next reconcile decides again. */
@@ -171,7 +172,7 @@ async function changeClaim({ kube, observed }: Actor, change: ClaimChange): Prom
 }
 
 function rootSecretName({ journal }: ObservedState): string {
-  return journal?.document.adopted.spec.auth?.rootSecretRef.name ?? "";
+  return journal?.document.accepted.spec.auth?.rootSecretRef.name ?? "";
 }
 
 /** operator-5: the list has no member at this URL, which would use the disk, or vote. Throws if the list cannot be read. */
@@ -239,7 +240,7 @@ async function writeJournal({ kube, observed }: Actor, document: Journal): Promi
     apiVersion: "v1",
     kind: "ConfigMap",
     metadata: metadataOf(cluster, clusterNames(cluster.metadata.name).journal),
-    data: { [JOURNAL_KEY]: JSON.stringify(document) },
+    data: { [JOURNAL_KEY]: journalText(document) },
   };
   if (journal === null) {
     await kube.create(CONFIG_MAP, object);

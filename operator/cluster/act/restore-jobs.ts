@@ -33,10 +33,10 @@ import { peerUrlOf } from "../model/cluster-view.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 export const RESTORE_HANDLERS = {
-  createClaim: restoring(({ kube, observed: { cluster } }, { ordinal, copy }, { adopted }) => {
+  createClaim: restoring(({ kube, observed: { cluster } }, { ordinal, copy }, { accepted }) => {
     const { name, namespace = "" } = cluster.metadata;
-    const { size, volumeAttributesClassName } = adopted.spec.storage;
-    const claim = buildClaim(cluster, adopted.spec, size, volumeAttributesClassName);
+    const { size, volumeAttributesClassName } = accepted.spec.storage;
+    const claim = buildClaim(cluster, accepted.spec, size, volumeAttributesClassName);
     claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal) };
     return kube.create(PERSISTENT_VOLUME_CLAIM, copy === null ? claim : copied(claim, size, copy));
   }),
@@ -110,15 +110,15 @@ function jobBaseOf(
   template: JobBase["template"],
 ): JobBase {
   const { name, namespace = "" } = cluster.metadata;
-  const assignsIds = templateSource(journal).latched.assignsIds === true;
+  const assignsIds = templateSource(journal).pinned.assignsIds === true;
   const owner = ownerOf(cluster);
   return { namespace, name: job, owner, labels: labelsOf(name), template, assignsIds };
 }
 
 /** The image that members run now. After a failed rollout the new one may be the reason for the restore. */
 function imageFor(journal: Journal): Omit<SnapshotSource, "origin"> {
-  const { spec, latched } = templateSource(journal);
-  return { image: imageOf(spec, latched), pull: spec.image };
+  const { spec, pinned } = templateSource(journal);
+  return { image: imageOf(spec, pinned), pull: spec.image };
 }
 
 function restoreRequestOf(

@@ -46,7 +46,7 @@ export function managedCertificatesOf(
   const { observed, spec, journal } = view;
   const { name, namespace = "" } = observed.cluster.metadata;
   const names = clusterNames(name);
-  const domain = journal.latched.clusterDomain;
+  const domain = journal.pinned.clusterDomain;
   const services = [names.clientService, names.peerService];
   const members = services
     .flatMap((service) => [`${service}.${namespace}.svc`, `${service}.${namespace}.svc.${domain}`])

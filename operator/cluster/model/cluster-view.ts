@@ -85,7 +85,7 @@ export function buildView(observed: ObservedState, journal: Journal): ClusterVie
   return {
     observed,
     journal,
-    spec: journal.adopted.spec,
+    spec: journal.accepted.spec,
     slots,
     memberList,
     voters: members.filter(({ isLearner }) => !isLearner),
@@ -133,8 +133,8 @@ function ordinalOfUrls(
 export function peerUrlOf(observed: ObservedState, journal: Journal, ordinal: number): string {
   const { name, namespace } = observed.cluster.metadata;
   const key = { name, namespace: assertDefined(namespace, "a cluster has a namespace") };
-  const scheme = advertisedBy(journal.latched.transport);
-  const host = podHost(key, podName(name, ordinal), journal.latched.clusterDomain);
+  const scheme = advertisedBy(journal.pinned.transport);
+  const host = podHost(key, podName(name, ordinal), journal.pinned.clusterDomain);
   return `${scheme}://${host}:${PEER_PORT}`;
 }
 
@@ -158,7 +158,7 @@ function buildSlot(
     member !== null &&
     pod !== null &&
     !isTerminating(pod) &&
-    (isReady(pod) || isOutdatedReplica(observed, journal.latched.follow)) &&
+    (isReady(pod) || isOutdatedReplica(observed, journal.pinned.follow)) &&
     state !== null &&
     state.memberId === member.id &&
     state.leader !== null &&
@@ -170,7 +170,7 @@ function buildSlot(
     name,
     peerUrl: member?.peerUrls.find(isOwn) ?? ownUrl,
     pod,
-    transport: pod === null ? null : (transportOf(pod, CONTAINER) ?? journal.latched.transport),
+    transport: pod === null ? null : (transportOf(pod, CONTAINER) ?? journal.pinned.transport),
     claim: observed.claims.get(claimName(cluster, ordinal)) ?? null,
     member,
     boot,
@@ -203,7 +203,7 @@ export function runningMembersOf({ slots }: ClusterView): readonly RunningMember
 /** Whether a member has certificates, or will get them. */
 export function isWithTls(view: ClusterView): boolean {
   const { spec, journal, slots } = view;
-  const planned = [wantedTransport(spec), journal.latched.transport];
+  const planned = [wantedTransport(spec), journal.pinned.transport];
   return [...planned, ...slots.flatMap(({ transport }) => transport ?? [])].some(
     (one) => one !== "Plaintext",
   );
@@ -276,7 +276,7 @@ export function isOutdated(view: ClusterView, { pod }: MemberSlot): boolean {
 
 /** Claims of members and of those that join or sleep, without what removed members have left. */
 export function memberClaims({ slots, journal }: ClusterView): Claim[] {
-  const size = journal.asleep ?? journal.size;
+  const size = journal.wakeSize ?? journal.size;
   return slots.flatMap(({ claim, pod, member, ordinal }) =>
     claim !== null && (pod !== null || member !== null || ordinal < size) ? [claim] : [],
   );

@@ -121,7 +121,7 @@ function hostsOf({ observed, journal, spec }: ClusterView, side: Side): string[]
   if (side === "client" && names === "ExtraNames")
     return extraNames.filter((host) => !isAddress(host)).map(hostIn);
   const { name, namespace = "" } = observed.cluster.metadata;
-  const { clusterDomain } = journal.latched;
+  const { clusterDomain } = journal.pinned;
   const own = podHost({ name, namespace }, podName(name, 0), clusterDomain);
   return side === "peer" ? [own] : [own, `${clusterNames(name).clientService}.${namespace}.svc`];
 }

@@ -1,16 +1,15 @@
 /**
  * The operator's memory of one cluster: a JSON document in a ConfigMap, written with a precondition on its resourceVersion, and
  * before the action that it announces. An operation says what was intended. Whether it was done is read from the cluster.
- * All property names, operation types and step names are stored: operators of other versions read them.
+ * Property names, operation types and step names are stored, and operators of other versions read them. To rename a property,
+ * keep its stored name in `stored-journal.ts`.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
-import { withDefaults } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec, RestoreSource } from "../../api/gen/types.ts";
 import type { OperationType } from "../../api/operations.ts";
 import type { SnapshotLocation } from "./backup-port.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
-import { REMEDIES } from "./remedies.ts";
 
 /** Settings that a newer operator does not change: they follow the spec, not the operator's defaults. */
 export interface PinnedSettings {
@@ -30,7 +29,7 @@ export interface PinnedSettings {
 }
 
 /** The accepted spec. */
-export interface AdoptedSpec {
+export interface AcceptedSpec {
   readonly generation: number;
   readonly spec: DefaultedClusterSpec;
   /** Which part is not followed, and why; null if all of it is. */
@@ -40,7 +39,7 @@ export interface AdoptedSpec {
 /** What the pod template is rendered from. */
 export interface TemplateSource {
   readonly spec: DefaultedClusterSpec;
-  readonly latched: PinnedSettings;
+  readonly pinned: PinnedSettings;
 }
 
 /** The last template in which a majority was healthy. A failed rollout goes back to it. */
@@ -48,7 +47,7 @@ export interface LastGoodTemplate extends TemplateSource {
   /** The StatefulSet's revision of this template, which its pods have as a label. */
   readonly revision: string;
   /** Members with a disk on which a newer minor version may have written since, so that this version may not read it. */
-  readonly outgrown: readonly string[];
+  readonly upgradedDisks: readonly string[];
 }
 
 /** A failed rollout. Until the spec asks for another template, pods use the last good one. */
@@ -175,7 +174,7 @@ export interface RepairCorruptionOperation extends OperationHead {
   /** The members are compared at this revision; null before it is chosen. */
   readonly revision: number | null;
   /** The divergent member's id, kept while alarms that name other members are cleared. Null or absent if there is none. */
-  readonly odd?: string | null;
+  readonly divergentId?: string | null;
 }
 
 export interface DefragmentOperation extends OperationHead {
@@ -305,10 +304,10 @@ export interface Journal {
   readonly revision: number;
   /** Where it was written. Found elsewhere, it is a copy. Absent in journals of earlier releases. */
   readonly namespace?: string;
-  readonly latched: PinnedSettings;
-  readonly adopted: AdoptedSpec;
+  readonly pinned: PinnedSettings;
+  readonly accepted: AcceptedSpec;
   /** Null if no template is known to work yet. */
-  readonly proven: LastGoodTemplate | null;
+  readonly lastGood: LastGoodTemplate | null;
   /** Null if no rollout has failed, or if the spec has changed since. */
   readonly failed: FailedRollout | null;
   readonly incarnation: number;
@@ -316,7 +315,7 @@ export interface Journal {
   /** Number of pods that the StatefulSet is scaled to. */
   readonly size: number;
   /** Number of pods before hibernation; null if the cluster does not hibernate. */
-  readonly asleep: number | null;
+  readonly wakeSize: number | null;
   /** Boot files by member. The boot ConfigMap is rendered from them. */
   readonly boot: Readonly<Record<string, BootFile>>;
   readonly operation: Operation | null;
@@ -338,59 +337,13 @@ export interface Journal {
 }
 
 const HISTORY_MAX = 20;
-const PARTS = ["latched", "adopted", "boot", "recreates", "history"] as const;
-
-/** The journal cannot be read: it was edited, or a newer operator wrote it. */
-export class JournalError extends Error {
-  override readonly name = "JournalError";
-}
-
-function damaged(how: string, options?: ErrorOptions): JournalError {
-  const remedy = `${REMEDIES.restoreJournal()}, or ${REMEDIES.deleteJournal()}`;
-  return new JournalError(`the journal ${how}: ${remedy}`, options);
-}
-
-/** Throws a `JournalError` if the text is not a journal of version 1. */
-export function parseJournal(text: string): Journal {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch (thrown) {
-    throw damaged("is not JSON", { cause: thrown });
-  }
-  if (parsed === null || typeof parsed !== "object" || !("version" in parsed))
-    throw damaged("has no version");
-  if (parsed.version !== 1) {
-    const version = JSON.stringify(parsed.version);
-    throw new JournalError(
-      `the journal has the version ${version}: run the newer operator that wrote it`,
-    );
-  }
-  const missing = PARTS.find((part) => !(Reflect.get(parsed, part) instanceof Object));
-  if (missing !== undefined) throw damaged(`lacks "${missing}"`);
-  try {
-    return withAllDefaults(parsed as Journal);
-  } catch (thrown) {
-    throw damaged("has no valid spec", { cause: thrown });
-  }
-}
-
-/** An operator of another version may not have known all defaults. */
-function withAllDefaults(journal: Journal): Journal {
-  const { adopted, proven } = journal;
-  return {
-    ...journal,
-    adopted: { ...adopted, spec: withDefaults(adopted.spec) },
-    proven: proven === null ? null : { ...proven, spec: withDefaults(proven.spec) },
-  };
-}
 
 /** What the pod template is rendered from now. */
 export function templateSource(journal: Journal): TemplateSource {
-  const { adopted, latched, proven, failed } = journal;
-  return failed !== null && proven !== null
-    ? rollbackSource(journal, proven)
-    : { spec: adopted.spec, latched };
+  const { accepted, pinned, lastGood, failed } = journal;
+  return failed !== null && lastGood !== null
+    ? rollbackSource(journal, lastGood)
+    : { spec: accepted.spec, pinned };
 }
 
 /**
@@ -398,14 +351,14 @@ export function templateSource(journal: Journal): TemplateSource {
  * for a member that restarts.
  */
 export function rollbackSource(
-  { adopted, latched }: Pick<Journal, "adopted" | "latched">,
-  proven: LastGoodTemplate,
+  { accepted, pinned }: Pick<Journal, "accepted" | "pinned">,
+  lastGood: LastGoodTemplate,
 ): TemplateSource {
-  const { transport } = latched;
-  if (proven.latched.transport === transport) return proven;
-  const { tls } = adopted.spec;
-  const spec = tls === undefined ? proven.spec : { ...proven.spec, tls };
-  return { spec, latched: { ...proven.latched, transport } };
+  const { transport } = pinned;
+  if (lastGood.pinned.transport === transport) return lastGood;
+  const { tls } = accepted.spec;
+  const spec = tls === undefined ? lastGood.spec : { ...lastGood.spec, tls };
+  return { spec, pinned: { ...lastGood.pinned, transport } };
 }
 
 /** The journal with these changes and the next revision. */

@@ -41,13 +41,13 @@ export function begin(
 
 export function started(
   start: OperationStart,
-  journal: Pick<Journal, "counter" | "adopted">,
+  journal: Pick<Journal, "counter" | "accepted">,
   now: number,
   task: string | null,
 ): Operation {
   return {
     ...start,
-    id: `${journal.adopted.generation}-${journal.counter + 1}`,
+    id: `${journal.accepted.generation}-${journal.counter + 1}`,
     attempts: 0,
     startedAt: new Date(now).toISOString(),
     deadline: deadline(now),

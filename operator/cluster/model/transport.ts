@@ -6,22 +6,10 @@ import { withoutScheme } from "../../../src/base/urls.ts";
 
 export type Scheme = "http" | "https";
 
-/** What the pod template says: members that restart serve like this. The journal stores these words. */
-export type Transport =
-  /** Clients and peers use plaintext. */
-  | "Plaintext"
-  /** Clients and peers may use either. Peer URLs are still http. */
-  | "MixedHttp"
-  /** Clients and peers may use either. Peer URLs are https already. */
-  | "MixedHttps"
-  /** Peers use TLS; clients may use either. */
-  | "PlaintextAccepted"
-  /** Only TLS. */
-  | "Tls";
-
 interface TransportProfile {
   /** Scheme of the advertised client URLs, and of a new member's peer URL. */
   readonly advertises: Scheme;
+  /** The schemes that clients and peers may use. */
   readonly clients: Readonly<Record<Scheme, boolean>>;
   readonly peers: Readonly<Record<Scheme, boolean>>;
 }
@@ -30,13 +18,17 @@ const BOTH = { http: true, https: true };
 const PLAINTEXT_ONLY = { http: true, https: false };
 const TLS_ONLY = { http: false, https: true };
 
-const PROFILES: Readonly<Record<Transport, TransportProfile>> = {
+/** In the order of the way to TLS. The journal stores these names. */
+const PROFILES = {
   Plaintext: { advertises: "http", clients: PLAINTEXT_ONLY, peers: PLAINTEXT_ONLY },
   MixedHttp: { advertises: "http", clients: BOTH, peers: BOTH },
   MixedHttps: { advertises: "https", clients: BOTH, peers: BOTH },
   PlaintextAccepted: { advertises: "https", clients: BOTH, peers: TLS_ONLY },
   Tls: { advertises: "https", clients: TLS_ONLY, peers: TLS_ONLY },
-};
+} satisfies Record<string, TransportProfile>;
+
+/** What the pod template says: members that restart serve like this. */
+export type Transport = keyof typeof PROFILES;
 
 export function advertisedBy(transport: Transport): Scheme {
   return PROFILES[transport].advertises;

@@ -82,8 +82,8 @@ export function smallestVolume(claims: Iterable<Claim>): number | null {
 }
 
 /** The quota in the members' template. */
-export function quotaOf({ spec, latched }: TemplateSource): number {
-  return latched.quotaBytes ?? quotaBackendBytes(spec);
+export function quotaOf({ spec, pinned }: TemplateSource): number {
+  return pinned.quotaBytes ?? quotaBackendBytes(spec);
 }
 
 /**
@@ -91,11 +91,11 @@ export function quotaOf({ spec, latched }: TemplateSource): number {
  * `smallest`: size in bytes that every volume has; null without volumes. `current`: the members' quota; 0 without members.
  */
 export function withQuota(
-  { spec, latched }: TemplateSource,
+  { spec, pinned }: TemplateSource,
   smallest: number | null,
   current: number,
 ): PinnedSettings {
-  const { quotaBytes: _before, ...rest } = latched;
+  const { quotaBytes: _before, ...rest } = pinned;
   const wanted = quotaBackendBytes(spec);
   if (smallest === null || wanted <= current) return rest;
   const size = Math.min(quantityOf(spec.storage.size), smallest);
@@ -109,7 +109,7 @@ export function withQuota(
 
 /** The same for a running cluster. */
 export function withPossibleQuota(view: ClusterView, source: TemplateSource): PinnedSettings {
-  const { adopted, latched } = view.journal;
-  const current = quotaOf({ spec: adopted.spec, latched });
+  const { accepted, pinned } = view.journal;
+  const current = quotaOf({ spec: accepted.spec, pinned });
   return withQuota(source, smallestVolume(memberClaims(view)), current);
 }

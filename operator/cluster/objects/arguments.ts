@@ -19,12 +19,12 @@ import { BOOT_DIR, MEMBER_DIR, PEER_TLS_DIR, SERVER_TLS_DIR } from "./layout.ts"
 export function buildArguments(
   key: ClusterKey,
   spec: DefaultedClusterSpec,
-  latched: PinnedSettings,
+  pinned: PinnedSettings,
 ): string[] {
-  const { transport } = latched;
+  const { transport } = pinned;
   const listens = hasCertificates(transport) ? "https" : "http";
   const scheme = advertisedBy(transport);
-  const host = podHost(key, "$(POD_NAME)", latched.clusterDomain);
+  const host = podHost(key, "$(POD_NAME)", pinned.clusterDomain);
   const { server } = spec;
   return [
     `--boot-dir=${BOOT_DIR}`,
@@ -36,12 +36,12 @@ export function buildArguments(
     `--initial-advertise-peer-urls=${scheme}://${host}:${PEER_PORT}`,
     `--listen-metrics-urls=http://0.0.0.0:${PROBE_PORT}`,
     ...(hasCertificates(transport) ? tlsArguments(spec, transport) : []),
-    `${QUOTA_FLAG}${quotaOf({ spec, latched })}`,
+    `${QUOTA_FLAG}${quotaOf({ spec, pinned })}`,
     `--auto-compaction-mode=${server.autoCompaction.mode.toLowerCase()}`,
     `--auto-compaction-retention=${server.autoCompaction.retention}`,
     `--heartbeat-interval=${durationMs(server.heartbeatInterval)}`,
     `--election-timeout=${durationMs(server.electionTimeout)}`,
-    ...(latched.follow === undefined ? [] : followArguments(latched.follow)),
+    ...(pinned.follow === undefined ? [] : followArguments(pinned.follow)),
     ...Object.entries(server.extraArgs ?? {})
       .toSorted(([a], [b]) => (a < b ? -1 : 1))
       .map(([name, value]) => `--${name}=${value}`),

@@ -25,12 +25,12 @@ import { buildTemplate } from "./stateful-set.ts";
  * since the last good template changes meanwhile.
  */
 export function resizableRevision({ journal, observed }: ClusterView): string | null {
-  const { operation, proven, failed } = journal;
+  const { operation, lastGood, failed } = journal;
   if (operation !== null) return operation.type === "Roll" ? (operation.resizeFrom ?? null) : null;
-  if (proven === null || failed !== null) return null;
+  if (lastGood === null || failed !== null) return null;
   const { cluster } = observed;
-  const { spec, latched, revision } = proven;
-  const before = buildTemplate({ cluster, spec, latched });
+  const { spec, pinned, revision } = lastGood;
+  const before = buildTemplate({ cluster, spec, pinned });
   const after = buildTemplate({ cluster, ...templateSource(journal) });
   return isResizable(before, after) ? revision : null;
 }

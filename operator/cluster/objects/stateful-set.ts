@@ -38,7 +38,7 @@ const GRACE_SECONDS = 60;
 export interface TemplateInput {
   readonly cluster: QuorateCluster;
   readonly spec: DefaultedClusterSpec;
-  readonly latched: PinnedSettings;
+  readonly pinned: PinnedSettings;
 }
 
 export interface StatefulSetInput extends TemplateInput {
@@ -121,21 +121,21 @@ export function buildClaim(
   };
 }
 
-export function buildTemplate({ cluster, spec, latched }: TemplateInput): object {
+export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object {
   const { name, namespace } = cluster.metadata;
   const key = { name, namespace: assertDefined(namespace, "a cluster has a namespace") };
   // Supplied certificates are copied into these Secrets, together with the operator's CA.
-  const secrets = hasCertificates(latched.transport) ? clusterNames(name) : null;
-  const followed = followVolumes(latched.follow);
+  const secrets = hasCertificates(pinned.transport) ? clusterNames(name) : null;
+  const followed = followVolumes(pinned.follow);
   const pod = {
     serviceAccountName: name,
     automountServiceAccountToken: false,
     enableServiceLinks: false,
     terminationGracePeriodSeconds: GRACE_SECONDS,
-    securityContext: podSecurity(latched.assignsIds === true),
+    securityContext: podSecurity(pinned.assignsIds === true),
     ...(spec.image.pullSecrets === undefined ? {} : { imagePullSecrets: spec.image.pullSecrets }),
     ...schedulingOf(name, spec.scheduling),
-    containers: [buildContainer(key, spec, latched)],
+    containers: [buildContainer(key, spec, pinned)],
     volumes: [
       { name: "boot", configMap: { name: clusterNames(name).boot, optional: true } },
       { name: "tmp", emptyDir: {} },
@@ -158,14 +158,14 @@ export function buildTemplate({ cluster, spec, latched }: TemplateInput): object
 function buildContainer(
   key: ClusterKey,
   spec: DefaultedClusterSpec,
-  latched: PinnedSettings,
+  pinned: PinnedSettings,
 ): object {
-  const hasTls = hasCertificates(latched.transport);
+  const hasTls = hasCertificates(pinned.transport);
   return {
     name: CONTAINER,
-    image: imageOf(spec, latched),
+    image: imageOf(spec, pinned),
     imagePullPolicy: spec.image.pullPolicy,
-    args: buildArguments(key, spec, latched),
+    args: buildArguments(key, spec, pinned),
     env: [{ name: "POD_NAME", valueFrom: { fieldRef: { fieldPath: "metadata.name" } } }],
     ports: [
       { name: "client", containerPort: CLIENT_PORT, protocol: "TCP" },
@@ -194,13 +194,13 @@ function buildContainer(
             { name: "peer-tls", mountPath: PEER_TLS_DIR, readOnly: true },
           ]
         : []),
-      ...followVolumes(latched.follow).mounts,
+      ...followVolumes(pinned.follow).mounts,
     ],
   };
 }
 
-export function imageOf(spec: DefaultedClusterSpec, latched: PinnedSettings): string {
-  return `${spec.image.repository ?? latched.repository}:${latched.version}`;
+export function imageOf(spec: DefaultedClusterSpec, pinned: PinnedSettings): string {
+  return `${spec.image.repository ?? pinned.repository}:${pinned.version}`;
 }
 
 function probe(path: string, timing: object): object {

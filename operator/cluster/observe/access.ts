@@ -44,7 +44,7 @@ export function accessOf(
     });
   }
   const own = secrets.get(names.operatorTls);
-  const spec = journal?.document.adopted.spec;
+  const spec = journal?.document.accepted.spec;
   const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((entry) => textOf(own, entry));
   const tls =
     !schemes.has("https") || ca == null || cert == null || key == null
@@ -62,7 +62,7 @@ function templateOf(
   statefulSet: StatefulSet | null,
 ): Transport {
   return (
-    journal?.document.latched.transport ??
+    journal?.document.pinned.transport ??
     transportOf(statefulSet?.spec.template, CONTAINER) ??
     wantedTransport(specOf(cluster))
   );

@@ -29,7 +29,7 @@ export async function connectAsRoot(
       ordinalOf(name, pod.metadata.name) === null ? [] : [[pod.metadata.name, pod]],
     ),
   );
-  const given = stored?.document.adopted.spec.auth?.rootSecretRef.name;
+  const given = stored?.document.accepted.spec.auth?.rootSecretRef.name;
   const secrets = new Map<string, Secret>();
   for (const secretName of [operatorTls, operatorAuth, ...(given === undefined ? [] : [given])]) {
     const secret = await kube.get<Secret>(SECRET, { namespace, name: secretName });

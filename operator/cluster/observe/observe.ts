@@ -36,7 +36,7 @@ import {
   unknown,
   specOf,
 } from "../model/observed-state.ts";
-import { JournalError, parseJournal, isBeforeStop } from "../model/journal.ts";
+import { isBeforeStop } from "../model/journal.ts";
 import { belongsTo } from "../model/drift.ts";
 import {
   CLUSTER_LABEL,
@@ -54,6 +54,7 @@ import { findRefusedResizes } from "./resizes.ts";
 import { refusedClaimChanges, strandedClaims } from "./volumes.ts";
 import { readIssuance } from "./issuance.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { parseJournal, JournalError } from "../model/stored-journal.ts";
 
 export interface Observer {
   readonly kube: KubeApi;
@@ -100,7 +101,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const statefulSet = await kube.get<StatefulSet>(STATEFUL_SET, at(names.statefulSet));
   const pods = await kube.list<Pod>(POD, labeled);
   const claims = await kube.list<Claim>(PERSISTENT_VOLUME_CLAIM, { namespace });
-  const spec = journal?.document.adopted.spec ?? specOf(cluster);
+  const spec = journal?.document.accepted.spec ?? specOf(cluster);
   const secrets = await readAll<Secret>(kube, SECRET, namespace, secretNames(name, spec));
   const ownPods = new Map(
     pods.items
@@ -349,7 +350,7 @@ async function askFollowing(
   journal: StoredJournal | null,
   { members }: MemberAnswers,
 ): Promise<ObservedState["following"]> {
-  if (spec.follow === undefined && journal?.document.latched.follow === undefined) return null;
+  if (spec.follow === undefined && journal?.document.pinned.follow === undefined) return null;
   return [...members.values()].some(({ state }) => state.known)
     ? await attempt(admin.following())
     : unknown(whyNone(members));

@@ -27,10 +27,13 @@ export function planJournalAdoption(view: ClusterView): Action | null {
     const isRecorded = view.journal.namespace === namespace;
     return planCopyFencing(view) ?? (isRecorded ? null : write(view, { namespace }));
   }
-  const { adopted, operation } = view.journal;
+  const { accepted, operation } = view.journal;
   const priorClaims = [...claims.values()].map(({ metadata }) => metadata.uid ?? "");
   return write(view, {
-    adopted: { ...adopted, generation: isSameJson(specOf(cluster), adopted.spec) ? generation : 0 },
+    accepted: {
+      ...accepted,
+      generation: isSameJson(specOf(cluster), accepted.spec) ? generation : 0,
+    },
     operation: operation?.type === "Bootstrap" ? { ...operation, priorClaims } : operation,
   });
 }

@@ -36,7 +36,7 @@ export function planCaRotationStart(view: ClusterView): Action | null {
   // A member without certificates would never report the new CA.
   if (!view.slots.every(({ transport }) => transport === null || hasCertificates(transport)))
     return null;
-  if (!hasCertificates(journal.latched.transport)) return null;
+  if (!hasCertificates(journal.pinned.transport)) return null;
   const phase = nextRotationPhase(view);
   if (phase !== null) {
     if (observed.now < phase.at) return null;

@@ -18,7 +18,7 @@ export function planCertificates(view: ClusterView): readonly Action[] {
     // Members continue with the copy of an earlier one.
     if (wrong !== null && observed.secrets.has(leaf.secret)) return [];
     // No member uses TLS yet, so a missing certificate must not delay other work.
-    if (wrong !== null && journal.latched.transport === "Plaintext") return [];
+    if (wrong !== null && journal.pinned.transport === "Plaintext") return [];
     if (wrong !== null) return [stalled("AwaitCertificate", wrong)];
     return isUpToDate(observed, leaf) ? [] : [{ kind: "issue", leaf }];
   });

@@ -27,12 +27,11 @@ export function planClusterCreation(observed: ObservedState): Action {
   if (size === 0) return { kind: "settled" };
   const unfinished = planUnfinishedCopy(observed);
   if (unfinished !== null) return unfinished;
-  const before = { latched: initialSettings(observed), downgradeTo: null };
-  const accepted = acceptSpec(spec, generation, before, null);
-  const { adopted } = accepted;
+  const before = { pinned: initialSettings(observed), downgradeTo: null };
+  const { accepted, pinned: settings } = acceptSpec(spec, generation, before, null);
   const volume = smallestVolume(observed.claims.values());
-  const source = { spec, latched: accepted.latched };
-  const latched = withQuota(source, volume, templateQuota(observed.statefulSet));
+  const source = { spec, pinned: settings };
+  const pinned = withQuota(source, volume, templateQuota(observed.statefulSet));
   const priorClaims = [...observed.claims.values()].map(({ metadata }) => metadata.uid ?? "");
   const start = firstOperation(observed, priorClaims, size);
   const document: Journal = {
@@ -40,17 +39,17 @@ export function planClusterCreation(observed: ObservedState): Action {
     // Higher than the revision of a lost journal, so that its boot files are replaced.
     revision: (observed.bootFiles?.journalRevision ?? 0) + 1,
     namespace,
-    latched,
-    adopted,
-    proven: null,
+    pinned,
+    accepted,
+    lastGood: null,
     failed: null,
     incarnation: 1,
     clusterId: null,
     // A restore needs the disk without a pod.
     size: start.type === "Restore" ? 0 : size,
-    asleep: null,
+    wakeSize: null,
     boot: {},
-    operation: started(start, { counter: 0, adopted }, observed.now, null),
+    operation: started(start, { counter: 0, accepted }, observed.now, null),
     counter: 1,
     recreates: {},
     rootPassword: null,

@@ -52,7 +52,7 @@ export function planCorruptionRepairStep(
   operation: RepairCorruptionOperation,
 ): Action {
   if (!view.observed.alarms.known) return wait("AwaitAlarms", "the alarms cannot be read");
-  const isDivergentLeft = view.memberList === null || isMember(view, operation.odd ?? null);
+  const isDivergentLeft = view.memberList === null || isMember(view, operation.divergentId ?? null);
   if (corruptAlarms(view).length === 0 && !isDivergentLeft)
     return finish(view, "Done", "all members have the same history");
   if (planReplacementStart(view) !== null)
@@ -138,7 +138,7 @@ function planDivergentMember(
       `${divergent.name} differs from the majority, and is replaced when the other members are healthy`,
     );
   const id = divergent.member?.id ?? null;
-  return operation.odd === id
+  return operation.divergentId === id
     ? { kind: "disarm", alarm }
-    : proceed(view, operation, { step: "Acquit", odd: id });
+    : proceed(view, operation, { step: "Acquit", divergentId: id });
 }

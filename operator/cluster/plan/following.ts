@@ -18,7 +18,7 @@ const SEED_AGAIN_MS_MAX = 60 * MINUTE_MS;
 /** Pins what members need to reach the other cluster. */
 export function planFollowedCluster(view: ClusterView): Action | null {
   const { journal, observed } = view;
-  const { follow: before, ...rest } = journal.latched;
+  const { follow: before, ...rest } = journal.pinned;
   const { followed } = observed;
   // If it cannot be found now, members keep what they have.
   if (followed?.known === false || !mayAccept(view)) return null;
@@ -26,9 +26,9 @@ export function planFollowedCluster(view: ClusterView): Action | null {
   if (followed === null && (before === undefined || mayFollow(observed))) return null;
   const follow = valueOf(followed ?? undefined);
   if (isSameJson(follow, before ?? null)) return null;
-  const latched = follow === null ? rest : { ...rest, follow };
-  const source = { spec: journal.adopted.spec, latched };
-  return write(view, { latched, ...rolloutStateFor(view, source) });
+  const pinned = follow === null ? rest : { ...rest, follow };
+  const source = { spec: journal.accepted.spec, pinned };
+  return write(view, { pinned, ...rolloutStateFor(view, source) });
 }
 
 /** Whether the members follow another cluster, or do not say that they do not. */

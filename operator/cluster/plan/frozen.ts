@@ -39,7 +39,7 @@ export function frozenWait(rest: string): Wait {
 
 /** Whether the spec names a Quorate cluster that this one can follow. */
 function mayFollow({ journal }: ClusterView): boolean {
-  return journal.latched.follow?.source === "quorate";
+  return journal.pinned.follow?.source === "quorate";
 }
 
 /** Once the members know where the other cluster is, this one follows it: the data need not be copied. */

@@ -12,10 +12,18 @@ export function planHibernationStart(view: ClusterView): Action | null {
   if (spec.replicas === 0) {
     if (journal.size === 0) return { kind: "settled" };
     if (votersOnDeletedClaims(view).length > 0) return null;
-    return begin(view, { type: "Hibernate", step: "StopPods" }, { size: 0, asleep: journal.size });
+    return begin(
+      view,
+      { type: "Hibernate", step: "StopPods" },
+      { size: 0, wakeSize: journal.size },
+    );
   }
-  if (journal.asleep === null) return null;
-  return begin(view, { type: "Wake", step: "StartPods" }, { size: journal.asleep, asleep: null });
+  if (journal.wakeSize === null) return null;
+  return begin(
+    view,
+    { type: "Wake", step: "StartPods" },
+    { size: journal.wakeSize, wakeSize: null },
+  );
 }
 
 export function planHibernateStep(view: ClusterView): Action {

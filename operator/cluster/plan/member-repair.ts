@@ -121,7 +121,7 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
 /** Recreates a pod that was unready for too long, a limited number of times. Members that ran out of memory are only reported. */
 function planPodRecreationStart(view: ClusterView): Action | null {
   const { observed, spec, journal } = view;
-  if (isOutdatedReplica(observed, journal.latched.follow)) return null;
+  if (isOutdatedReplica(observed, journal.pinned.follow)) return null;
   const afterMs = durationMs(spec.repair.notReadyAfter);
   for (const slot of view.slots) {
     const { pod, member } = slot;

@@ -35,7 +35,7 @@ export function planCopyFencing(view: ClusterView): Action | null {
       ...finished(journal, "Abandoned", `this is a copy from namespace ${copyOf}`, observed.now),
       ...fencesOfNextIncarnation(view),
       size: Math.max(1, spec.replicas, ...claims.map(({ ordinal }) => ordinal + 1)),
-      asleep: null,
+      wakeSize: null,
     },
   );
 }

@@ -38,7 +38,7 @@ export function planPeerUrlStep(view: ClusterView, operation: MovePeersOperation
   const next = chooseMember(view, operation);
   // A newer spec may want the old scheme again.
   const { observed, journal } = view;
-  if (next !== null && (observed.cluster.metadata.generation ?? 0) > journal.adopted.generation)
+  if (next !== null && (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation)
     return finish(view, "Abandoned", "the spec has changed");
   if (next === null) return finish(view, "Done", `every member has a peer URL with ${scheme}`);
   return (
@@ -57,7 +57,7 @@ function move(
   const { scheme } = operation;
   const members = runningMembersOf(view);
   const member = members.find(({ name }) => name === slot.name);
-  const { transport } = view.journal.latched;
+  const { transport } = view.journal.pinned;
   if (member === undefined || !mayMove(member, scheme, transport, members))
     return finish(view, "Abandoned", `not every member can reach ${slot.name} with ${scheme} now`);
   return (

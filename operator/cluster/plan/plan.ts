@@ -360,7 +360,7 @@ const PATIENCE_MS = 30_000;
 /** A spec is accepted only between operations, so an operation that may wait for ever must end for it. */
 function isOvertaken(view: ClusterView, operation: Operation, wait: Wait): boolean {
   const generation = view.observed.cluster.metadata.generation ?? 0;
-  if (operation.task !== null || generation <= view.journal.adopted.generation) return false;
+  if (operation.task !== null || generation <= view.journal.accepted.generation) return false;
   if (hasTrait(operation, "yieldsToSpec") && SOLVABLE.has(wait.reason))
     return !knowsDivergentMember(operation);
   return canAbandon(view, operation) && stepMs(view, operation) > PATIENCE_MS;

@@ -73,7 +73,7 @@ export function planTurnOfAnother(
   const mayEnd = canAbandon(view, operation) || (isStuck && hasTrait(operation, "endsIfStuck"));
   if (!isDue || !mayEnd) return null;
   const { observed, journal } = view;
-  const isUpToDate = (observed.cluster.metadata.generation ?? 0) <= journal.adopted.generation;
+  const isUpToDate = (observed.cluster.metadata.generation ?? 0) <= journal.accepted.generation;
   if (!isUpToDate) return abort(view, operation, `the spec has changed; it waited: ${message}`);
   // What it has added to the cluster must be removed first.
   if (operation.type === "AddMember" && slotOf(view, operation.member)?.member != null) return null;
@@ -121,5 +121,5 @@ export function canAbandon(view: ClusterView, operation: Operation): boolean {
 
 /** Only the operation knows the divergent member once the alarms that named other members are cleared. */
 export function knowsDivergentMember(operation: Operation): boolean {
-  return operation.type === "RepairCorruption" && (operation.odd ?? null) !== null;
+  return operation.type === "RepairCorruption" && (operation.divergentId ?? null) !== null;
 }

@@ -80,14 +80,14 @@ export function restoreInPlace(
   const claimUids = slots.flatMap(({ name, claim }) =>
     name === first || claim === null ? [] : [claim.metadata.uid ?? ""],
   );
-  const { size, asleep } = journal;
+  const { size, wakeSize } = journal;
   return {
     type: "Restore",
     step: source.followed === undefined ? "CheckSource" : "StopMembers",
     source,
     inPlace: true,
     nonce: observed.entropy,
-    size: size === 0 ? (asleep ?? spec.replicas) : size,
+    size: size === 0 ? (wakeSize ?? spec.replicas) : size,
     claimUids,
     origin: null,
     verdict: null,
@@ -143,7 +143,7 @@ export function planHeldJob({ observed, journal }: ClusterView): Action | null {
 }
 
 function stopMembers(view: ClusterView, operation: RestoreOperation): Action {
-  return proceed(view, operation, { step: "StopMembers" }, { size: 0, asleep: null });
+  return proceed(view, operation, { step: "StopMembers" }, { size: 0, wakeSize: null });
 }
 
 /** Verifies the snapshot before any member stops. */

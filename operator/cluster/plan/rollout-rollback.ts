@@ -46,13 +46,13 @@ export function planTemplateRollback(
   why: string,
 ): Action | null {
   const { journal, voters, memberList, observed } = view;
-  const { proven } = journal;
+  const { lastGood } = journal;
   const revision = updateRevision(view);
-  if (proven === null || revision === null || proven.revision === revision) return null;
+  if (lastGood === null || revision === null || lastGood.revision === revision) return null;
   const end = slot.pod === null ? null : endOf(slot.pod);
   const template = templateDigest(view, wantedSource(journal));
   // Only TLS settings have changed, and they stay.
-  if (template === templateDigest(view, rollbackSource(journal, proven))) return null;
+  if (template === templateDigest(view, rollbackSource(journal, lastGood))) return null;
   // The data on its disk are damaged, not the template.
   if (end !== null && slot.boot === null && saysDamage(end)) return null;
   // If the member list cannot be read, every planned pod counts.
@@ -60,7 +60,7 @@ export function planTemplateRollback(
     memberList === null ? ordinal < journal.size : member !== null && !member.isLearner;
   const willRun = (each: MemberSlot): boolean => {
     const ofPod = each.pod === null ? null : revisionOf(each.pod);
-    if (ofPod === proven.revision) return true;
+    if (ofPod === lastGood.revision) return true;
     return !(each.isHealthy && ofPod === revision) && canGoBack(view, each);
   };
   const count = view.slots.filter((each) => isCounted(each) && willRun(each)).length;
@@ -80,13 +80,13 @@ export function planTemplateRollback(
 
 /** Message about a failed rollout; null if there is none. */
 export function failedRolloutMessage(view: ClusterView): string | null {
-  const { failed, proven } = view.journal;
-  if (failed === null || proven === null) return null;
+  const { failed, lastGood } = view.journal;
+  if (failed === null || lastGood === null) return null;
   const left = view.slots.filter((slot) => keepsFailedTemplate(view, slot)).map(({ name }) => name);
   const kept =
     left.length === 0
       ? ""
-      : ` Not rolled back: ${left.join(", ")}, since ${proven.latched.version} may not be able to read the data there.`;
+      : ` Not rolled back: ${left.join(", ")}, since ${lastGood.pinned.version} may not be able to read the data there.`;
   return `${failed.message}. Pods use the last good template.${kept} ${REMEDIES.correctSpec()}, or ${REMEDIES.retryRollout(RETRY_ANNOTATION)}`;
 }
 
@@ -113,18 +113,18 @@ export function planFailedPodRollback(view: ClusterView): Action | null {
 
 /** Whether the pod keeps the failed template, because its member may not run with the last good one. */
 export function keepsFailedTemplate(view: ClusterView, slot: MemberSlot): boolean {
-  const { failed, proven } = view.journal;
-  if (failed === null || proven === null || slot.pod === null) return false;
-  return revisionOf(slot.pod) !== proven.revision && !canGoBack(view, slot);
+  const { failed, lastGood } = view.journal;
+  if (failed === null || lastGood === null || slot.pod === null) return false;
+  return revisionOf(slot.pod) !== lastGood.revision && !canGoBack(view, slot);
 }
 
 /** When a majority is healthy with the current template, the next rollout may go back to it. */
 export function planLastGoodTemplate(view: ClusterView): Action | null {
-  const { proven, failed } = view.journal;
+  const { lastGood, failed } = view.journal;
   const revision = updateRevision(view);
-  if (failed !== null || revision === null || revision === proven?.revision) return null;
+  if (failed !== null || revision === null || revision === lastGood?.revision) return null;
   const now = lastGoodNow(view);
-  return now?.revision === revision ? write(view, { proven: now }) : null;
+  return now?.revision === revision ? write(view, { lastGood: now }) : null;
 }
 
 /**
@@ -134,18 +134,18 @@ export function planLastGoodTemplate(view: ClusterView): Action | null {
 export function rolloutStateFor(
   view: ClusterView,
   source: TemplateSource,
-): Pick<Journal, "proven" | "failed"> {
+): Pick<Journal, "lastGood" | "failed"> {
   const { failed } = view.journal;
   const isSame = failed !== null && templateDigest(view, source) === failed.template;
-  return { proven: lastGoodNow(view), failed: isSame ? failed : null };
+  return { lastGood: lastGoodNow(view), failed: isSame ? failed : null };
 }
 
 /** The pinned settings before the failed rollout, once no pod has its template any more; null if the current ones apply. */
-export function pinnedBefore({ journal, slots }: ClusterView): Journal["latched"] | null {
-  const { failed, proven, latched } = journal;
-  if (failed === null || proven === null || proven.outgrown.length > 0) return null;
+export function pinnedBefore({ journal, slots }: ClusterView): Journal["pinned"] | null {
+  const { failed, lastGood, pinned } = journal;
+  if (failed === null || lastGood === null || lastGood.upgradedDisks.length > 0) return null;
   const isGone = slots.every(({ pod }) => pod === null || revisionOf(pod) !== failed.revision);
-  return isGone ? { ...proven.latched, transport: latched.transport } : null;
+  return isGone ? { ...lastGood.pinned, transport: pinned.transport } : null;
 }
 
 /** The current template if a majority of the voters is healthy with it; else the one recorded in the journal. */
@@ -156,25 +156,25 @@ export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
   const applied = observed.statefulSet?.metadata.annotations?.[APPLIED_ANNOTATION];
   const isApplied = applied === object.metadata.annotations?.[APPLIED_ANNOTATION];
   const count = slots.filter((slot) => slot.isHealthy && !isOutdated(view, slot)).length;
-  const isProven = revision !== null && voters.length > 0 && count >= quorumOf(voters.length);
-  if (journal.failed === null && isApplied && isProven)
-    return { revision, ...wantedSource(journal), outgrown: [] };
-  const { proven } = journal;
-  if (proven === null) return null;
+  const isGood = revision !== null && voters.length > 0 && count >= quorumOf(voters.length);
+  if (journal.failed === null && isApplied && isGood)
+    return { revision, ...wantedSource(journal), upgradedDisks: [] };
+  const { lastGood } = journal;
+  if (lastGood === null) return null;
   const grown = slots.filter(
     (slot) =>
-      slot.pod !== null && revisionOf(slot.pod) !== proven.revision && !canGoBack(view, slot),
+      slot.pod !== null && revisionOf(slot.pod) !== lastGood.revision && !canGoBack(view, slot),
   );
-  const outgrown = [...new Set([...proven.outgrown, ...grown.map(({ name }) => name)])];
-  return { ...proven, outgrown };
+  const upgradedDisks = [...new Set([...lastGood.upgradedDisks, ...grown.map(({ name }) => name)])];
+  return { ...lastGood, upgradedDisks };
 }
 
 /** Whether the last good version can certainly read this member's disk, because no newer minor version has run on it. */
 function canGoBack({ journal }: ClusterView, { name, pod, boot }: MemberSlot): boolean {
-  const { proven } = journal;
-  if (proven === null || proven.outgrown.includes(name)) return false;
+  const { lastGood } = journal;
+  if (lastGood === null || lastGood.upgradedDisks.includes(name)) return false;
   if (pod !== null && boot === null && hasNotRun(pod)) return true;
-  const [before, after] = [buildOf(proven), buildOf(wantedSource(journal))];
+  const [before, after] = [buildOf(lastGood), buildOf(wantedSource(journal))];
   if (before.image === after.image) return true;
   const version = boot?.version ?? after.version;
   return before.version !== null && version !== null && !isNewerMinor(version, before.version);
@@ -189,12 +189,12 @@ function hasNotRun(pod: Pod): boolean {
 }
 
 /** The template that the spec asks for, even after it failed. */
-function wantedSource({ adopted, latched }: Journal): TemplateSource {
-  return { spec: adopted.spec, latched };
+function wantedSource({ accepted, pinned }: Journal): TemplateSource {
+  return { spec: accepted.spec, pinned };
 }
 
 /** The member's image, and its version; null if `spec.podTemplate` names the image. */
-function buildOf({ spec, latched }: TemplateSource): {
+function buildOf({ spec, pinned }: TemplateSource): {
   readonly image: string;
   readonly version: string | null;
 } {
@@ -205,7 +205,7 @@ function buildOf({ spec, latched }: TemplateSource): {
   const image = fieldOf(given, "image");
   return typeof image === "string"
     ? { image, version: null }
-    : { image: imageOf(spec, latched), version: latched.version };
+    : { image: imageOf(spec, pinned), version: pinned.version };
 }
 
 function fieldOf(value: unknown, key: string): unknown {
@@ -222,7 +222,7 @@ function isNewerMinor(version: string, than: string): boolean {
 /** The new image, or a general description if only other fields have changed. */
 function describeTemplate(journal: Journal): string {
   const { image } = buildOf(wantedSource(journal));
-  const isOther = journal.proven === null || buildOf(journal.proven).image !== image;
+  const isOther = journal.lastGood === null || buildOf(journal.lastGood).image !== image;
   return isOther ? image : "the template that the spec asks for";
 }
 

@@ -100,7 +100,7 @@ export function planRolloutStep(view: ClusterView, operation: RolloutOperation):
   const next = choosePod(view);
   if (next === null)
     return finish(view, "Done", `every pod has revision ${revision}`, {
-      proven: lastGoodNow(view),
+      lastGood: lastGoodNow(view),
     });
   // It began outside a window, which only restarts need.
   if (operation.resizeFrom !== undefined && !mayRestartNow(view))
@@ -180,7 +180,7 @@ function planRolloutFailure(view: ClusterView, slot: MemberSlot, why: string): A
 }
 
 function hasNewerSpec({ observed, journal }: ClusterView): boolean {
-  return (observed.cluster.metadata.generation ?? 0) > journal.adopted.generation;
+  return (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation;
 }
 
 function replacePod(

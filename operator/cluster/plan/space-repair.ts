@@ -44,7 +44,7 @@ export function planSpaceRepairStart(view: ClusterView): Action | null {
 function hasFailedRecently(view: ClusterView): boolean {
   const { journal, observed } = view;
   const last = journal.history.findLast(({ type }) => type === "RepairSpace");
-  if (last?.outcome !== "Failed" || !last.id.startsWith(`${journal.adopted.generation}-`))
+  if (last?.outcome !== "Failed" || !last.id.startsWith(`${journal.accepted.generation}-`))
     return false;
   if (quotaShare(view) < FULL) return false;
   const retryMs = quotaShare(view, ({ dbSizeInUse }) => dbSizeInUse) < FULL ? ROOM_MS : RETRY_MS;

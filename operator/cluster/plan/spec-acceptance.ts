@@ -3,7 +3,7 @@ import type { Action } from "../model/action.ts";
 import { defaultTls } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { isTimeZone } from "../../api/time-zone.ts";
-import type { AdoptedSpec, Journal, PinnedSettings } from "../model/journal.ts";
+import type { AcceptedSpec, Journal, PinnedSettings } from "../model/journal.ts";
 import { LAYOUTS } from "../objects/layout.ts";
 import { cannotStart } from "./pod-diagnosis.ts";
 import { rolloutStateFor, pinnedBefore } from "./rollout-rollback.ts";
@@ -29,26 +29,25 @@ export function mayAccept({ journal: { operation }, slots }: ClusterView): boole
 export function planSpecAcceptance(view: ClusterView): Action | null {
   const { observed, journal } = view;
   const generation = observed.cluster.metadata.generation ?? 0;
-  const isKnown = generation === journal.adopted.generation;
-  if ((isKnown && journal.adopted.refusal === null) || !mayAccept(view)) return null;
+  const isKnown = generation === journal.accepted.generation;
+  if ((isKnown && journal.accepted.refusal === null) || !mayAccept(view)) return null;
   const spec = withCurrentTls(specOf(observed.cluster), journal);
   // If no pod has the failed version any more, the new version is compared with the one before it.
-  const from = spec.version === journal.latched.version ? null : pinnedBefore(view);
-  const before = { latched: from ?? journal.latched, downgradeTo: journal.downgradeTo };
-  const skew = refuseVersionSkew(view, spec.version ?? before.latched.version);
-  const accepted = acceptSpec(spec, generation, before, skew);
-  const { adopted } = accepted;
-  const latched = withPossibleQuota(view, { spec, latched: accepted.latched });
-  if (isKnown && adopted.refusal === journal.adopted.refusal) return null;
+  const from = spec.version === journal.pinned.version ? null : pinnedBefore(view);
+  const before = { pinned: from ?? journal.pinned, downgradeTo: journal.downgradeTo };
+  const skew = refuseVersionSkew(view, spec.version ?? before.pinned.version);
+  const { accepted, pinned: settings } = acceptSpec(spec, generation, before, skew);
+  const pinned = withPossibleQuota(view, { spec, pinned: settings });
+  if (isKnown && accepted.refusal === journal.accepted.refusal) return null;
   // The permission is for one downgrade, from the minor version of that time.
   const isSpent =
-    latched.version === journal.downgradeTo ||
-    minorOf(latched.version) !== minorOf(journal.latched.version);
+    pinned.version === journal.downgradeTo ||
+    minorOf(pinned.version) !== minorOf(journal.pinned.version);
   return write(view, {
-    latched,
-    adopted,
-    ...rolloutStateFor(view, { spec, latched }),
-    ...olderVersionsOnDisk(view, latched.version),
+    pinned,
+    accepted,
+    ...rolloutStateFor(view, { spec, pinned }),
+    ...olderVersionsOnDisk(view, pinned.version),
     ...(isSpent ? { downgradeTo: null } : {}),
   });
 }
@@ -59,22 +58,22 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
  */
 function withCurrentTls(
   spec: DefaultedClusterSpec,
-  { adopted, latched }: Pick<Journal, "adopted" | "latched">,
+  { accepted, pinned }: Pick<Journal, "accepted" | "pinned">,
 ): DefaultedClusterSpec {
-  if (spec.tls !== undefined || !hasCertificates(latched.transport)) return spec;
-  return { ...spec, tls: adopted.spec.tls ?? defaultTls() };
+  if (spec.tls !== undefined || !hasCertificates(pinned.transport)) return spec;
+  return { ...spec, tls: accepted.spec.tls ?? defaultTls() };
 }
 
 /** The accepted spec and the pinned settings. `versionRefusal`: why its version cannot be accepted yet; null if it can. */
 export function acceptSpec(
   spec: DefaultedClusterSpec,
   generation: number,
-  { latched, downgradeTo }: Pick<Journal, "latched" | "downgradeTo">,
+  { pinned, downgradeTo }: Pick<Journal, "pinned" | "downgradeTo">,
   versionRefusal: string | null,
-): { readonly latched: PinnedSettings; readonly adopted: AdoptedSpec } {
-  const wanted = spec.version ?? latched.version;
-  const layout = spec.layoutRevision ?? latched.layoutRevision;
-  const refusedVersion = refuseVersion(latched.version, wanted, downgradeTo) ?? versionRefusal;
+): { readonly pinned: PinnedSettings; readonly accepted: AcceptedSpec } {
+  const wanted = spec.version ?? pinned.version;
+  const layout = spec.layoutRevision ?? pinned.layoutRevision;
+  const refusedVersion = refuseVersion(pinned.version, wanted, downgradeTo) ?? versionRefusal;
   const refusals = [
     refusedVersion,
     LAYOUTS.has(layout)
@@ -84,14 +83,14 @@ export function acceptSpec(
       ? null
       : `spec.update.timeZone ${spec.update.timeZone} is not a known time zone: ${REMEDIES.correctTimeZone()}`,
   ].filter((refusal) => refusal !== null);
-  const version = refusedVersion === null ? wanted : latched.version;
+  const version = refusedVersion === null ? wanted : pinned.version;
   return {
-    latched: {
-      ...latched,
+    pinned: {
+      ...pinned,
       version,
-      layoutRevision: LAYOUTS.has(layout) ? layout : latched.layoutRevision,
+      layoutRevision: LAYOUTS.has(layout) ? layout : pinned.layoutRevision,
     },
-    adopted: { generation, spec, refusal: refusals.length === 0 ? null : refusals.join("; ") },
+    accepted: { generation, spec, refusal: refusals.length === 0 ? null : refusals.join("; ") },
   };
 }
 

@@ -200,7 +200,7 @@ export function planTask(view: ClusterView): Action | null {
   }
   if (downgrade !== undefined) {
     const { version } = downgrade;
-    const refusal = refuseDowngrade(view.journal.latched.version, version);
+    const refusal = refuseDowngrade(view.journal.pinned.version, version);
     if (refusal !== null) return refuse(view, task, refusal);
     return begin(view, { type: "Downgrade", step: "Enable", version }, {}, key);
   }
@@ -211,7 +211,7 @@ export function planTask(view: ClusterView): Action | null {
 export function refuse(view: ClusterView, { metadata }: QuorateTask, message: string): Action {
   const now = new Date(view.observed.now).toISOString();
   const entry = {
-    id: `${view.journal.adopted.generation}-${view.journal.counter + 1}`,
+    id: `${view.journal.accepted.generation}-${view.journal.counter + 1}`,
     type: "Refused" as const,
     member: null,
     task: metadata.uid ?? "",

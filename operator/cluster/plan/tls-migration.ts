@@ -19,7 +19,7 @@ import {
 import { REMEDIES } from "../model/remedies.ts";
 
 export function transportStepOf(view: ClusterView): TransportStep {
-  const { transport } = view.journal.latched;
+  const { transport } = view.journal.pinned;
   return nextTransportStep(transport, wantedTransport(view.spec), runningMembersOf(view));
 }
 
@@ -36,8 +36,8 @@ export function planTlsMigrationStart(view: ClusterView): Action | null {
   if (isBackupReading(observed))
     return wait("AwaitBackup", "a backup reads from a member at its current URL");
   if (step.kind === "switch") {
-    if (journal.latched.transport === "Plaintext" && missingCertificate(view) !== null) return null;
-    return write(view, { latched: { ...journal.latched, transport: step.to } });
+    if (journal.pinned.transport === "Plaintext" && missingCertificate(view) !== null) return null;
+    return write(view, { pinned: { ...journal.pinned, transport: step.to } });
   }
   const absent = view.slots.filter(({ member, isHealthy }) => member !== null && !isHealthy);
   // A single member may be unhealthy because of the URL that is to be changed.
@@ -56,7 +56,7 @@ export function planTlsMigrationStart(view: ClusterView): Action | null {
 /** Asked last: nothing else is left to do, and the move is not complete. */
 export function planTlsMigrationWait(view: ClusterView): Action | null {
   const step = transportStepOf(view);
-  const { transport: current } = view.journal.latched;
+  const { transport: current } = view.journal.pinned;
   const missing =
     step.kind === "switch" && current === "Plaintext" ? missingCertificate(view) : null;
   if (missing !== null) return stalled("AwaitCertificate", missing);
@@ -74,7 +74,7 @@ export function planCertificateCleanup(view: ClusterView): Action | null {
   const { observed, journal } = view;
   if (isWithTls(view)) return null;
   const { tls, ...spec } = view.spec;
-  if (tls !== undefined) return write(view, { adopted: { ...journal.adopted, spec } });
+  if (tls !== undefined) return write(view, { accepted: { ...journal.accepted, spec } });
   const names = clusterNames(observed.cluster.metadata.name);
   const { serverTls, peerTls, clientTls, operatorTls, authority } = names;
   for (const name of [serverTls, peerTls, clientTls, operatorTls, authority]) {

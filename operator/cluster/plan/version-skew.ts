@@ -23,7 +23,7 @@ export function refuseVersionSkew(view: ClusterView, wanted: string): string | n
   for (const { name } of slots) {
     const far = left[name]?.find((version) => Math.abs(minorOf(wanted) - minorOf(version)) > 1);
     if (far !== undefined)
-      return `spec.version ${wanted} skips a minor version for ${name}, which may still run ${far}: it is accepted when every member runs ${journal.latched.version}`;
+      return `spec.version ${wanted} skips a minor version for ${name}, which may still run ${far}: it is accepted when every member runs ${journal.pinned.version}`;
   }
   return null;
 }
@@ -33,11 +33,11 @@ export function olderVersionsOnDisk(
   view: ClusterView,
   next: string,
 ): Pick<Journal, "versionsLeft"> {
-  const { latched, versionsLeft = {} } = view.journal;
-  if (minorOf(next) === minorOf(latched.version)) return {};
+  const { pinned, versionsLeft = {} } = view.journal;
+  if (minorOf(next) === minorOf(pinned.version)) return {};
   const left = view.slots.map(({ name }): [string, readonly string[]] => [
     name,
-    [...new Set([...(versionsLeft[name] ?? []), latched.version])],
+    [...new Set([...(versionsLeft[name] ?? []), pinned.version])],
   ]);
   return { versionsLeft: Object.fromEntries(left) };
 }
@@ -52,7 +52,7 @@ export function planUpgradedMembers(view: ClusterView): Action | null {
 }
 
 function hasArrived({ journal }: ClusterView, { boot }: MemberSlot): boolean {
-  if (boot === null || minorOf(boot.version) !== minorOf(journal.latched.version)) return false;
+  if (boot === null || minorOf(boot.version) !== minorOf(journal.pinned.version)) return false;
   return boot.phase === "Running" || (boot.phase === "AwaitingTicket" && boot.memberId === null);
 }
 

@@ -66,10 +66,10 @@ export function planVolumeGrowthStep(view: ClusterView, operation: GrowVolumesOp
 /** Raises the quota once every volume has grown. Members restart with it. */
 export function planQuota(view: ClusterView): Action | null {
   const { spec, journal } = view;
-  if (journal.latched.quotaBytes === undefined || journal.failed !== null) return null;
-  const latched = withPossibleQuota(view, { spec, latched: journal.latched });
-  if (latched.quotaBytes === journal.latched.quotaBytes) return null;
-  return write(view, { latched, ...rolloutStateFor(view, { spec, latched }) });
+  if (journal.pinned.quotaBytes === undefined || journal.failed !== null) return null;
+  const pinned = withPossibleQuota(view, { spec, pinned: journal.pinned });
+  if (pinned.quotaBytes === journal.pinned.quotaBytes) return null;
+  return write(view, { pinned, ...rolloutStateFor(view, { spec, pinned }) });
 }
 
 /** Asked last: everything else matches the spec, and volumes are still being changed. */

@@ -162,10 +162,10 @@ function namesOf(claims: readonly Claim[]): string {
 
 /** Says so if members keep a smaller quota than the spec asks for, or have one that their volumes have no room for. */
 function keptQuota(view: ClusterView): string {
-  const { adopted, latched } = view.journal;
-  const quota = quotaOf({ spec: adopted.spec, latched });
+  const { accepted, pinned } = view.journal;
+  const quota = quotaOf({ spec: accepted.spec, pinned });
   const inMiB = `${Math.floor(quota / 2 ** 20)}Mi`;
-  if (quota < quotaBackendBytes(adopted.spec))
+  if (quota < quotaBackendBytes(accepted.spec))
     return `, and the quota of the databases stays at ${inMiB}`;
   const smallest = smallestVolume(memberClaims(view));
   return smallest !== null && quota > smallest / 2

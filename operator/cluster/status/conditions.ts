@@ -253,7 +253,7 @@ function buildTls(
   setbacks: readonly Setback[],
 ): ClusterCondition<"TLSReady"> {
   const isMade = action.kind === "createCa" || action.kind === "issue";
-  if (isMade && view?.journal.latched.transport !== "Plaintext")
+  if (isMade && view?.journal.pinned.transport !== "Plaintext")
     return condition("TLSReady", false, "Issuing", "certificates are being issued");
   if (action.kind === "wait" && action.reason === "AwaitCertificate")
     return condition("TLSReady", false, action.reason, action.message);

@@ -117,7 +117,7 @@ function spaceProblem(view: ClusterView): Problem[] {
 /** Which parts of the spec cannot be fulfilled, and why; null if none. */
 function unfulfilledSpec(view: ClusterView): string | null {
   const unfulfilled = [
-    view.journal.adopted.refusal,
+    view.journal.accepted.refusal,
     volumeProblem(view),
     refusedAuth(view),
     corruptionRefusal(view),

@@ -36,7 +36,7 @@ export function buildReady(
   const [problem] = problems;
   if (problem !== undefined) {
     // A spec that was meant to solve the other problems has to say that it does not.
-    const reason = journal.adopted.refusal === null ? problem.reason : "SpecRefused";
+    const reason = journal.accepted.refusal === null ? problem.reason : "SpecRefused";
     return condition("Ready", false, reason, `${healthy}; ${messageOf(problems)}`);
   }
   if (available.status === "False" && journal.operation === null && journal.clusterId !== null)
@@ -103,10 +103,10 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
 }
 
 /** Whether the spec is accepted as it is now. Pausing the operator changes the spec too, and is never accepted by it. */
-function followsSpec({ observed: { cluster }, journal: { adopted } }: ClusterView): boolean {
-  if (adopted.generation === (cluster.metadata.generation ?? 1)) return true;
-  const { paused } = adopted.spec;
-  return cluster.spec.paused === true && isSameJson({ ...specOf(cluster), paused }, adopted.spec);
+function followsSpec({ observed: { cluster }, journal: { accepted } }: ClusterView): boolean {
+  if (accepted.generation === (cluster.metadata.generation ?? 1)) return true;
+  const { paused } = accepted.spec;
+  return cluster.spec.paused === true && isSameJson({ ...specOf(cluster), paused }, accepted.spec);
 }
 
 /** Whether the newest revision of the StatefulSet is made from the present spec, so that pods can be compared with it. */

@@ -20,7 +20,7 @@ function running({ slots }: ClusterView): readonly Transport[] {
 
 /** The URL with which clients reach every member, now and after restarts. */
 export function endpointOf(view: ClusterView): string {
-  const { transport } = view.journal.latched;
+  const { transport } = view.journal.pinned;
   return endpointBy(view, commonScheme(wantedTransport(view.spec), transport, running(view)));
 }
 
@@ -36,7 +36,7 @@ function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
 
 /** TLSReady of a cluster that accepts plaintext, or is moving to TLS or away from it; null if it only uses TLS. */
 export function buildTransportCondition(view: ClusterView): ClusterCondition<"TLSReady"> | null {
-  const { transport: current } = view.journal.latched;
+  const { transport: current } = view.journal.pinned;
   const wanted = wantedTransport(view.spec);
   const all = [current, ...running(view)];
   const isThere = all.every((one) => one === wanted) && transportStepOf(view).kind === "none";
@@ -63,7 +63,7 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
 
 /** Reason and message. The last part of the message, after "; ", says what clients have to do: events depend on it. */
 function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"TLSReady">, string] {
-  const { transport: current } = view.journal.latched;
+  const { transport: current } = view.journal.pinned;
   const [plain, secure] = [endpointBy(view, "http"), endpointBy(view, "https")];
   const now = endpointOf(view);
   const isThere = now.startsWith(`${advertisedBy(wanted)}:`);
@@ -92,7 +92,7 @@ function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"T
 }
 
 function stageOf(view: ClusterView): string {
-  const { transport } = view.journal.latched;
+  const { transport } = view.journal.pinned;
   const behind = view.slots.filter((slot) => (slot.transport ?? transport) !== transport);
   if (behind.length > 0)
     return `members restart one at a time: ${behind.map(({ name }) => name).join(", ")} must still restart`;

@@ -11,7 +11,7 @@ import { BackupSandbox, at } from "./sandbox.ts";
 /** The pod of a member that serves like this. */
 function podOf(name: string, transport: Transport): KubeObject & { spec: object } {
   const key = { namespace: "data", name: "kv" };
-  const latched = {
+  const pinned = {
     version: "0.1.0",
     repository: "",
     layoutRevision: "v1",
@@ -23,7 +23,7 @@ function podOf(name: string, transport: Transport): KubeObject & { spec: object 
     apiVersion: "v1",
     kind: "Pod",
     metadata: { name, namespace: "data", labels: { "quorate.io/cluster": "kv" } },
-    spec: { containers: [{ name: "quorate", args: buildArguments(key, spec, latched) }] },
+    spec: { containers: [{ name: "quorate", args: buildArguments(key, spec, pinned) }] },
   };
 }
 

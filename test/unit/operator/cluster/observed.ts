@@ -28,7 +28,7 @@ import { digestOf } from "../../../../operator/base/digest.ts";
 export const NOW: number = Date.UTC(2026, 0, 5, 12);
 export const REVISION = "kv-1";
 
-export const LATCHED: PinnedSettings = {
+export const PINNED: PinnedSettings = {
   version: "1.4.2",
   repository: "example.org/quorate",
   layoutRevision: "v1",
@@ -137,19 +137,19 @@ function journalOf(
   return {
     version: 1,
     revision: 7,
-    latched: LATCHED,
-    adopted: { generation: 1, spec: withDefaults(cluster.spec), refusal: null },
-    proven: {
+    pinned: PINNED,
+    accepted: { generation: 1, spec: withDefaults(cluster.spec), refusal: null },
+    lastGood: {
       revision: REVISION,
       spec: withDefaults(cluster.spec),
-      latched: LATCHED,
-      outgrown: [],
+      pinned: PINNED,
+      upgradedDisks: [],
     },
     failed: null,
     incarnation: 1,
     clusterId: "cc",
     size: members.length,
-    asleep: null,
+    wakeSize: null,
     boot: Object.fromEntries(
       members.flatMap(({ listed }, at) => (listed === false ? [] : [[`kv-${at}`, fence(at)]])),
     ),

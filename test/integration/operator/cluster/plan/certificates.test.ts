@@ -44,9 +44,9 @@ it("a supplied certificate is checked once in a reconcile, for the plan and the 
   const spec = { tls: { client: { issuer } }, unsafe: { plaintext: false } };
   const { journal } = observedStateOf({ spec });
   assert.ok(journal !== null);
-  const { latched } = journal.document;
+  const { pinned } = journal.document;
   const secrets = new Map([secret("kv-ca", own), secret("company", given), ...held]);
-  const observed = observedStateOf({ spec, journal: { latched }, observed: { secrets } });
+  const observed = observedStateOf({ spec, journal: { pinned }, observed: { secrets } });
   const view = buildView(observed, observed.journal?.document ?? journal.document);
   planCertificates(view);
   assert.equal(looks, 1, "by the plan");

@@ -115,8 +115,8 @@ describe("a rollout whose new pod", () => {
     const cluster = { generation: 2 };
     const ask = (last: MemberSketch = {}): Action =>
       next({ members: [{ leads: true, ...old }, old, last], operation: ROLLING, cluster });
-    const adopted = ask(notThere);
-    assert.ok(adopted.kind === "journal" && adopted.document.adopted.generation === 2);
+    const taken = ask(notThere);
+    assert.ok(taken.kind === "journal" && taken.document.accepted.generation === 2);
     assert.equal(operationOf(ask(refused)), null);
   });
 
@@ -127,7 +127,7 @@ describe("a rollout whose new pod", () => {
     const rest = { operation: waking, listUnknown: true, members };
     assert.equal(waits(rest).reason, "AwaitQuorum");
     const action = next({ ...rest, cluster: { generation: 2 } });
-    assert.ok(action.kind === "journal" && action.document.adopted.generation === 2);
+    assert.ok(action.kind === "journal" && action.document.accepted.generation === 2);
   });
 });
 

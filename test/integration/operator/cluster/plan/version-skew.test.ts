@@ -8,7 +8,7 @@ import { MINUTE, settled } from "../../../../operator-model/settled.ts";
 import { next } from "../../../../unit/operator/cluster/next-action.ts";
 import { type MemberSketch, observedStateOf } from "../../../../unit/operator/cluster/observed.ts";
 
-function adopted(version: string, journal: Partial<Journal>, members?: MemberSketch[]): Journal {
+function accepted(version: string, journal: Partial<Journal>, members?: MemberSketch[]): Journal {
   const all = members ?? [{ leads: true }, {}, {}];
   const spec = { version };
   const action = next({ spec, members: all, journal, cluster: { generation: 2 } });
@@ -17,12 +17,12 @@ function adopted(version: string, journal: Partial<Journal>, members?: MemberSke
 }
 
 describe("a version", () => {
-  const latched = (version: string): Partial<Journal> => {
+  const pinned = (version: string): Partial<Journal> => {
     const { document } = assertDefined(
       observedStateOf().journal,
       "a healthy cluster has a journal",
     );
-    return { latched: { ...document.latched, version } };
+    return { pinned: { ...document.pinned, version } };
   };
 
   it("two minor versions down needs more than the permission for one", () => {
@@ -31,18 +31,18 @@ describe("a version", () => {
   });
 
   it("is accepted when no disk may be two minor versions away", () => {
-    const held = adopted("1.6.0", {
-      ...latched("1.5.0"),
+    const held = accepted("1.6.0", {
+      ...pinned("1.5.0"),
       versionsLeft: { "kv-1": ["1.4.2"] },
     });
-    assert.match(held.adopted.refusal ?? "", /skips a minor version for kv-1, .* 1\.4\.2/);
-    assert.equal(held.latched.version, "1.5.0");
-    const patch = adopted("1.5.1", { ...latched("1.5.0"), versionsLeft: { "kv-1": ["1.4.2"] } });
-    assert.equal(patch.latched.version, "1.5.1", "a patch version does not count");
+    assert.match(held.accepted.refusal ?? "", /skips a minor version for kv-1, .* 1\.4\.2/);
+    assert.equal(held.pinned.version, "1.5.0");
+    const patch = accepted("1.5.1", { ...pinned("1.5.0"), versionsLeft: { "kv-1": ["1.4.2"] } });
+    assert.equal(patch.pinned.version, "1.5.1", "a patch version does not count");
   });
 
   it("leaves a record of the older version until every member runs the new one", () => {
-    const { versionsLeft, downgradeTo } = adopted("1.5.0", { downgradeTo: "1.3.9" });
+    const { versionsLeft, downgradeTo } = accepted("1.5.0", { downgradeTo: "1.3.9" });
     assert.deepEqual(versionsLeft, { "kv-0": ["1.4.2"], "kv-1": ["1.4.2"], "kv-2": ["1.4.2"] });
     assert.equal(downgradeTo, null, "the permission applied to the previous minor version only");
     const arrived = next({ journal: { versionsLeft: { "kv-0": ["1.3.9"], "kv-9": ["1.3.9"] } } });

@@ -166,7 +166,7 @@ describe("the quota of the databases", () => {
       sandbox.volumes.isSlow = false;
       await sandbox.time.until("restarted", 10 * MINUTE, () => sandbox.isSettled(3));
       assert.deepEqual(quotas(sandbox), share(16));
-      assert.equal(sandbox.journal?.latched.quotaBytes, undefined);
+      assert.equal(sandbox.journal?.pinned.quotaBytes, undefined);
       assert.equal(sandbox.actions.filter(({ kind }) => kind === "deletePod").length, 3);
     });
   });

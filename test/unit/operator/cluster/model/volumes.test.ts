@@ -5,7 +5,7 @@ import { withDefaults } from "../../../../../operator/api/apply-defaults.ts";
 import type { StorageSpec } from "../../../../../operator/api/gen/types.ts";
 import type { Claim, StatefulSet } from "../../../../../operator/cluster/model/kube-types.ts";
 import { claimChanges, quotaOf, withQuota } from "../../../../../operator/cluster/model/volumes.ts";
-import { LATCHED } from "../observed.ts";
+import { PINNED } from "../observed.ts";
 
 const GIB = 2 ** 30;
 
@@ -71,9 +71,9 @@ describe("the quota", () => {
   ): number => {
     const { size, quotaBackend } = spec;
     const server = quotaBackend === undefined ? {} : { quotaBackend };
-    const source = { spec: withDefaults({ storage: { size }, server }), latched: LATCHED };
+    const source = { spec: withDefaults({ storage: { size }, server }), pinned: PINNED };
     const smallest = smallestGib === null ? null : smallestGib * GIB;
-    return quotaOf({ ...source, latched: withQuota(source, smallest, current) });
+    return quotaOf({ ...source, pinned: withQuota(source, smallest, current) });
   };
 
   it("follows the smallest volume, and the spec where volumes are larger", () => {

@@ -14,7 +14,7 @@ const KEY = { namespace: "data", name: "kv" };
 
 const TRANSPORTS = ["Plaintext", "MixedHttp", "MixedHttps", "PlaintextAccepted", "Tls"] as const;
 
-function latchedAs(transport: Transport): PinnedSettings {
+function pinnedAs(transport: Transport): PinnedSettings {
   return {
     version: "0.1.0",
     repository: "example.org/quorate",
@@ -26,7 +26,7 @@ function latchedAs(transport: Transport): PinnedSettings {
 
 function accepted(spec: object, transport: Transport): ReturnType<typeof loadConfig> {
   const full = withDefaults({ replicas: 3, storage: { size: "8Gi" }, ...spec });
-  const args = buildArguments(KEY, full, latchedAs(transport));
+  const args = buildArguments(KEY, full, pinnedAs(transport));
   return loadConfig(
     args.map((arg) => arg.replace("$(POD_NAME)", "kv-0")),
     {},
@@ -62,7 +62,7 @@ describe("a member's command line", () => {
   it("shows the TLS settings of the member", () => {
     const full = withDefaults({ replicas: 3, storage: { size: "8Gi" }, tls: {} });
     for (const transport of TRANSPORTS) {
-      const args = buildArguments(KEY, full, latchedAs(transport));
+      const args = buildArguments(KEY, full, pinnedAs(transport));
       assert.equal(transportOfArguments(args), transport);
     }
   });

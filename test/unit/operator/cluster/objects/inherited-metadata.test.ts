@@ -4,13 +4,13 @@ import { describe, it } from "node:test";
 import type { QuorateClusterSpec } from "../../../../../operator/api/gen/types.ts";
 import { buildView } from "../../../../../operator/cluster/model/cluster-view.ts";
 import { buildCertificates } from "../../../../../operator/cluster/objects/cert-manager.ts";
-import { LATCHED, observedStateOf } from "../observed.ts";
+import { PINNED, observedStateOf } from "../observed.ts";
 
 describe("the Secret of a Certificate", () => {
   const specOf = (spec: Partial<QuorateClusterSpec>): Record<string, unknown> => {
     const tls = { client: { issuer: { certManager: { issuerRef: { name: "ca" } } } } };
-    const latched = { ...LATCHED, transport: "Tls" as const };
-    const observed = observedStateOf({ spec: { tls, unsafe: {}, ...spec }, journal: { latched } });
+    const pinned = { ...PINNED, transport: "Tls" as const };
+    const observed = observedStateOf({ spec: { tls, unsafe: {}, ...spec }, journal: { pinned } });
     assert.ok(observed.journal !== null);
     const [made] = buildCertificates(buildView(observed, observed.journal.document));
     assert.ok(made !== undefined);

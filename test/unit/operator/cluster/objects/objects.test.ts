@@ -33,7 +33,7 @@ function clusterOf(spec: Partial<QuorateClusterSpec>): QuorateCluster {
   };
 }
 
-function latchedOf({ spec }: QuorateCluster): PinnedSettings {
+function pinnedOf({ spec }: QuorateCluster): PinnedSettings {
   return {
     version: spec.version ?? "1.4.2",
     repository: "ghcr.io/quorate/quorate",
@@ -45,11 +45,11 @@ function latchedOf({ spec }: QuorateCluster): PinnedSettings {
 
 function statefulSetOf(spec: Partial<QuorateClusterSpec>, replicas = 3): AppliedObject {
   const cluster = clusterOf(spec);
-  const latched = latchedOf(cluster);
+  const pinned = pinnedOf(cluster);
   return buildStatefulSet({
     cluster,
     spec: withDefaults(cluster.spec),
-    latched,
+    pinned,
     replicas,
     claimSize: cluster.spec.storage.size,
   });

@@ -46,7 +46,7 @@ function template(podTemplate?: PodTemplateSpec, replicas = 3): Template {
   const { object } = buildStatefulSet({
     cluster,
     spec: withDefaults(cluster.spec),
-    latched: {
+    pinned: {
       version: "1.4.2",
       repository: "example.org/quorate",
       layoutRevision: "v1",

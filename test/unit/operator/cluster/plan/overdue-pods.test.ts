@@ -68,7 +68,7 @@ describe("a pod that was deleted and does not go", () => {
 
   it("does not keep a hibernating cluster from waking", () => {
     const operation: Operation = { ...HEAD, type: "Hibernate", step: "StopPods" };
-    const sketch = { spec: { replicas: 0 }, journal: { size: 0, asleep: 3 }, listUnknown: true };
+    const sketch = { spec: { replicas: 0 }, journal: { size: 0, wakeSize: 3 }, listUnknown: true };
     const members = [{ pod: null }, { pod: null }, off];
     assert.equal(operationOf(next({ ...sketch, members, operation })), null);
     const stopping = [{ pod: null }, { pod: null }, { ...off, overdueMs: 0 }];

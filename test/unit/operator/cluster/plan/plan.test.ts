@@ -53,7 +53,7 @@ describe("a healthy cluster", () => {
 describe("a spec", () => {
   it("is accepted between operations", () => {
     const action = next({ cluster: { generation: 2 } });
-    assert.ok(action.kind === "journal" && action.document.adopted.generation === 2);
+    assert.ok(action.kind === "journal" && action.document.accepted.generation === 2);
   });
 
   it("is not accepted during an operation", () => {
@@ -65,14 +65,14 @@ describe("a spec", () => {
     for (const version of ["1.6.0", "1.3.9", "2.0.0"]) {
       const action = next({ cluster: { generation: 2 }, spec: { version } });
       assert.ok(action.kind === "journal");
-      assert.equal(action.document.latched.version, "1.4.2", version);
+      assert.equal(action.document.pinned.version, "1.4.2", version);
       assert.match(
-        action.document.adopted.refusal ?? "",
+        action.document.accepted.refusal ?? "",
         new RegExp(version.replaceAll(".", "\\.")),
       );
     }
     const up = next({ cluster: { generation: 2 }, spec: { version: "1.5.0" } });
-    assert.ok(up.kind === "journal" && up.document.latched.version === "1.5.0");
+    assert.ok(up.kind === "journal" && up.document.pinned.version === "1.5.0");
   });
 });
 

@@ -13,7 +13,7 @@ import {
 import type { ContainerStatus } from "../../../../../operator/cluster/model/kube-types.ts";
 import { next, operationOf, waits } from "../next-action.ts";
 import {
-  LATCHED,
+  PINNED,
   type MemberSketch,
   NOW,
   REVISION,
@@ -23,11 +23,11 @@ import {
 } from "../observed.ts";
 
 const older = { revision: "kv-older" };
-const proven: LastGoodTemplate = {
+const lastGood: LastGoodTemplate = {
   revision: older.revision,
   spec: withDefaults(observedStateOf().cluster.spec),
-  latched: LATCHED,
-  outgrown: [],
+  pinned: PINNED,
+  upgradedDisks: [],
 };
 
 function containing(status: Partial<ContainerStatus>): MemberSketch {
@@ -54,7 +54,7 @@ function rollbackOf(sketch: Sketch): Journal["failed"] {
 
 /** A rollout from 1.4.2 to this version is in progress. */
 function unproven(version: string): Partial<Journal> {
-  return { latched: { ...LATCHED, version }, proven };
+  return { pinned: { ...PINNED, version }, lastGood };
 }
 
 function wanting(version: string, spec: Partial<QuorateClusterSpec> = {}): Sketch {
@@ -126,11 +126,11 @@ describe("a failed rollout is rolled back", () => {
   it("only if a majority can run the old template, and not if there is a newer spec", () => {
     const members = [lead, a, CRASHED];
     const journal = unproven("1.5.1");
-    const stale = { ...journal, proven: { ...proven, revision: "kv-oldest" } };
+    const stale = { ...journal, lastGood: { ...lastGood, revision: "kv-oldest" } };
     assert.notEqual(rollbackOf({ members, journal: stale }), null);
     const newer = members.map((each) => ({ ...each, boot: { version: "1.5.0" } }));
     assert.equal(rollbackOf({ members: [...newer.slice(0, 2), CRASHED], journal: stale }), null);
-    assert.equal(rollbackOf({ members, journal: { ...journal, proven: null } }), null);
+    assert.equal(rollbackOf({ members, journal: { ...journal, lastGood: null } }), null);
     const refused: MemberSketch = {
       ready: false,
       boot: { leader: null, reason: "why", refusal: "why" },
@@ -175,14 +175,14 @@ describe("a failed rollout is rolled back", () => {
 
   it("without its TLS settings", () => {
     const members = [lead, a, CRASHED];
-    const before = { ...proven, latched: { ...LATCHED, transport: "MixedHttp" as const } };
+    const before = { ...lastGood, pinned: { ...PINNED, transport: "MixedHttp" as const } };
     const ask = (version: string): Action =>
-      next({ members, operation: ROLLING, journal: { ...unproven(version), proven: before } });
+      next({ members, operation: ROLLING, journal: { ...unproven(version), lastGood: before } });
     assert.ok(ask("1.4.2").kind === "wait", "nothing else is new");
     const action = ask("1.4.3");
     assert.ok(action.kind === "journal" && action.document.failed !== null);
-    const { latched } = templateSource(action.document);
-    assert.deepEqual([latched.version, latched.transport], ["1.4.2", "Plaintext"]);
+    const { pinned } = templateSource(action.document);
+    assert.deepEqual([pinned.version, pinned.transport], ["1.4.2", "Plaintext"]);
   });
 
   it("but not because of its node", () => {
@@ -235,10 +235,10 @@ describe("after a rollback", () => {
     message: "the rollout to x:1 failed: why",
     retry: null,
   };
-  const whole = { ...proven, revision: REVISION };
+  const whole = { ...lastGood, revision: REVISION };
   const journal = (version: string): Partial<Journal> => ({
-    latched: { ...LATCHED, version },
-    proven: whole,
+    pinned: { ...PINNED, version },
+    lastGood: whole,
     failed: failure,
   });
   const ask = (version: string, last: MemberSketch): Action => {
@@ -278,9 +278,9 @@ describe("after a rollback", () => {
     const last = { ...CRASHED, pod: { ...CRASHED.pod, conditions: long } };
     assert.equal(ask("1.5.0", last).kind, "wait");
     const other = { ...last, revision: "kv-another" };
-    const outgrown = { ...whole, outgrown: ["kv-2"] };
+    const upgradedDisks = { ...whole, upgradedDisks: ["kv-2"] };
     const members = [{ leads: true }, {}, other];
-    const sketch = { members, journal: { ...journal("1.4.3"), proven: outgrown } };
+    const sketch = { members, journal: { ...journal("1.4.3"), lastGood: upgradedDisks } };
     assert.equal(next(sketch).kind, "wait");
   });
 
@@ -289,16 +289,16 @@ describe("after a rollback", () => {
     const sketch = { members, journal: journal("1.5.0"), cluster: { generation: 2 } };
     const action = next({ ...sketch, spec: { version: "1.5.1" } });
     assert.ok(action.kind === "journal");
-    const { latched, failed: none, proven: kept } = action.document;
-    assert.deepEqual([latched.version, none, kept?.revision], ["1.5.1", null, REVISION]);
-    assert.deepEqual(kept?.outgrown, ["kv-2"]);
+    const { pinned, failed: none, lastGood: kept } = action.document;
+    assert.deepEqual([pinned.version, none, kept?.revision], ["1.5.1", null, REVISION]);
+    assert.deepEqual(kept?.upgradedDisks, ["kv-2"]);
   });
 });
 
 it("a journal without a last good template records one when a majority runs the current template", () => {
-  const action = next({ journal: { proven: null } });
-  assert.ok(action.kind === "journal" && action.document.proven?.revision === REVISION);
+  const action = next({ journal: { lastGood: null } });
+  assert.ok(action.kind === "journal" && action.document.lastGood?.revision === REVISION);
   const outdated = { revision: "kv-older" };
   const members = [{ leads: true, ...outdated }, outdated, {}];
-  assert.equal(operationOf(next({ journal: { proven: null }, members }))?.type, "Roll");
+  assert.equal(operationOf(next({ journal: { lastGood: null }, members }))?.type, "Roll");
 });
