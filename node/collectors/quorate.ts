@@ -7,6 +7,7 @@ import { memoryLimitBytes } from "../runtime/process-limits.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { expose, exposeHistogram, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
 import type { Histogram } from "../metrics/histogram.ts";
+import { lacksDiskSpace } from "../member/disk-watch.ts";
 import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../metrics/slow-requests.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
@@ -209,7 +210,7 @@ function exposeLog(registry: Registry, member: Member): void {
   gauge(
     "log_full",
     "1 while writes are refused because the disk has no space for the next log file, or for the store.",
-    () => (member.wal.full || member.dataDir.space.isFull ? 1 : 0),
+    () => (lacksDiskSpace(member) ? 1 : 0),
   );
   gauge("log_readers", "Open streams that read the log.", () => member.logReaders.streamCount);
   exposeLabeled(

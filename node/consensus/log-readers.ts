@@ -13,7 +13,7 @@ const STREAMS_MAX = 32;
 /** A stream whose reader is silent for this long makes room for a new one. The reader may hang, with its connection open. */
 const STREAM_SILENT_MS = 30_000;
 
-/** The name by which a cluster reads the log of the one that it follows. */
+/** The name by which a cluster reads the log of the one that it follows. Released standbys send it, so it must not change. */
 export function standbyReaderName(clusterId: bigint): string {
   return `follower-${clusterId.toString(16)}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Releases old parts of the log once nobody needs them: the store is flushed and its index has a checkpoint, so that a restart
- * does not, and followers and named readers have the entries.
+ * Releases old parts of the log once they are no longer needed: not by a restart, since the store is flushed and its index has
+ * a checkpoint, and not by followers and named readers.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";

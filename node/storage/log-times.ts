@@ -21,7 +21,7 @@ import { crc32c } from "../../src/base/checksum.ts";
 const MARK_BYTES = 32;
 const CHECKED_BYTES = 28;
 const DAY_MARKS = 86_400;
-/** The oldest marks are dropped so many at a time. The file is written anew then. */
+/** The oldest marks are dropped so many at a time. The file is rewritten then. */
 const DROPPED_MARKS = 3_600;
 const GROWTH_MARKS = 1_024;
 
@@ -31,7 +31,7 @@ export class LogTimes {
   /** The marks as in the file, oldest first. */
   #bytes: Buffer;
   #count: number;
-  /** How many of the marks the file has, if it need not be written anew. */
+  /** How many of the marks the file has, if it need not be rewritten. */
   #saved: number;
   #isStale: boolean;
   #saving: Promise<void> | null = null;

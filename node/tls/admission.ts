@@ -49,17 +49,14 @@ export function checkClient(
   const leaf = socket.getPeerCertificate(true);
   const reason = findCertificateError(settings, revoked, leaf);
   if (reason !== null || !settings.checkAddress || leaf.raw === undefined) return reason;
-  return addressRefusal(new X509Certificate(leaf.raw), socket.remoteAddress ?? "");
+  return addressError(new X509Certificate(leaf.raw), socket.remoteAddress ?? "");
 }
 
 /**
  * Checks the address of a connecting peer, like etcd: if its certificate contains host names or addresses, one of them must be
  * the address that the connection comes from, directly or by DNS.
  */
-async function addressRefusal(
-  certificate: X509Certificate,
-  address: string,
-): Promise<string | null> {
+async function addressError(certificate: X509Certificate, address: string): Promise<string | null> {
   const names = alternativeNames(certificate);
   if (names.hosts.length === 0 && names.addresses === 0) return null;
   const bare = withoutZone(plainAddress(address));

@@ -32,11 +32,13 @@ export async function findSnapshot(
   if (source.backupRef !== undefined) return await ofBackup(kube, namespace, source.backupRef.name);
   if (source.store !== undefined) {
     const { storeRef, key, sha256 = null } = source.store;
-    return await inStore(kube, { namespace, name: storeRef.name }, trimmed(key), sha256, null);
+    const found = await findStore(kube, { namespace, name: storeRef.name });
+    return fileIn(found, trimmed(key), sha256, null);
   }
   if (source.pvc !== undefined) {
     const { claimName, path, sha256 = null } = source.pvc;
-    return await onClaim(kube, { namespace, name: claimName }, trimmed(path), sha256, null);
+    const found = await findClaim(kube, { namespace, name: claimName });
+    return fileIn(found, trimmed(path), sha256, null);
   }
   if (source.volumeSnapshot !== undefined)
     return await ofVolume(kube, { namespace, name: source.volumeSnapshot.name });
@@ -86,9 +88,10 @@ async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise
   const { storeRef, pvc } = spec.destination;
   const sha256 = status?.sha256 ?? null;
   const auth = status?.authEnabled ?? null;
-  if (pvc !== undefined)
-    return await onClaim(kube, { namespace, name: pvc.claimName }, key, sha256, auth);
-  return await inStore(kube, { namespace, name: storeRef?.name ?? "" }, key, sha256, auth);
+  const found = await (pvc === undefined
+    ? findStore(kube, { namespace, name: storeRef?.name ?? "" })
+    : findClaim(kube, { namespace, name: pvc.claimName }));
+  return fileIn(found, key, sha256, auth);
 }
 
 async function ofVolume(kube: KubeApi, ref: ObjectRef): Promise<FoundSnapshot> {
@@ -129,26 +132,12 @@ async function inArchive(
   return { kind: "found", origin: { place: found.place, archive } };
 }
 
-async function inStore(
-  kube: KubeApi,
-  ref: ObjectRef,
+function fileIn(
+  found: FoundPlace,
   key: string,
   sha256: string | null,
   authEnabled: boolean | null,
-): Promise<FoundSnapshot> {
-  const found = await findStore(kube, ref);
-  if (found.kind !== "place") return found;
-  return { kind: "found", origin: { place: found.place, key, sha256, authEnabled } };
-}
-
-async function onClaim(
-  kube: KubeApi,
-  ref: ObjectRef,
-  key: string,
-  sha256: string | null,
-  authEnabled: boolean | null,
-): Promise<FoundSnapshot> {
-  const found = await findClaim(kube, ref);
+): FoundSnapshot {
   if (found.kind !== "place") return found;
   return { kind: "found", origin: { place: found.place, key, sha256, authEnabled } };
 }

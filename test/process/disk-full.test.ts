@@ -1,6 +1,6 @@
 /** Members with a full disk: of the write-ahead log alone, or of log and store together. */
 import assert from "node:assert/strict";
-import { appendFileSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { status } from "@grpc/grpc-js";
@@ -70,6 +70,9 @@ describe("a full disk", () => {
         const there = await readAll(client);
         for (const key of acknowledged) assert.ok(there.has(key), key);
       });
+      await until("the log names the full disk", 15_000, () =>
+        /"walDir":.*"disk is full/.test(readFileSync(member.logFile, "utf8")),
+      );
       rmSync(ballast);
       await withClient(member, async (client) => {
         await until("writes go on", 15_000, () =>

@@ -386,7 +386,7 @@ export class ArchiveAgent {
     const folder = folderAfter(archived.folder);
     this.#archived = { ...archived, folder };
     state.enter(0);
-    logger.warn({ reason: String(thrown), folder }, "the archive begins anew");
+    logger.warn({ reason: String(thrown), folder }, "archive continues in a new folder");
   }
 
   #onFailure(work: Work, thrown: unknown): void {
