@@ -94,7 +94,7 @@ export type ApiErrorName =
   | "downgradeInProcess"
   | "noInflightDowngrade"
   | "canceled"
-  | "requestCanceled"
+  | "requestCancelled"
   | "contextCanceled"
   | "deadlineExceeded"
   | "electionNoLeader"
@@ -201,7 +201,7 @@ export const API_ERRORS: Readonly<Record<ApiErrorName, ApiError>> = {
   /** From etcd's client library. Servers send `contextCanceled`. */
   canceled: etcdError("cancelled", "request canceled"),
   /** The server itself canceled the proposal. */
-  requestCanceled: etcdError("unknown", "request cancelled"),
+  requestCancelled: etcdError("unknown", "request cancelled"),
   contextCanceled: plainError("cancelled", "context canceled"),
   deadlineExceeded: plainError("deadlineExceeded", "context deadline exceeded"),
 

@@ -45,7 +45,7 @@ const UNCERTAIN: ReadonlySet<string> = new Set([
   API_ERRORS.timeoutConnectionLost.text,
   API_ERRORS.timeoutWaitApplied.text,
   API_ERRORS.timeoutLeaderTransfer.text,
-  API_ERRORS.requestCanceled.text,
+  API_ERRORS.requestCancelled.text,
   API_ERRORS.canceled.text,
 ]);
 

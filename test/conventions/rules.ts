@@ -155,8 +155,8 @@ export function missingScripts({ path, text }: SourceFile, scripts: readonly str
 
 const BRITISH =
   /(cancel|label|model|dial|signal|travel)l(ed|ing|able)|(author|normal|initial|serial|summar|recogn|optim|organ|capital|amort)is(e|ing|ation)|(behavi|col|fav|hon|neighb)our|catalogue|judgement|licence|centre\b/i;
-/** gRPC's status code, in code that uses it by name, and the messages of etcd and grpc-js. */
-const GIVEN_SPELLING = /[."/|]cancelled|cancelled[":]|CANCELLED|"Cancelled/g;
+/** gRPC's status code, in code that uses it by name; messages of etcd and grpc-js; and a released name of the client library. */
+const GIVEN_SPELLING = /[."/|]cancelled|cancelled[":]|CANCELLED|"Cancelled|requestCancelled/g;
 
 /** The spelling is American, as in etcd and Kubernetes. */
 export function americanSpelling({ path, text }: SourceFile): string[] {

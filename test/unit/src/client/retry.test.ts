@@ -33,7 +33,7 @@ const OPEN: ReadonlySet<ApiErrorName> = new Set([
   "timeoutWaitApplied",
   "timeoutLeaderTransfer",
   "canceled",
-  "requestCanceled",
+  "requestCancelled",
   "contextCanceled",
   "deadlineExceeded",
 ] as const);
