@@ -41,9 +41,16 @@ export class Cluster {
   /** How long each entry takes to apply. */
   applyMs = 0;
   isStoreFull = false;
+  /** The members whose disks complete nothing, and the operations that wait. */
+  readonly heldDisks: Map<MemberId, (() => void)[]> = new Map();
+  readonly initial: HardState;
 
-  static async of(count: number): Promise<Cluster> {
-    const cluster = new Cluster();
+  private constructor(initial: HardState) {
+    this.initial = initial;
+  }
+
+  static async of(count: number, initial: HardState = INITIAL_STATE): Promise<Cluster> {
+    const cluster = new Cluster(initial);
     const ids = Array.from({ length: count }, (_, at) => BigInt(at + 1) as MemberId);
     for (const id of ids) cluster.members.push(await Member.open(cluster, id, ids));
     return cluster;
@@ -81,6 +88,16 @@ export class Cluster {
     return member;
   }
 
+  /** Runs `during` while no write of `member` becomes durable. */
+  async withHeldDisk({ id }: Member, during: () => Promise<void>): Promise<void> {
+    const waiting: (() => void)[] = [];
+    this.heldDisks.set(id, waiting);
+    await during();
+    this.heldDisks.delete(id);
+    for (const complete of waiting) complete();
+    await this.settle();
+  }
+
   isolate(member: Member): void {
     for (const other of this.members) {
       this.cut.add(`${member.id}>${other.id}`).add(`${other.id}>${member.id}`);
@@ -106,6 +123,9 @@ export class Member {
   readonly wal: Wal;
   /** Called when the role changes, as the lease manager is in a real member. */
   onRole: (leads: boolean) => void = () => {};
+  onSnapshot: () => void = () => {
+    throw new Error("these members send no snapshots");
+  };
   /** How many turns have ended. */
   turns = 0;
   /** The most entries that were applied in one turn. */
@@ -115,7 +135,10 @@ export class Member {
   #sequence: number;
 
   static async open(cluster: Cluster, id: MemberId, ids: readonly MemberId[]): Promise<Member> {
-    const { wal } = await openOn(new LogDisk(), { segmentBytes: 256 * 1024 });
+    const { wal } = await openOn(new LogDisk(), {
+      segmentBytes: 256 * 1024,
+      schedule: (complete) => cluster.heldDisks.get(id)?.push(complete) ?? queueMicrotask(complete),
+    });
     const machine = await StateMachine.open({
       backend: new MemoryBackend(),
       clock: { now: () => cluster.nowMs },
@@ -133,7 +156,9 @@ export class Member {
       1,
       1,
     );
-    await new Promise<void>((resolve) => wal.reset(1 as Index, 1 as Term, INITIAL_STATE, resolve));
+    await new Promise<void>((resolve) =>
+      wal.reset(1 as Index, 1 as Term, cluster.initial, resolve),
+    );
     return new Member(cluster, id, wal, machine);
   }
 
@@ -144,7 +169,7 @@ export class Member {
     this.#sequence = Number(id) * 1_000_000;
     this.raft = new Raft({
       id,
-      storage: new MemberRaftStorage(wal, () => machine, INITIAL_STATE),
+      storage: new MemberRaftStorage(wal, () => machine, cluster.initial),
       random: new Prng(Number(id)),
       logger: silentLogger,
       electionTicks: 10,
@@ -170,9 +195,7 @@ export class Member {
           }
         },
         onSoftState: ({ role }) => this.onRole(role === "leader"),
-        installSnapshot: () => {
-          throw new Error("these members send no snapshots");
-        },
+        installSnapshot: () => this.onSnapshot(),
         endOfTurn: (applied) => {
           this.turns++;
           this.appliedInTurnMax = Math.max(this.appliedInTurnMax, applied - this.#appliedBefore);
@@ -186,7 +209,7 @@ export class Member {
       },
       soon: (turn) => this.#due.push(turn),
       applied: 1 as Index,
-      hardState: INITIAL_STATE,
+      hardState: cluster.initial,
       proposalBudgetBytes: 10_000,
       isStoreFull: () => cluster.isStoreFull,
       requestTimeoutMs: TIMEOUT_MS,

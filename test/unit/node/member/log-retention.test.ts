@@ -18,7 +18,7 @@ const SEGMENTS_MAX = 8;
 async function withEntries(count: number, readers: LogReaders, disk: LogDisk = new LogDisk()) {
   const { wal } = await openOn(disk);
   const fixture = await MachineFixture.open();
-  const write = async (more: number): Promise<void> => {
+  const write = async (more: number, isFlushed = true): Promise<void> => {
     for (let at = 0; at < more && !wal.full; at++) {
       const index = fixture.nextIndex;
       const value = putRequest({ key: text("k"), value: VALUE });
@@ -27,7 +27,7 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
       fixture.applyData(data);
     }
     await fixture.machine.buffer.drain();
-    await fixture.machine.buffer.flush();
+    if (isFlushed) await fixture.machine.buffer.flush();
   };
   await write(count);
   const space = { isLow: false };
@@ -48,6 +48,15 @@ async function withEntries(count: number, readers: LogReaders, disk: LogDisk = n
 }
 
 describe("LogRetention", () => {
+  it("keeps the entries that the store has applied but not flushed", async () => {
+    const { wal, retention, write } = await withEntries(60, new LogReaders(false, 0));
+    await write(200, false);
+    retention.tick(0);
+    const first = wal.firstIndex();
+    assert.ok(first > 1 && first <= 61, `the log begins with ${first}`);
+    await retention.settle();
+  });
+
   it("keeps what a named reader has not acknowledged, until it is silent for too long", async () => {
     const readers = new LogReaders(false, 0);
     readers.begin("archive", 20, 0);

@@ -1,0 +1,61 @@
+/** What the Raft loop may do only once its log is on disk, and what it must find there later. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { id, index, term } from "../../src/raft/member.ts";
+import { state } from "../../src/wal/harness.ts";
+import { Cluster } from "./loop-member.ts";
+
+describe("a member", () => {
+  it("sends its vote only once it is durable", async () => {
+    const cluster = await Cluster.of(2);
+    await cluster.withHeldDisk(cluster.member(1), async () => {
+      assert.equal((await cluster.elect(0)).loop.softState.role, "candidate");
+    });
+    assert.equal(cluster.member(0).loop.softState.role, "leader");
+    await cluster.close();
+  });
+
+  for (const [at, role] of ["leader", "follower"].entries()) {
+    it(`counts for an entry only once it is durable, as the ${role}`, async () => {
+      const cluster = await Cluster.of(2);
+      const leader = await cluster.elect(0);
+      const versions = (): number[] => cluster.members.map((member) => member.version("key"));
+      await cluster.withHeldDisk(cluster.member(at), async () => {
+        leader.put("key");
+        await cluster.settle();
+        assert.deepEqual(versions(), [0, 0]);
+      });
+      assert.deepEqual(versions(), [1, 1]);
+      await cluster.close();
+    });
+  }
+
+  it("keeps the vote with which it was started", async () => {
+    const cluster = await Cluster.of(3, state(1, 3, 1));
+    const { loop, raft } = cluster.member(0);
+    const envelope = { from: id(2), to: id(1), term: term(1) };
+    loop.receive({
+      kind: "vote",
+      ...envelope,
+      lastIndex: index(1),
+      lastTerm: term(1),
+      transfer: false,
+    });
+    assert.equal(raft.status().vote, id(3));
+    await cluster.close();
+  });
+
+  it("begins its log after a snapshot that it installs", async () => {
+    const cluster = await Cluster.of(2);
+    await cluster.elect(0);
+    const follower = cluster.member(1);
+    cluster.isolate(follower);
+    follower.onSnapshot = () => {};
+    const membership = { voters: [id(1), id(2)], learners: [] };
+    const mark = { index: index(10), term: term(2), membership };
+    follower.loop.receive({ kind: "snapshot", from: id(1), to: id(2), term: term(2), mark });
+    await cluster.settle();
+    assert.deepEqual([follower.wal.firstIndex(), follower.wal.lastIndex()], [11, 10]);
+    await cluster.close();
+  });
+});

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { SelfRemoval } from "../../../../node/member/self-removal.ts";
+import type { Identity } from "../../../../node/storage/data-dir.ts";
+import { MembershipChangeKind, storedMember } from "../../../../src/api/gen/command.ts";
+import { silentLogger } from "../../../../src/base/ports.ts";
+import { id } from "../../src/raft/member.ts";
+import { MachineFixture } from "../../src/state-machine/fixture.ts";
+
+it("a removed member keeps running, and voting, until a quorum of the others has applied its removal", async () => {
+  const { machine } = await MachineFixture.open();
+  const members = [1, 2, 3, 4].map((at) =>
+    storedMember({ id: id(at), peerUrls: [`http://${at}`] }),
+  );
+  machine.bootstrap(members, 1, 1);
+  const identity = { clusterId: 7n, memberId: id(1) } as Identity;
+  let hasEnded = false;
+  const removal = new SelfRemoval(
+    { identity, machine, logger: silentLogger },
+    () => (hasEnded = true),
+  );
+
+  machine.members.change({
+    kind: MembershipChangeKind.remove,
+    member: storedMember({ id: id(1) }),
+  });
+  assert.deepEqual(machine.membership().voters, [id(2), id(3), id(4)]);
+  removal.onMembers();
+  removal.onRefused(id(2));
+  removal.onRefused(id(2));
+  assert.deepEqual([removal.isRemoved, hasEnded], [true, false]);
+  removal.onRefused(id(3));
+  assert.equal(hasEnded, true);
+});
