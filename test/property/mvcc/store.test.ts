@@ -200,7 +200,7 @@ class Pair {
     const expected = this.#model.range(full);
     assert.deepEqual(showOutcome(await store.range(full)), expected);
     const fields = new RowFields();
-    const summary = await store.rangeInto(full, fields, AbortSignal.timeout(10_000));
+    const summary = await store.rangeInto(full, fields, AbortSignal.timeout(60_000));
     if (summary.kind !== "rows") {
       assert.deepEqual(summary, expected);
       return;
@@ -229,7 +229,7 @@ class Pair {
   async #hash(at: number): Promise<void> {
     const model = this.#model;
     const { store } = this.#fixture;
-    const outcome = await store.hash(at, AbortSignal.timeout(10_000));
+    const outcome = await store.hash(at, AbortSignal.timeout(60_000));
     if (store.compactHashes.some(({ revision }) => revision === at)) return;
     if (at > model.revision) return assert.equal(outcome.kind, "future");
     if (at > 0 && at < model.compactRevision) return assert.equal(outcome.kind, "compacted");

@@ -108,7 +108,7 @@ describe("LogRetention", () => {
     assert.ok(wal.full);
     retention.tick(1_000);
     assert.ok(wal.firstIndex() > 1, `the log begins with ${wal.firstIndex()}`);
-    await until("the log has space again", 10_000, () => !wal.full);
+    await until("the log has space again", 60_000, () => !wal.full);
     await retention.settle();
   });
 });

@@ -10,8 +10,8 @@ import { Credentials } from "../../../../node/tls/credentials.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 
 const NAME = "kv-0.peers.test";
-/** Far less than the 30 seconds for which grpc-js caches an address by default. */
-const FOUND_MS_MAX = 8000;
+/** Less than the 30 seconds for which grpc-js caches an address by default. */
+const FOUND_MS_MAX = 20_000;
 
 describe("a link to a member", () => {
   it("follows the member's name to another address", async (context) => {

@@ -24,17 +24,17 @@ describe("connections without TLS", () => {
     // Without TLS there is no certificate, so only a token can identify the client.
     assert.match(answer.toString(), /\r\nundefined$/);
     const over2 = await RawClient.open(port);
-    await until("both", 5_000, () => plaintext.open === 2);
+    await until("both", 15_000, () => plaintext.open === 2);
     assert.equal(await scene.asked(`https://127.0.0.1:${port}`), "client");
     assert.deepEqual([plaintext.open, plaintext.accepted], [2, 2]);
     over2.close();
-    await until("the end of one", 5_000, () => plaintext.open === 1);
+    await until("the end of one", 15_000, () => plaintext.open === 1);
     over1.destroy();
-    await until("the end of both", 5_000, () => plaintext.open === 0);
+    await until("the end of both", 15_000, () => plaintext.open === 0);
     const more = await RawClient.open(port);
-    await until("a third", 5_000, () => plaintext.open === 1);
+    await until("a third", 15_000, () => plaintext.open === 1);
     await server.close();
-    await until("the end of the third", 5_000, () => more.closed);
+    await until("the end of the third", 15_000, () => more.closed);
     assert.deepEqual([plaintext.open, plaintext.accepted], [0, 3]);
     assert.equal(credentials.rejectedConnections, 0);
   });

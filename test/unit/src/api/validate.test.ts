@@ -143,9 +143,9 @@ describe("checkTxn", () => {
     };
     // 11^4 writes.
     const txn = build(3);
-    const before = performance.now();
+    const before = process.cpuUsage();
     assert.equal(checkTxn(txn, 128), null);
-    assert.ok(performance.now() - before < 2_000);
+    assert.ok(process.cpuUsage(before).user < 2_000_000);
   });
 });
 

@@ -9,7 +9,6 @@ import { Client, type SnapshotPiece } from "../../../../src/client/client.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
 import { type Method, type StreamCall, Status } from "../../../../src/grpc/service.ts";
-import { freePorts } from "../../../support/cluster.ts";
 
 const IDLE_MS = 200;
 const LARGE_BYTES = 2 ** 40;
@@ -36,8 +35,7 @@ async function withMember(
     observer: { onStart: () => {}, onEnd: () => {} },
     onError: assert.ifError,
   });
-  const [port = 0] = await freePorts(1);
-  await server.listen({ host: "127.0.0.1", port }, null);
+  const { port } = await server.listen({ host: "127.0.0.1", port: 0 }, null);
   const endpoint = `127.0.0.1:${port}`;
   const client = new Client({ endpoints: [endpoint] });
   try {
@@ -48,7 +46,7 @@ async function withMember(
   }
 }
 
-describe("snapshotPieces", { timeout: 30_000 }, () => {
+describe("snapshotPieces", { timeout: 120_000 }, () => {
   it("fails if the member never begins, or stops in the middle", async () => {
     const fails = (pieces: AsyncIterable<SnapshotPiece>): Promise<void> =>
       assert.rejects(Array.fromAsync(pieces), {

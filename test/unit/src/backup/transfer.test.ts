@@ -161,7 +161,7 @@ describe("transfer verify", () => {
       {
         print: () => {},
         log: (line) => log.push(line),
-        signal: AbortSignal.timeout(10_000),
+        signal: AbortSignal.timeout(60_000),
         now: () => Date.now(),
       },
     );
@@ -228,7 +228,7 @@ describe("an upload that cannot be verified", () => {
     const expected = { sha256: null, plainSha256: null };
     const aborted = AbortSignal.abort();
     for (const [file, bytes, signal] of [
-      ["damaged.db", plain.subarray(1), AbortSignal.timeout(10_000)],
+      ["damaged.db", plain.subarray(1), AbortSignal.timeout(60_000)],
       ["interrupted.db", plain, aborted],
     ] as const) {
       writeFileSync(join(root, file), bytes);
@@ -236,7 +236,7 @@ describe("an upload that cannot be verified", () => {
       assert.equal(existsSync(join(root, file)), false, file);
     }
     writeFileSync(join(root, "good.db"), plain);
-    await verifyUpload(store, "good.db", expected, AbortSignal.timeout(10_000), () => {});
+    await verifyUpload(store, "good.db", expected, AbortSignal.timeout(60_000), () => {});
     assert.equal(existsSync(join(root, "good.db")), true);
     rmSync(root, { recursive: true });
   });

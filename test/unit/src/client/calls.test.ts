@@ -9,12 +9,13 @@ import { frame, settings } from "../grpc/support/raw-client.ts";
 
 it("repeats a read if the member is lost after it has asked clients to leave", async () => {
   let requests = 0;
+  const repeated = new AbortController();
   const server = createServer((socket) => {
     socket.on("error", () => {});
     socket.write(settings());
     socket.on("data", async (bytes) => {
       if (!bytes.includes("wanted-key")) return;
-      requests++;
+      if (++requests === 3) repeated.abort();
       const lastStream = Buffer.from([0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
       socket.write(frame(FrameType.goaway, 0, 0, lastStream));
       await sleep(20); // so that the client has read it before the reset
@@ -25,9 +26,9 @@ it("repeats a read if the member is lost after it has asked clients to leave", a
   const { port } = server.address() as AddressInfo;
   const client = new Client({ endpoints: [`127.0.0.1:${port}`] });
   try {
-    const late = { name: "ClientError", code: "deadlineExceeded" };
-    await assert.rejects(client.kv.get("wanted-key", { timeoutMs: 500 }), late);
-    assert.ok(requests > 1, `${requests} requests`);
+    const read = client.kv.get("wanted-key", { timeoutMs: 60_000, signal: repeated.signal });
+    await assert.rejects(read, { name: "ClientError", code: "cancelled" });
+    assert.ok(requests >= 3, `${requests} requests`);
   } finally {
     client.close();
     server.close();

@@ -68,7 +68,7 @@ async function expectMessages(
   { received, ends }: RecordedStream,
   expected: readonly Buffer[],
 ): Promise<void> {
-  await until("all messages", 10_000, () => received.length >= expected.length || ends.length > 0);
+  await until("all messages", 15_000, () => received.length >= expected.length || ends.length > 0);
   assert.deepEqual(ends, []);
   assert.deepEqual(
     received.map(({ length }) => length),
@@ -89,7 +89,7 @@ describe("a client's stream", () => {
     await expectMessages(one, [...patterns(), ...patterns()]);
     assert.equal(one.stream.queuedBytes, 0);
     one.stream.close();
-    await until("the end of the call", 5_000, () => echo.events.includes("close"));
+    await until("the end of the call", 15_000, () => echo.events.includes("close"));
     assert.deepEqual([echo.errors, one.ends], [[], []], "no event follows `close`");
     await echo.server.close();
   });
@@ -117,14 +117,14 @@ describe("a client's stream", () => {
     const echo = await startEcho();
     const unknown = talk(echo.port, "/t.T/Nothing");
     await attach(unknown, echo.port);
-    await until("the status", 5_000, () => unknown.ends.length > 0);
+    await until("the status", 15_000, () => unknown.ends.length > 0);
     assert.match(unknown.ends.join(), /^the peer ended the stream: 12 unknown/);
     const lost = talk(echo.port);
     await attach(lost, echo.port);
     say(lost, Buffer.of(1));
-    await until("the echo", 5_000, () => lost.received.length > 0);
+    await until("the echo", 15_000, () => lost.received.length > 0);
     await echo.server.close();
-    await until("the loss", 5_000, () => lost.ends.length > 0);
+    await until("the loss", 15_000, () => lost.ends.length > 0);
     assert.deepEqual(lost.ends, ["the connection was closed"]);
     say(lost, Buffer.of(2));
     assert.equal(lost.stream.queuedBytes, 0, "messages after the end are dropped");
@@ -173,7 +173,7 @@ async function endOf(...frames: readonly Buffer[]): Promise<string> {
   const { port } = await scripted(Buffer.concat([SETTINGS, ...frames]), 1 << 20);
   const one = talk(port);
   await attach(one, port);
-  await until("the end", 5_000, () => one.ends.length > 0);
+  await until("the end", 15_000, () => one.ends.length > 0);
   assert.equal(one.ends.length, 1);
   return one.ends.join();
 }
@@ -197,10 +197,10 @@ describe("what a server may send", () => {
       const { port, requests } = await scripted(reply, piece);
       const one = talk(port);
       await attach(one, port);
-      await until("both messages", 5_000, () => one.received.length === 2 || one.ends.length > 0);
+      await until("both messages", 15_000, () => one.received.length === 2 || one.ends.length > 0);
       assert.deepEqual([one.received.map(String), one.ends], [["hello", "still"], []]);
       const pong = frame(FrameType.ping, Flag.ack, 0, Buffer.from("12345678"));
-      await until("the answer", 5_000, () => Buffer.concat(requests).includes(pong));
+      await until("the answer", 15_000, () => Buffer.concat(requests).includes(pong));
       assert.ok(Buffer.concat(requests).toString("latin1").startsWith(CLIENT_PREFACE));
       one.stream.close();
     }

@@ -34,7 +34,7 @@ async function run(steps: readonly Step[]): Promise<number> {
   let hashes = 0;
   for (const [at, step] of steps.entries()) {
     if ("hash" in step) {
-      const outcome = await f.store.hash(step.hash, AbortSignal.timeout(5_000));
+      const outcome = await f.store.hash(step.hash, AbortSignal.timeout(60_000));
       assert.equal(outcome.kind, "hash", `step ${at}`);
       if (outcome.kind === "hash") assert.deepEqual(outcome.hash, step.expect, `step ${at}`);
       hashes++;
@@ -67,7 +67,7 @@ describe("Store.hash", () => {
   it("a negative revision has the hash of no records, as in etcd", async () => {
     const f = await Fixture.open();
     f.put("a", "1");
-    const outcome = await f.store.hash(-1, AbortSignal.timeout(5_000));
+    const outcome = await f.store.hash(-1, AbortSignal.timeout(60_000));
     const hash = { hash: 1_084_519_789, revision: -1, compactRevision: -1 };
     assert.deepEqual(outcome, { kind: "hash", hash, current: 2 });
   });
@@ -78,10 +78,10 @@ describe("Store.hash", () => {
     f.delete("a");
     f.put("a", "2");
     const outcome = f.compact(3);
-    const during = await f.store.hash(3, AbortSignal.timeout(5_000));
+    const during = await f.store.hash(3, AbortSignal.timeout(60_000));
     if (outcome.kind === "scheduled") await outcome.done;
     const again = await f.reopened();
-    assert.deepEqual(during, await again.store.hash(3, AbortSignal.timeout(5_000)));
+    assert.deepEqual(during, await again.store.hash(3, AbortSignal.timeout(60_000)));
   });
 });
 

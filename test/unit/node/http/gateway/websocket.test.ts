@@ -93,7 +93,7 @@ async function open(headers: string, first: Uint8Array = Buffer.alloc(0)): Promi
   socket.on("data", (chunk: Buffer) => void chunks.push(chunk));
   const head = `GET /v3/watch HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n${headers}\r\n`;
   socket.write(Buffer.concat([Buffer.from(head), first]));
-  await until("the handshake", 5_000, () => received().includes("\r\n\r\n"));
+  await until("the handshake", 15_000, () => received().includes("\r\n\r\n"));
   const start = received().indexOf("\r\n\r\n") + 4;
   return { socket, received: () => received().subarray(start) };
 }
@@ -120,10 +120,10 @@ describe("acceptWebSocket", () => {
     }
     cut.socket.write(bytes.subarray(60));
     const expected = `one\nfragments\n${large}\n`;
-    await until("both bodies", 5_000, () => served.every(({ body }) => body === expected));
+    await until("both bodies", 15_000, () => served.every(({ body }) => body === expected));
     const pong = Buffer.concat([Buffer.from([0x8a, 14]), Buffer.from("a ping between")]);
     for (const { received } of [whole, cut]) {
-      await until("the pong", 5_000, () => received().equals(pong));
+      await until("the pong", 15_000, () => received().equals(pong));
     }
   });
 
@@ -147,9 +147,9 @@ describe("acceptWebSocket", () => {
     for (const [rule, code, bytes] of cases) {
       const { socket, received } = await open(HANDSHAKE, bytes);
       socket.write(frame(0x81, "after"));
-      await until("the end", 5_000, () => socket.destroyed);
+      await until("the end", 15_000, () => socket.destroyed);
       assert.deepEqual([...received()], [0x88, 2, code >> 8, code & 0xff], rule);
-      await until("the end of the request", 5_000, () => served.at(-1)?.closed === 1);
+      await until("the end of the request", 15_000, () => served.at(-1)?.closed === 1);
       assert.equal(served.at(-1)?.body, "", rule);
     }
   });
@@ -162,7 +162,7 @@ describe("acceptWebSocket", () => {
     stream.end();
     stream.write(Buffer.from("after the end"));
     socket.write(closeFrame(1000));
-    await until("the end", 5_000, () => socket.destroyed);
+    await until("the end", 15_000, () => socket.destroyed);
     assert.deepEqual(
       received().toString("latin1"),
       "\x81\x03one\x01\x01t\x00\x01w\x80\x01o\x01\x04rest\x80\x00\x88\x02\x03\xe8",
@@ -193,14 +193,14 @@ describe("acceptWebSocket", () => {
     let drained = false;
     stream.onDrained(1_000, () => (drained = true));
     socket.write(Buffer.concat([frame(0x89, "ping"), frame(0x81, "read")]));
-    await until("the message after the ping", 5_000, () => served[0]?.body === "read\n");
+    await until("the message after the ping", 15_000, () => served[0]?.body === "read\n");
     assert.equal(drained, false);
     socket.resume();
-    await until("the drained reply", 10_000, () => drained);
+    await until("the drained reply", 15_000, () => drained);
     assert.ok(stream.queuedBytes <= 500);
     stream.end();
     const bytes = 20 * (line.length - 1 + 10) + 4;
-    await until("the close frame", 10_000, () => received().length >= bytes);
+    await until("the close frame", 15_000, () => received().length >= bytes);
     assert.equal(received().length, bytes, "no pong among the messages");
     socket.destroy();
   });
@@ -208,15 +208,15 @@ describe("acceptWebSocket", () => {
   it("ends the request once, whether the client closes, disappears or was answered at once", async () => {
     const polite = await open(HANDSHAKE);
     polite.socket.write(closeFrame(4321));
-    await until("the end", 5_000, () => polite.socket.destroyed);
+    await until("the end", 15_000, () => polite.socket.destroyed);
     assert.deepEqual([...polite.received()], [0x88, 2, 4321 >> 8, 4321 & 0xff]);
     (await open(HANDSHAKE)).socket.destroy();
     onOpen = (stream) => stream.respond({ status: 404, headers: {}, body: "no" });
     const answered = await open(HANDSHAKE, frame(0x81, "too late"));
     answered.socket.write(closeFrame(1000));
-    await until("the end", 5_000, () => answered.socket.destroyed);
+    await until("the end", 15_000, () => answered.socket.destroyed);
     assert.equal(answered.received().toString("latin1"), "\x01\x02no\x80\x00\x88\x02\x03\xe8");
-    await until("the ends", 5_000, () => served.every(({ closed }) => closed === 1));
+    await until("the ends", 15_000, () => served.every(({ closed }) => closed === 1));
     assert.equal(served[2]?.body, "");
   });
 

@@ -1,6 +1,6 @@
 /** More requests than fit into memory: clients with large ones wait, small ones pass, and no client blocks the others. */
 import assert from "node:assert/strict";
-import { afterEach, describe, it } from "node:test";
+import { afterEach, describe, it, mock } from "node:test";
 import { FrameType, readUint32 } from "../../../../../src/grpc/frame.ts";
 import { SMALL_WINDOW_BYTES } from "../../../../../src/grpc/limits.ts";
 import type { Limits } from "../../../../../src/grpc/service.ts";
@@ -12,6 +12,9 @@ const FRAME_BYTES = 16_384;
 let echo: EchoServer | null = null;
 const clients: RawClient[] = [];
 let roomBytes = 0;
+/** The server's clock. Who may send depends on how long each client has waited, so time passes only when a test says so. */
+let nowMs = 0;
+mock.method(performance, "now", () => nowMs);
 
 async function start(limits: Partial<Limits> = {}): Promise<EchoServer> {
   echo = await startEcho(limits, null, () => roomBytes);
@@ -60,7 +63,9 @@ async function press(
   await client.until(() => client.of(FrameType.settings, 0).length === 3, "small windows");
   const initial = client.of(FrameType.settings, 0).at(-1)?.payload ?? Buffer.alloc(6);
   assert.equal(readUint32(initial, 2), SMALL_WINDOW_BYTES);
-  client.write(SETTINGS_ACK);
+  // Once the PING is answered, the server has read all before it.
+  client.write(SETTINGS_ACK, frame(FrameType.ping, 0, 0, Buffer.alloc(8)));
+  await client.next(FrameType.ping, 0);
   return { whole, half };
 }
 
@@ -103,14 +108,18 @@ describe("a server without memory for large requests", () => {
     const [stuck, other] = [await join(server), await join(server)];
     await press(stuck, [1, 3, 5]);
     const { whole, half } = await press(other, [1, 3]);
+    nowMs += 500;
     roomBytes = 1;
     server.server.flush();
     await stuck.until(() => granted(stuck, 1) > 0, "window for the first");
+    nowMs += 500;
+    server.server.flush();
     await other.until(() => granted(other, 1) > 0, "window for the other connection");
     assert.equal(granted(stuck, 3), 0);
     send(other, 1, whole.subarray(half), true);
-    await other.until(() => granted(other, 3) > 0, "the next one's turn");
     await other.until(() => server.held.length === 1, "the request");
+    nowMs += 1_000;
+    await other.until(() => granted(other, 3) > 0, "the next one's turn");
     server.held[0]?.reply(Buffer.from("ok"));
     assert.equal((await other.trailers(1)).get("grpc-status"), "0");
   });
@@ -123,6 +132,7 @@ describe("a server without memory for large requests", () => {
     roomBytes = 1;
     server.server.flush();
     await client.until(() => granted(client, 1) > 0, "window for the first");
+    nowMs += 200;
     const trailers = await client.trailers(1);
     assert.equal(trailers.get("grpc-status"), "8");
     await client.until(() => granted(client, 3) > 0, "window for the next");
