@@ -9,6 +9,7 @@ import type { Random } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Message } from "../../../src/raft/message.ts";
 import type { Entry, MembershipChange } from "../../../src/raft/types.ts";
+import { runs } from "../../support/runs.ts";
 import { Member, entryText, id, index, term } from "../../unit/src/raft/member.ts";
 
 setVerifying(true);
@@ -215,7 +216,10 @@ class Cluster {
           member.raft.step({ kind: "snapshotResult", peer: peer.id, ok: false });
         }
       }
-      const leader = this.members.find((member) => member.status.role === "leader");
+      // Without check-quorum, a removed leader may never learn of its successor.
+      const leader = this.members
+        .toSorted((a, b) => b.status.term - a.status.term)
+        .find((member) => member.status.role === "leader");
       if (leader !== undefined && round % 10 === 0) this.compact(leader);
       if (round > 100 && this.settled(leader)) return;
     }
@@ -232,7 +236,7 @@ class Cluster {
   }
 }
 
-const RUNS = Number(process.env["CHAOS_RUNS"] ?? 60);
+const RUNS = Number(process.env["CHAOS_RUNS"] ?? runs(600));
 const FIRST = Number(process.env["CHAOS_SEED"] ?? 1);
 const STEPS = 2500;
 

@@ -4,7 +4,7 @@
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { Schedule } from "../clock.ts";
-import { exponential } from "../swarm.ts";
+import { exponential } from "../random.ts";
 
 /** One end of a pipe. */
 export interface PipeEnd {

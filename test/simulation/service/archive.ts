@@ -12,7 +12,7 @@ import { check } from "../../history/violation.ts";
 import type { Workload } from "../../history/workload.ts";
 import { Bucket } from "../machines/bucket.ts";
 import { EPOCH_MS } from "../machines/machine.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../random.ts";
 import { archiveFaultKinds, DAMAGED } from "./archive-faults.ts";
 import { ArchiveOracle, LATER_PREFIX, type Successor, TOLERANCE_MS } from "./archive-oracle.ts";
 import { type ArchiveProgram, Archiver } from "./archiver.ts";

@@ -20,7 +20,7 @@ import type { History } from "../../history/history.ts";
 import { bytes, prefixRange } from "../../history/requests.ts";
 import { check } from "../../history/violation.ts";
 import type { Machine } from "../machines/machine.ts";
-import { exponential, pick } from "../swarm.ts";
+import { exponential, pick } from "../random.ts";
 import { SimulatedClient } from "./client.ts";
 import { User } from "./user.ts";
 

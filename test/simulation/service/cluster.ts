@@ -8,7 +8,7 @@ import { Workload } from "../../history/workload.ts";
 import { Machine } from "../machines/machine.ts";
 import { ProcessEnded } from "../machines/process.ts";
 import { World } from "../machines/world.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../random.ts";
 import { Administrator } from "./administrator.ts";
 import { Archive } from "./archive.ts";
 import type { ArchiveProgram } from "./archiver.ts";

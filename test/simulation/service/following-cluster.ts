@@ -14,7 +14,7 @@ import { bytes } from "../../history/requests.ts";
 import { areSame, toRow } from "../../history/state.ts";
 import { check } from "../../history/violation.ts";
 import type { World } from "../machines/world.ts";
-import { exponential, pick } from "../swarm.ts";
+import { exponential, pick } from "../random.ts";
 import { Faults } from "./faults.ts";
 import type { Member } from "./member.ts";
 import type { Settings } from "./settings.ts";

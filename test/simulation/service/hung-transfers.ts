@@ -7,7 +7,7 @@ import type { Prng } from "../../../src/base/prng.ts";
 import type { Client } from "../../history/client.ts";
 import type { Workload } from "../../history/workload.ts";
 import type { World } from "../machines/world.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../random.ts";
 import type { Member } from "./member.ts";
 
 /** Time for a few elections and a snapshot. A receiver that waits for its deadline takes longer. */

@@ -14,7 +14,7 @@ import type { Client } from "../../history/client.ts";
 import { check } from "../../history/violation.ts";
 import type { Workload } from "../../history/workload.ts";
 import { copyDirectory, Directory } from "../machines/disk.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../random.ts";
 import type { Member } from "./member.ts";
 
 const MISTAKES = [

@@ -4,7 +4,7 @@
  */
 import type { Prng } from "../../../src/base/prng.ts";
 import type { WorkloadOptions } from "../../history/workload.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../random.ts";
 
 const LONG_MS = 20_000;
 /** Members accept changes only once they have been connected for five seconds. */

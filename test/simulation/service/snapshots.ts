@@ -8,7 +8,7 @@ import type { History } from "../../history/history.ts";
 import { bytes } from "../../history/requests.ts";
 import { areSame, toRow } from "../../history/state.ts";
 import { check } from "../../history/violation.ts";
-import { exponential } from "../swarm.ts";
+import { exponential } from "../random.ts";
 import type { Member } from "./member.ts";
 
 /** A pause may be eight times as long, and has to end soon after the faults. */

@@ -9,10 +9,10 @@ import {
   describeReady,
   describeStatus,
 } from "./describe.ts";
-import type { Message } from "../../../src/raft/message.ts";
-import type { RaftConfig } from "../../../src/raft/raft.ts";
-import type { Membership, MembershipChange } from "../../../src/raft/types.ts";
-import { Member, entryText, fixedRandom, id, index } from "../../unit/src/raft/member.ts";
+import type { Message } from "../../../../../src/raft/message.ts";
+import type { RaftConfig } from "../../../../../src/raft/raft.ts";
+import type { Membership, MembershipChange } from "../../../../../src/raft/types.ts";
+import { Member, entryText, fixedRandom, id, index } from "../member.ts";
 import type { Execute } from "./runner.ts";
 
 /** The parts of one command line. */

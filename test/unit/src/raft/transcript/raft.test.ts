@@ -1,4 +1,4 @@
-import { setVerifying } from "../../../src/base/assert.ts";
+import { setVerifying } from "../../../../../src/base/assert.ts";
 import { RaftTranscript } from "./raft.ts";
 import { runTranscripts } from "./runner.ts";
 

@@ -1,16 +1,16 @@
 /** Text for states and messages, one line each. Equal values give equal text. */
-import { unreachable } from "../../../src/base/assert.ts";
-import type { Message } from "../../../src/raft/message.ts";
-import type { Ready } from "../../../src/raft/ready.ts";
-import type { PeerStatus, RaftStatus } from "../../../src/raft/status.ts";
-import { EntryKind, NO_MEMBER } from "../../../src/raft/types.ts";
+import { unreachable } from "../../../../../src/base/assert.ts";
+import type { Message } from "../../../../../src/raft/message.ts";
+import type { Ready } from "../../../../../src/raft/ready.ts";
+import type { PeerStatus, RaftStatus } from "../../../../../src/raft/status.ts";
+import { EntryKind, NO_MEMBER } from "../../../../../src/raft/types.ts";
 import type {
   Entry,
   HardState,
   MemberId,
   Membership,
   SnapshotMark,
-} from "../../../src/raft/types.ts";
+} from "../../../../../src/raft/types.ts";
 
 /** `index/term`, a `*` if it changes the membership. */
 export function describeEntry(entry: Entry): string {
