@@ -96,7 +96,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 11,
     edits: [
       [
-        "operator/cluster/plan/restore.ts",
+        "operator/cluster/plan/restore-job.ts",
         "(operation.inPlace ? restore.harmless : restore.lasting)",
         "operation.inPlace",
       ],
@@ -335,7 +335,7 @@ export const MUTANTS: readonly Mutant[] = [
     first: 70,
     edits: [
       [
-        "operator/cluster/plan/restore.ts",
+        "operator/cluster/plan/restore-job.ts",
         "clusterId, boot, rootPassword: null",
         "clusterId, boot",
       ],

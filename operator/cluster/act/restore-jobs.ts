@@ -20,7 +20,6 @@ import {
   podName,
   restoreJobName,
 } from "../model/names.ts";
-import { incarnationOf } from "../plan/restore.ts";
 import type {
   CheckRequest,
   JobBase,
@@ -30,6 +29,7 @@ import type {
   VolumeCopy,
 } from "../model/backup-port.ts";
 import { peerUrlOf } from "../model/cluster-view.ts";
+import { incarnationOf } from "../plan/restore-job.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 export const RESTORE_HANDLERS = {

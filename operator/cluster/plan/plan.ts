@@ -50,7 +50,7 @@ import {
   planVolumeGrowthStep,
   planVolumeWait,
 } from "./volume-growth.ts";
-import { planHeldJob, planRestoreStep } from "./restore.ts";
+import { planRestoreStep } from "./restore.ts";
 import { planBootstrapStep } from "./bootstrap.ts";
 import { planAddMemberStep } from "./add-member.ts";
 import { planRecreatePodStep } from "./recreate-pod.ts";
@@ -95,6 +95,7 @@ import {
 import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./version-skew.ts";
 import { type ClusterView, buildView, slotOf } from "../model/cluster-view.ts";
+import { planHeldJob } from "./restore-job.ts";
 
 /** `held`: why there may be no disruptions; null if there may. */
 type Decision<Result = Action> = (view: ClusterView, held: Wait | null) => Result | null;

@@ -1,0 +1,217 @@
+/** The part of a restore in which no member runs: a Job fills the first member's volume from a file, a copy or a cluster. */
+import type { BootFile } from "../../../src/api/boot.ts";
+import { unreachable } from "../../../src/base/assert.ts";
+import { isSameJson } from "../../base/json.ts";
+import { PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
+import type { WaitReason } from "../../api/conditions.ts";
+import { type Action, stalled, wait } from "../model/action.ts";
+import type { Journal, RestoreOperation } from "../model/journal.ts";
+import { COPY_ANNOTATION, claimName, podName } from "../model/names.ts";
+import { type Claim, isOverdue, isTerminating } from "../model/kube-types.ts";
+import type {
+  FoundSnapshot,
+  RestoredCluster,
+  SnapshotLocation,
+  VolumeCopy,
+} from "../model/backup-port.ts";
+import { finish, proceed } from "../model/step.ts";
+import { type ClusterView, quorumOf } from "../model/cluster-view.ts";
+import { NODE_LOST } from "../model/transfer-pod.ts";
+import { REMEDIES } from "../model/remedies.ts";
+
+export const ONLY_NEW = `a VolumeSnapshot can only be the beginning of a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
+
+export function firstMemberOf({ observed }: ClusterView): string {
+  return podName(observed.cluster.metadata.name, 0);
+}
+
+export function planRestoreJob(view: ClusterView, operation: RestoreOperation): Action {
+  const { observed } = view;
+  if (mayStillServe(view, operation))
+    return wait("AwaitPodsGone", `${observed.pods.size} pods have not stopped yet`);
+  const { restore } = observed;
+  if (restore === null) return wait("AwaitJob", "the restore Job has not been read yet");
+  const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
+  if (claim !== undefined && isTerminating(claim))
+    return wait("AwaitDiskGone", "the old claim of the first member is still being deleted");
+  if (restore.kind === "absent")
+    return planFromSource(view, operation, claim, runningSource(view, operation) ?? restore.source);
+  // A Job without its claim has nothing to report. Its source says how the claim is made again.
+  if (claim === undefined) return { kind: "deleteRestoreJob" };
+  switch (restore.kind) {
+    case "lost":
+      return { kind: "deleteRestoreJob" };
+    case "running": {
+      const note = restore.note === "" ? "" : `: ${restore.note}`;
+      return wait("AwaitJob", `the snapshot is being restored${note}`);
+    }
+    case "held":
+      return { kind: "deletePod", ...restore.pod };
+    case "failed":
+      // Its pod may still write to the volume, so no other one may start.
+      if (restore.reason === NODE_LOST)
+        return stalled("PodNotStopped", `the restore cannot go on: ${restore.message}`);
+      // A new Job completes what the old one may have started, or finds that the store answers again.
+      return (operation.inPlace ? restore.harmless : restore.lasting) &&
+        !isCorrected(view, operation)
+        ? fail(view, operation, restore.reason, restore.message)
+        : { kind: "deleteRestoreJob" };
+    case "succeeded":
+      return planCopyEnd(claim) ?? raiseFences(view, operation, restore.result);
+    default:
+      return unreachable(restore);
+  }
+}
+
+/** The cluster that this one follows, with the present settings of the spec; null if the source is another one. */
+function runningSource(
+  { observed: { followed } }: ClusterView,
+  { source }: RestoreOperation,
+): FoundSnapshot | null {
+  if (source.followed === undefined) return null;
+  if (followed === null)
+    return { kind: "refused", reason: "NoSource", message: "spec.follow was removed" };
+  return followed.known
+    ? { kind: "found", origin: { followed: followed.value, ...source.followed } }
+    : { kind: "missing", reason: "FollowedNotFound", message: followed.why };
+}
+
+/** Whether the spec has other settings for the followed cluster than the last Job. */
+function isCorrected(view: ClusterView, operation: RestoreOperation): boolean {
+  const running = runningSource(view, operation);
+  return running?.kind === "found" && !isSameJson(running.origin, operation.origin);
+}
+
+/** Creates the first member's claim and then the Job. Only a new claim can be made from a VolumeSnapshot. */
+function planFromSource(
+  view: ClusterView,
+  operation: RestoreOperation,
+  claim: Claim | undefined,
+  source: FoundSnapshot,
+): Action {
+  switch (source.kind) {
+    case "volume":
+      return planCopiedClaim(view, operation, claim, source.copy);
+    case "found":
+      return claim === undefined
+        ? { kind: "createClaim", ordinal: 0, copy: null }
+        : withOrigin(view, operation, source.origin, "restoreJob");
+    case "refused":
+      return fail(view, operation, source.reason, source.message);
+    case "missing":
+      return stalled(source.reason, source.message);
+    default:
+      return unreachable(source);
+  }
+}
+
+/**
+ * Makes the claim from the VolumeSnapshot, and then its data the new cluster's. A claim without that mark is from before the
+ * restore and empty, or its Job was lost: it is made again.
+ */
+function planCopiedClaim(
+  view: ClusterView,
+  operation: RestoreOperation,
+  claim: Claim | undefined,
+  copy: VolumeCopy,
+): Action {
+  if (operation.inPlace) return fail(view, operation, "BackupUnusable", ONLY_NEW);
+  if (claim === undefined) return { kind: "createClaim", ordinal: 0, copy };
+  const { name, uid = "", annotations } = claim.metadata;
+  return annotations?.[COPY_ANNOTATION] === copy.name
+    ? { kind: "restoreJob", origin: null }
+    : { kind: "deleteClaim", name, uid, vacated: null };
+}
+
+/** From here on the data on the claim belong to this cluster, so pods may use it. Null if there is nothing to do. */
+function planCopyEnd({ metadata }: Claim): Action | null {
+  if (metadata.annotations?.[COPY_ANNOTATION] === undefined) return null;
+  const change = { labels: {}, annotations: { [COPY_ANNOTATION]: null } };
+  const { name, uid = "" } = metadata;
+  return {
+    kind: "metadata",
+    changes: [{ resource: PERSISTENT_VOLUME_CLAIM, name, uid, change }],
+  };
+}
+
+/**
+ * Whether old members may still take writes, or use the disk of the first one. Fewer than a quorum of them may remain on machines
+ * that are off.
+ */
+function mayStillServe(view: ClusterView, { size }: RestoreOperation): boolean {
+  const { pods, now } = view.observed;
+  const isStopping = [...pods.values()].some((pod) => !isOverdue(pod, now));
+  return isStopping || pods.has(firstMemberOf(view)) || pods.size >= quorumOf(size);
+}
+
+/** Running clusters start again with their old data. A new cluster has none. */
+function fail(
+  view: ClusterView,
+  operation: RestoreOperation,
+  reason: WaitReason,
+  message: string,
+): Action {
+  if (operation.inPlace)
+    return finish(view, "Failed", `${message}. The members start again with their old data`, {
+      size: operation.size,
+    });
+  const remedy =
+    operation.source.followed === undefined
+      ? REMEDIES.createFromAnotherSource()
+      : REMEDIES.correctFollow();
+  return stalled(reason, `${message}. ${remedy}`);
+}
+
+/** From here on the fences keep out members with older data. */
+function raiseFences(
+  view: ClusterView,
+  operation: RestoreOperation,
+  result: RestoredCluster,
+): Action {
+  const { clusterId, memberId, revision } = result;
+  const incarnation = incarnationOf(view.journal, operation);
+  const boot: Record<string, BootFile> = {};
+  for (const { name } of view.slots)
+    boot[name] = { ticket: null, fence: { incarnation, clusterId, memberId: null } };
+  boot[firstMemberOf(view)] = { ticket: null, fence: { incarnation, clusterId, memberId } };
+  const restored = { clusterId, memberId, revision };
+  return proceed(
+    view,
+    operation,
+    { step: "StartSeed", restored },
+    { incarnation, clusterId, boot, rootPassword: null },
+  );
+}
+
+/** The incarnation of the restored member. */
+export function incarnationOf(journal: Journal, { inPlace }: RestoreOperation): number {
+  return inPlace ? journal.incarnation + 1 : journal.incarnation;
+}
+
+/**
+ * For a restore in place the journal records where the snapshot is, before any Job reads it. So the verified file is the one that
+ * is restored, and a Job can be created again even if the QuorateBackup is deleted.
+ */
+export function withOrigin(
+  view: ClusterView,
+  operation: RestoreOperation,
+  origin: SnapshotLocation,
+  kind: "checkJob" | "restoreJob",
+): Action {
+  if ("followed" in origin && !isSameJson(origin, operation.origin))
+    return proceed(view, operation, { step: operation.step, origin });
+  return !operation.inPlace || operation.origin !== null
+    ? { kind, origin: operation.origin ?? origin }
+    : proceed(view, operation, { step: operation.step, origin });
+}
+
+/** The pod of the Job would keep the first member's volume. The result was recorded before. */
+export function planHeldJob({ observed, journal }: ClusterView): Action | null {
+  const { operation } = journal;
+  const [job] = observed.heldJobs;
+  const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
+  // What a Job has written to a deleted claim is of no use.
+  const isLost = claim !== undefined && isTerminating(claim) && journal.size === 0;
+  const isAwaited = operation?.type === "Restore" && operation.restored === null && !isLost;
+  return job === undefined || isAwaited ? null : { kind: "deleteHeldJob", job };
+}
