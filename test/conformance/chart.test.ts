@@ -93,6 +93,11 @@ describe("helm", () => {
     });
   }
 
+  it("takes the durations that the operator takes", async () => {
+    const text = await render('leaderElection.leaseDuration="1h1m30s"');
+    assert.match(text, /--leader-election-lease-duration=1h1m30s/);
+  });
+
   it("rejects values that the schema does not have, and values of a wrong type", async () => {
     for (const [value, complaint] of [
       ["replica=3", /replica/],
