@@ -94,8 +94,15 @@ export class UpgradeCluster {
     this.#members[VOTERS] = this.#make(VOTERS, build);
     const member = this.member(VOTERS);
     const id = await addLearner(client, member.peerUrl);
-    member.start(this.#initial(PLACES), "existing", QUICK);
+    const start = (): void => member.start(this.#initial(PLACES), "existing", QUICK);
+    start();
     await until(`a new member in the ${build} build has the state`, 60_000, async () => {
+      // After an election during a transfer, the first release may reject every further snapshot until it is restarted.
+      if (build === "released" && /Could not open the store/.test(member.logTail())) {
+        await member.stop("SIGKILL");
+        rmSync(member.logFile);
+        start();
+      }
       const here = { endpoint: member.endpoint, serializable: true, timeoutMs: 1_000 };
       const found = await client.kv.range(key, here).catch(() => null);
       return found !== null && found.rows.length === 1;
