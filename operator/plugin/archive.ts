@@ -7,6 +7,7 @@ import { fetchText } from "../base/fetch-text.ts";
 import type { Pod } from "../cluster/model/kube-types.ts";
 import { KubeError } from "../kube/api.ts";
 import { POD } from "../kube/resources.ts";
+import { findCondition } from "../api/conditions.ts";
 import { command } from "./command.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 import { age } from "./table.ts";
@@ -35,9 +36,8 @@ export const ARCHIVE_COMMAND = command({
     }
     session.out(`${archiveText(status, session.time.wall())}\n`);
     for (const { from, to } of status.gaps ?? []) session.out(`not restorable ${from} to ${to}\n`);
-    const problem = cluster.status?.conditions?.find(({ type }) => type === "ArchiveReady");
-    if (problem?.status === "False")
-      session.out(`${problem.reason ?? ""}: ${problem.message ?? ""}\n`);
+    const problem = findCondition(cluster.status?.conditions, "ArchiveReady");
+    if (problem?.status === "False") session.out(`${problem.reason}: ${problem.message}\n`);
   },
 });
 

@@ -3,6 +3,7 @@ import { fitText } from "../../src/base/terminal-text.ts";
 import type { Condition, MemberStatus, OperationStatus, QuorateCluster } from "../api/gen/types.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { findOperation } from "../api/operations.ts";
+import { findCondition } from "../api/conditions.ts";
 import { archiveText } from "./archive.ts";
 import { command, type Globals } from "./command.ts";
 import { type OperatorState, operatorOf } from "./operator-state.ts";
@@ -84,7 +85,7 @@ function headline({ metadata, spec, status }: QuorateCluster, isOutdated: boolea
   if (spec.paused === true) return "Paused";
   if ((status?.observedGeneration ?? 0) < (metadata.generation ?? 0)) return "SpecNotSeenYet";
   if (is("Stalled") !== undefined) return `Stalled: ${is("Stalled")?.reason ?? ""}`;
-  const ready = status?.conditions?.find(({ type }) => type === "Ready");
+  const ready = findCondition(status?.conditions, "Ready");
   if (ready?.status === "True" && ready.reason !== "Hibernating") return "Ready";
   return ready?.reason ?? "Unknown";
 }

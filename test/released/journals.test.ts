@@ -29,3 +29,11 @@ for (const release of RELEASES)
       assert.deepEqual(changed(stored, written, name), [`${name}.revision`]);
     }
   });
+
+it("the divergent member of a repair, which no recorded journal has, keeps its stored name", () => {
+  const [stored] = Object.values(jsonOf("9eda67a4", "journals.json.gz") as object);
+  const operation = { type: "RepairCorruption", odd: "a1" };
+  const journal = parseJournal(JSON.stringify({ ...stored, operation }));
+  assert.deepEqual(journal.operation, { type: "RepairCorruption", divergentId: "a1" });
+  assert.deepEqual(JSON.parse(journalText(journal)).operation, operation);
+});

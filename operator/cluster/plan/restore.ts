@@ -8,7 +8,7 @@ import { isSameJson } from "../../base/json.ts";
 import { type Action, wait } from "../model/action.ts";
 import { type DataSource, type RestoreOperation, isBeforeStop } from "../model/journal.ts";
 import type { ObservedState } from "../model/observed-state.ts";
-import { claimName, podName } from "../model/names.ts";
+import { podName } from "../model/names.ts";
 import { isOverdue, isTerminating } from "../model/kube-types.ts";
 import { type OperationStart, finish, proceed } from "../model/step.ts";
 import { type ClusterView, slotOf } from "../model/cluster-view.ts";

@@ -3,6 +3,7 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { withTaskDefaults } from "../../api/apply-defaults.ts";
 import { hasTrait } from "../../api/operations.ts";
+import { findCondition } from "../../api/conditions.ts";
 import { type Action, type TaskProgress, type Wait, wait } from "../model/action.ts";
 import type {
   DowngradeOperation,
@@ -134,11 +135,9 @@ export function planRecoveryPreemption(
   operation: Operation,
   { message }: Wait,
 ): Action | null {
-  const isLost = view.observed.cluster.status?.conditions?.some(
-    ({ type, status }) => type === "QuorumLost" && status === "True",
-  );
+  const lost = findCondition(view.observed.cluster.status?.conditions, "QuorumLost");
   const isBlocked =
-    view.memberList === null && isLost === true && !hasTrait(operation, "needsNoQuorum");
+    view.memberList === null && lost?.status === "True" && !hasTrait(operation, "needsNoQuorum");
   if (!isBlocked || recoveryTaskOf(view) === null) return null;
   return abort(view, operation, `the quorum was lost while the operation waited: ${message}`);
 }
