@@ -78,7 +78,7 @@ export function helpText(): string {
   return [
     "quorate-operator [FLAGS]        runs the operator\n",
     "quorate-operator transfer …     transfers one backup; runs in the operator's Jobs\n",
-    "quorate-operator archive …      archives a cluster continuously; see archive --help\n\nFlags:\n",
+    "quorate-operator archive …      alias for quorate archive; see archive --help\n\nFlags:\n",
     flagHelp(FLAGS, NAME_COLUMNS),
   ].join("");
 }

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { openAgent } from "../../src/backup/archive/serve.ts";
 import { transferOptions } from "../support/transfer-options.ts";
 import { runArchive } from "../../src/backup/archive/commands.ts";
@@ -15,8 +14,6 @@ import { type Cluster, commandOf, freePorts } from "../support/cluster.ts";
 import { run, Running, until } from "../support/tools.ts";
 import { withLibrary } from "./client/support.ts";
 import { withMembers } from "./support.ts";
-
-const MAIN = fileURLToPath(new URL("../../operator/main.ts", import.meta.url));
 
 const QUORATE = `--quorate=${commandOf("quorate").join(" ")}`;
 
@@ -62,7 +59,7 @@ export class Archiver {
   async start(): Promise<Started<Promise<ArchiveStatus>>> {
     const [port = 0] = await freePorts(1);
     const flags = [...this.#run, "--host=127.0.0.1", `--port=${port}`];
-    const running = new Running([process.execPath, MAIN, "archive", "run", ...flags], {
+    const running = new Running([...commandOf("quorate"), "archive", "run", ...flags], {
       timeoutMs: 120_000,
     });
     const status = async (): Promise<ArchiveStatus> =>
@@ -124,7 +121,7 @@ export class Archiver {
   }
 
   async tryExtract(...flags: readonly string[]): ReturnType<typeof run> {
-    const command = [process.execPath, MAIN, "archive", "extract", ...this.#archive, QUORATE];
+    const command = [...commandOf("quorate"), "archive", "extract", ...this.#archive, QUORATE];
     return await run([...command, ...flags], { timeoutMs: 60_000 });
   }
 

@@ -1,4 +1,4 @@
-/** Runs `quorate archive` as a process, and compares what it restores with the cluster. */
+/** Runs `quorate-operator archive` as pods do, and compares what it restores with the cluster. */
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
