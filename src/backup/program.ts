@@ -46,12 +46,15 @@ const DIALECT: Dialect = {
   error: (problem) => new TransferError("Misconfigured", describeProblem(problem)),
 };
 
+/** The parser would reject these flags, so a command that has one does not compile. */
+type Unlisted<Own> = Exclude<keyof Own, keyof typeof EVERY_FLAG>;
+
 /** `run` sees only the flags that the command declares. */
 export function command<Own extends FlagTable, Result>(
-  declared: Command & { readonly flags: Own },
+  declared: Command & { readonly flags: Own & Record<Unlisted<Own>, never> },
   run: (options: FlagValues<Own>, io: TransferIo) => Promise<Result>,
 ): Runnable<Result> {
-  return { ...declared, run: (given, io) => run(optionsOf(declared.flags, given), io) };
+  return { ...declared, run: (given, io) => run(optionsOf<Own>(declared.flags, given), io) };
 }
 
 /** Throws "Misconfigured" for a flag that no command knows. */
