@@ -54,7 +54,7 @@ function exposeLeadership(registry: Registry, member: Member): void {
     "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
     ["Reason"],
     () =>
-      Array.from(member.stats.learnerRefusals, ([Reason, count]): Sample => [{ Reason }, count]),
+      Array.from(member.stats.promotionFailures, ([Reason, count]): Sample => [{ Reason }, count]),
   );
   gauge(
     "snapshot_apply_in_progress_total",

@@ -11,14 +11,13 @@ import {
   type StoredFollow,
   storedFollow,
 } from "../../src/api/gen/command.ts";
-import { QuorateError } from "../../src/base/errors.ts";
 import { type Client, LogGoneError } from "../../src/client/client.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { standbyReaderName } from "../consensus/log-readers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
 import { openOther } from "./connection.ts";
-import { proposeChange } from "./propose-change.ts";
+import { preconditionError, proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
 
 const CREATE_AGAIN = "create this cluster again from a snapshot of the other one";
@@ -28,21 +27,21 @@ export async function beginFollowing(context: MemberContext): Promise<void> {
   const { alarms, following } = context.machine;
   if (following.isActive) throw toError(FOLLOW_ERRORS.alreadyFollowing);
   if (!alarms.isFrozen)
-    throw refusal(
+    throw preconditionError(
       "no cluster has taken over from this one by a switch, which would have frozen it",
     );
   const lacking = membersWithout(context, ENTRY_RULES.follow, true);
   if (lacking.length > 0)
-    throw refusal(`upgrade ${lacking.join(", ")} first, or start what does not run`);
+    throw preconditionError(`upgrade ${lacking.join(", ")} first, or start what does not run`);
   const client = await openOther(context.config.follow);
   try {
     const status = await statusOfOther(client);
     if (status === null)
-      throw refusal("--follow-endpoints leads to an etcd, or to an older Quorate");
+      throw preconditionError("--follow-endpoints leads to an etcd, or to an older Quorate");
     const { follow, header } = status;
     const taken = follow ?? storedFollow();
     const reason = differenceFrom(context, taken);
-    if (reason !== null) throw refusal(reason);
+    if (reason !== null) throw preconditionError(reason);
     const begin = storedFollow({
       source: FollowSource.quorate,
       clusterId: header?.clusterId ?? 0n,
@@ -94,12 +93,8 @@ async function assertReadable(
     (await client.log.read({ reader, ...position })).close();
   } catch (error) {
     if (!(error instanceof LogGoneError)) throw error;
-    throw refusal(
+    throw preconditionError(
       `the other cluster no longer has the log since the switch, which it keeps for some minutes: ${CREATE_AGAIN}`,
     );
   }
-}
-
-function refusal(text: string): QuorateError {
-  return new QuorateError("failedPrecondition", `quorate: ${text}`);
 }

@@ -1,5 +1,6 @@
 import { encodeFollowChange, followChange, type FollowChange } from "../../src/api/gen/command.ts";
 import { toError } from "../../src/api/api-errors.ts";
+import { QuorateError } from "../../src/base/errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { proposeInternal } from "../consensus/propose.ts";
@@ -12,4 +13,9 @@ export async function proposeChange(
   const body = Buffer.from(encodeFollowChange(followChange(change)));
   const reply = await proposeInternal(context, CommandField.follow, body);
   if (reply.kind === "error") throw toError(reply.error);
+}
+
+/** Why the cluster cannot begin to follow, or switch, in its present state. */
+export function preconditionError(text: string): QuorateError {
+  return new QuorateError("failedPrecondition", `quorate: ${text}`);
 }

@@ -16,7 +16,7 @@ import { linearize } from "../consensus/propose.ts";
 import { differentRevisions } from "./compare-hashes.ts";
 import type { Connection } from "./connection.ts";
 import { findFreeze, freezeSource, thawSource } from "./freeze.ts";
-import { proposeChange } from "./propose-change.ts";
+import { preconditionError, proposeChange } from "./propose-change.ts";
 import { unlessAborted } from "./run-together.ts";
 import { statusOfOther } from "./successor.ts";
 
@@ -44,7 +44,8 @@ export async function switchOver(
   maxFreezeMs: number,
 ): Promise<FollowSwitchResponse> {
   const rival = await findFreeze(context, connection.client, AbortSignal.timeout(ANSWER_MS_MAX));
-  if (rival !== null) throw refusal(`${describeRivalFreeze(rival)}: only one cluster takes over`);
+  if (rival !== null)
+    throw preconditionError(`${describeRivalFreeze(rival)}: only one cluster takes over`);
   await assertUpToDate(connection);
   const comparingAtMs = performance.now();
   await assertEqual(connection, equal);
@@ -149,7 +150,7 @@ async function giveUp(
   const outcome = isThawed
     ? "the followed cluster takes writes again"
     : "the followed cluster does not answer, and takes writes again as soon as it does";
-  throw refusal(`the switch was given up, ${outcome}: ${reason}`);
+  throw preconditionError(`the switch was given up, ${outcome}: ${reason}`);
 }
 
 /** Rejects if this member cannot reach a quorum. */
@@ -163,7 +164,9 @@ async function hasHappened(context: MemberContext, id: bigint): Promise<boolean>
 async function assertUpToDate(connection: Connection): Promise<void> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++)
     if (await connection.isUpToDate(LAG_MS_MAX)) return;
-  throw refusal("this cluster is more than a second behind the followed one: try again later");
+  throw preconditionError(
+    "this cluster is more than a second behind the followed one: try again later",
+  );
 }
 
 /** If the data cannot be compared now, a recent comparison will do. */
@@ -176,7 +179,7 @@ async function assertEqual(
     const comparison = await connection.compare(AbortSignal.timeout(COMPARE_MS_MAX));
     if (comparison.kind === "equal" || (comparison.kind === "unfit" && wasEqual)) return;
     if (comparison.kind === "different" || attempt === ATTEMPTS)
-      throw refusal(`the data could not be compared, or differ: ${comparison.reason}`);
+      throw preconditionError(`the data could not be compared, or differ: ${comparison.reason}`);
     await sleep(COMPARE_AGAIN_MS); // a member of the source may be behind, or a compaction in progress
   }
 }
@@ -184,8 +187,4 @@ async function assertEqual(
 function reasonOf(thrown: unknown, limit: AbortSignal, maxFreezeMs: number): string {
   if (limit.aborted) return `it was not complete after ${maxFreezeMs} ms`;
   return QuorateError.from(thrown).message;
-}
-
-function refusal(text: string): QuorateError {
-  return new QuorateError("failedPrecondition", `quorate: ${text}`);
 }

@@ -53,5 +53,5 @@ export class MemberStats {
   lateHeartbeats = 0;
   learnerPromotions = 0;
   /** Rejected promotions, by reason. */
-  readonly learnerRefusals: Map<string, number> = new Map();
+  readonly promotionFailures: Map<string, number> = new Map();
 }

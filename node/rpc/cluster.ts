@@ -124,7 +124,7 @@ function promotionError(context: MemberContext, id: bigint): ApiError | null {
   if (!member.isLearner) return API_ERRORS.memberNotLearner;
   const progress = status.progress.find((peer) => peer.id === id);
   if (progress === undefined || progress.match < status.lastIndex * READY_SHARE) {
-    const failures = context.stats.learnerRefusals;
+    const failures = context.stats.promotionFailures;
     failures.set(NOT_READY, (failures.get(NOT_READY) ?? 0) + 1);
     return API_ERRORS.learnerNotReady;
   }

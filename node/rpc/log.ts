@@ -144,7 +144,7 @@ class LogCall implements StreamReceiver, LogStream {
     }
     // The reader may have been at a member that is ahead of this one. And a new member has no log before its first snapshot.
     if (open.fromIndex === 0 || open.fromIndex > loop.applied + 1) await linearize(this.#context);
-    // A snapshot counts as applied before the log begins anew after it.
+    // A snapshot counts as applied before the log restarts after it.
     while (wal.isResetting) await new Promise<void>((resolve) => wal.afterAppends(resolve));
     if (this.#call.ended) return;
     const first = this.#firstIndex();
