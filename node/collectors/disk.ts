@@ -1,13 +1,11 @@
 /** Metrics `etcd_disk_…` of the WAL and the store. Names, types and buckets are etcd's. */
 import type { Registry } from "prom-client";
-import { expose, exposeHistogram } from "../../src/process/metrics.ts";
-import type { Histogram } from "../metrics/histogram.ts";
+import { exposeHistogram, prefixed } from "../../src/process/metrics.ts";
 import type { Member } from "../member/member.ts";
 
 export function exposeDisk(registry: Registry, member: Member): void {
   const { stats } = member;
-  const histogram = (name: string, help: string, values: Histogram): void =>
-    exposeHistogram(registry, `etcd_disk_${name}`, help, () => values);
+  const { gauge, histogram } = prefixed(registry, "etcd_disk_");
   histogram(
     "wal_fsync_duration_seconds",
     "The latency distributions of durable WAL writes. Write and fsync are one step.",
@@ -40,18 +38,14 @@ export function exposeDisk(registry: Registry, member: Member): void {
     "The latency distribution of backend snapshots.",
     stats.snapshots,
   );
-  expose(
-    registry,
-    "gauge",
-    "etcd_disk_defrag_inflight",
+  gauge(
+    "defrag_inflight",
     "Whether or not defrag is active on the member. 1 means active, 0 means not.",
     () => (stats.defragmenting > 0 ? 1 : 0),
   );
   // This is a gauge in etcd, although it only increases.
-  expose(
-    registry,
-    "gauge",
-    "etcd_disk_wal_write_bytes_total",
+  gauge(
+    "wal_write_bytes_total",
     "Total number of bytes written in WAL.",
     () => member.wal.counters.bytes,
   );

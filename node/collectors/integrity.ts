@@ -1,14 +1,11 @@
 /** Metrics `quorate_integrity_…` of the checks for damaged and divergent data. */
 import type { Registry } from "prom-client";
-import { expose } from "../../src/process/metrics.ts";
+import { prefixed } from "../../src/process/metrics.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 
 export function exposeIntegrity(registry: Registry, integrity: Integrity): void {
   const { scrub, checks } = integrity;
-  const gauge = (name: string, help: string, read: () => number): void =>
-    expose(registry, "gauge", `quorate_integrity_${name}`, help, read);
-  const counter = (name: string, help: string, read: () => number): void =>
-    expose(registry, "counter", `quorate_integrity_${name}`, help, read);
+  const { gauge, counter } = prefixed(registry, "quorate_integrity_");
   gauge("scrub_running", "1 while a scrub reads and checks all data.", () =>
     Number(scrub.isRunning),
   );

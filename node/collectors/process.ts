@@ -1,28 +1,21 @@
 /** Metrics `process_…` and `os_fd_…` of the operating system, with the names that all Prometheus client libraries use. */
 import { readdirSync, readFileSync } from "node:fs";
 import type { Registry } from "prom-client";
-import { expose } from "../../src/process/metrics.ts";
+import { expose, prefixed } from "../../src/process/metrics.ts";
 import { fromProc, limitOf } from "../runtime/process-limits.ts";
 
 const MICROSECONDS = 1e6;
 
 export function exposeProcess(registry: Registry): void {
   exposeTraffic(registry);
-  const gauge = (name: string, help: string, read: () => number): void =>
-    expose(registry, "gauge", name, help, read);
+  const { gauge, counter } = prefixed(registry, "");
   const startedAt = Date.now() / 1000 - process.uptime();
   const limit = limitOf("Max open files");
   const addressSpace = limitOf("Max address space");
-  expose(
-    registry,
-    "counter",
-    "process_cpu_seconds_total",
-    "Total user and system CPU time spent in seconds.",
-    () => {
-      const { user, system } = process.cpuUsage();
-      return (user + system) / MICROSECONDS;
-    },
-  );
+  counter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / MICROSECONDS;
+  });
   gauge(
     "process_start_time_seconds",
     "Start time of the process since unix epoch in seconds.",

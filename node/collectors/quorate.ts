@@ -5,8 +5,7 @@ import type { MemoryReport } from "../../src/api/boot.ts";
 import { buildMemoryReport } from "../config/memory.ts";
 import { memoryLimitBytes } from "../runtime/process-limits.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
-import { expose, exposeHistogram, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
-import type { Histogram } from "../metrics/histogram.ts";
+import { expose, exposeLabeled, type Sample, prefixed } from "../../src/process/metrics.ts";
 import { lacksDiskSpace } from "../member/disk-watch.ts";
 import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../metrics/slow-requests.ts";
@@ -61,8 +60,7 @@ function exposeBudgets(registry: Registry, member: Member): void {
 }
 
 function exposeMemory(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: Read): void =>
-    expose(registry, "gauge", `quorate_memory_${name}`, help, read);
+  const { gauge } = prefixed(registry, "quorate_memory_");
   const room = (): MemoryReport => buildMemoryReport(member.config, 0, memoryLimitBytes());
   gauge("keys_bytes", "Estimated memory of all keys and their revisions, without values.", () =>
     member.machine.store.indexBytes(),
@@ -89,8 +87,7 @@ function exposeLoop(registry: Registry, { member, slow }: QuorateParts): void {
     ["node", "version"],
     () => [[{ node: process.versions.node, version: QUORATE_VERSION }, 1]],
   );
-  const histogram = (name: string, help: string, values: Histogram): void =>
-    exposeHistogram(registry, `quorate_${name}`, help, () => values);
+  const { gauge, counter, histogram } = prefixed(registry, "quorate_");
   histogram(
     "loop_delay_seconds",
     "Delay of a periodic timer: how long the event loop was blocked.",
@@ -107,24 +104,18 @@ function exposeLoop(registry: Registry, { member, slow }: QuorateParts): void {
     stats.commits,
   );
   histogram("read_index_seconds", "Time until a quorum confirms a read index.", stats.readIndexes);
-  expose(
-    registry,
-    "gauge",
-    "quorate_reads_waiting",
+  gauge(
+    "reads_waiting",
     "Batches of linearizable reads that wait for a read index.",
     () => member.loop.reads.waitingCount,
   );
-  expose(
-    registry,
-    "gauge",
-    "quorate_apply_backlog_entries",
+  gauge(
+    "apply_backlog_entries",
     "Entries that are committed but not yet applied.",
     () => member.loop.applyBacklog,
   );
-  expose(
-    registry,
-    "counter",
-    "quorate_log_lines_dropped_total",
+  counter(
+    "log_lines_dropped_total",
     "Lines of the log output that were dropped because the output was too slow or full.",
     () => member.logger.dropped,
   );
@@ -143,8 +134,7 @@ function exposeLoop(registry: Registry, { member, slow }: QuorateParts): void {
 }
 
 function exposeRaft(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: Read): void =>
-    expose(registry, "gauge", `quorate_${name}`, help, read);
+  const { gauge } = prefixed(registry, "quorate_");
   gauge("raft_term", "Raft term of this member.", () => member.raftStatus().term);
   gauge(
     "raft_last_index",
@@ -185,13 +175,11 @@ function exposeRaft(registry: Registry, member: Member): void {
 }
 
 function exposeLog(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: Read): void =>
-    expose(registry, "gauge", `quorate_${name}`, help, read);
-  exposeHistogram(
-    registry,
-    "quorate_log_batch_bytes",
+  const { gauge, counter, histogram } = prefixed(registry, "quorate_");
+  histogram(
+    "log_batch_bytes",
     "Bytes in one write to the log. A batch holds everything that arrived during the previous write.",
-    () => member.stats.logBatchBytes,
+    member.stats.logBatchBytes,
   );
   gauge(
     "log_queue_appends",
@@ -225,24 +213,16 @@ function exposeLog(registry: Registry, member: Member): void {
         Math.max(0, member.machine.appliedIndex - acknowledged),
       ]),
   );
-  expose(
-    registry,
-    "counter",
-    "quorate_log_sent_bytes_total",
+  counter(
+    "log_sent_bytes_total",
     "Bytes of entries sent to readers of the log.",
     () => member.logReaders.sentBytes,
   );
 }
 
 function exposeStore(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: Read): void =>
-    expose(registry, "gauge", `quorate_${name}`, help, read);
-  exposeHistogram(
-    registry,
-    "quorate_store_flush_seconds",
-    "Duration of store flushes.",
-    () => member.stats.storeFlushes,
-  );
+  const { gauge, histogram } = prefixed(registry, "quorate_");
+  histogram("store_flush_seconds", "Duration of store flushes.", member.stats.storeFlushes);
   gauge("compaction_running", "1 while a compaction deletes old revisions.", () =>
     member.machine.store.isCompacting ? 1 : 0,
   );
@@ -260,10 +240,7 @@ function exposeStore(registry: Registry, member: Member): void {
 }
 
 function exposeClients(registry: Registry, { clients }: QuorateParts): void {
-  const gauge = (name: string, help: string, read: Read): void =>
-    expose(registry, "gauge", `quorate_client_${name}`, help, read);
-  const counter = (name: string, help: string, read: Read): void =>
-    expose(registry, "counter", `quorate_client_${name}`, help, read);
+  const { gauge, counter } = prefixed(registry, "quorate_client_");
   const { counters } = clients;
   gauge("connections", "Open client connections.", () => counters.connections);
   gauge(

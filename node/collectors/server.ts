@@ -2,7 +2,13 @@
 import type { Registry } from "prom-client";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
-import { expose, exposeHistograms, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
+import {
+  expose,
+  exposeHistograms,
+  exposeLabeled,
+  type Sample,
+  prefixed,
+} from "../../src/process/metrics.ts";
 import { GATES } from "../config/gate-flags.ts";
 import type { Member } from "../member/member.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
@@ -19,10 +25,7 @@ export function exposeServer(registry: Registry, member: Member): void {
 }
 
 function exposeLeadership(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: () => number): void =>
-    expose(registry, "gauge", `etcd_server_${name}`, help, read);
-  const counter = (name: string, help: string, read: () => number): void =>
-    expose(registry, "counter", `etcd_server_${name}`, help, read);
+  const { gauge, counter } = prefixed(registry, "etcd_server_");
   gauge("has_leader", "Whether or not a leader exists. 1 is existence, 0 is not.", () =>
     member.leader() === NO_MEMBER ? 0 : 1,
   );
@@ -67,10 +70,7 @@ function exposeLeadership(registry: Registry, member: Member): void {
 }
 
 function exposeProposals(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: () => number): void =>
-    expose(registry, "gauge", `etcd_server_${name}`, help, read);
-  const counter = (name: string, help: string, read: () => number): void =>
-    expose(registry, "counter", `etcd_server_${name}`, help, read);
+  const { gauge, counter } = prefixed(registry, "etcd_server_");
   counter(
     "proposals_failed_total",
     "The total number of failed proposals seen.",

@@ -1,6 +1,6 @@
 /** Metrics `etcd_mvcc_…` and `etcd_debugging_…` of the store, watchers and leases. Names, types and help texts are etcd's. */
 import type { Registry } from "prom-client";
-import { expose, exposeHistogram, type HistogramValues } from "../../src/process/metrics.ts";
+import { expose, exposeHistogram, prefixed } from "../../src/process/metrics.ts";
 import { exponentialBounds } from "../metrics/histogram.ts";
 import type { Member } from "../member/member.ts";
 
@@ -14,8 +14,7 @@ export function exposeStore(registry: Registry, member: Member): void {
 }
 
 function exposeSizes(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: () => number): void =>
-    expose(registry, "gauge", name, help, read);
+  const { gauge, histogram } = prefixed(registry, "");
   gauge(
     "etcd_mvcc_db_total_size_in_bytes",
     "Total size of the underlying database physically allocated in bytes.",
@@ -51,23 +50,20 @@ function exposeSizes(registry: Registry, member: Member): void {
     "The current revision of auth store.",
     () => member.machine.auth.revision,
   );
-  exposeHistogram(
-    registry,
+  histogram(
     "etcd_mvcc_hash_duration_seconds",
     "The latency distribution of storage hash operation.",
-    () => member.stats.hashes,
+    member.stats.hashes,
   );
-  exposeHistogram(
-    registry,
+  histogram(
     "etcd_mvcc_hash_rev_duration_seconds",
     "The latency distribution of storage hash by revision operation.",
-    () => member.stats.revisionHashes,
+    member.stats.revisionHashes,
   );
 }
 
 function exposeOperations(registry: Registry, member: Member): void {
-  const counter = (name: string, help: string, read: () => number): void =>
-    expose(registry, "counter", name, help, read);
+  const { gauge, counter } = prefixed(registry, "");
   counter(
     "etcd_mvcc_range_total",
     "Total number of ranges seen by this member.",
@@ -88,9 +84,7 @@ function exposeOperations(registry: Registry, member: Member): void {
     "Total number of txns seen by this member.",
     () => member.machine.store.counts.txns,
   );
-  expose(
-    registry,
-    "gauge",
+  gauge(
     "etcd_debugging_mvcc_total_put_size_in_bytes",
     "The total size of put kv pairs seen by this member.",
     () => member.machine.store.counts.putBytes,
@@ -104,25 +98,19 @@ function exposeOperations(registry: Registry, member: Member): void {
 
 function exposeCompactions(registry: Registry, { stats }: Member): void {
   const { compactions } = stats;
-  const histogram = (name: string, help: string, values: HistogramValues): void =>
-    exposeHistogram(
-      registry,
-      `etcd_debugging_mvcc_${name}_duration_milliseconds`,
-      help,
-      () => values,
-    );
+  const { histogram } = prefixed(registry, "etcd_debugging_mvcc_");
   histogram(
-    "db_compaction_pause",
+    "db_compaction_pause_duration_milliseconds",
     "Bucketed histogram of db compaction pause duration.",
     compactions.pauses,
   );
   histogram(
-    "db_compaction_total",
+    "db_compaction_total_duration_milliseconds",
     "Bucketed histogram of db compaction total duration.",
     compactions.totals,
   );
   histogram(
-    "index_compaction_pause",
+    "index_compaction_pause_duration_milliseconds",
     "Bucketed histogram of index compaction pause duration.",
     compactions.indexPauses,
   );
@@ -137,38 +125,31 @@ function exposeCompactions(registry: Registry, { stats }: Member): void {
 
 function exposeDeliveries(registry: Registry, { stats }: Member): void {
   const { watches } = stats;
-  const histogram = (name: string, help: string, values: HistogramValues): void =>
-    exposeHistogram(
-      registry,
-      `etcd_debugging_server_watch_send_loop_${name}_seconds`,
-      help,
-      () => values,
-    );
+  const { histogram } = prefixed(registry, "etcd_debugging_server_watch_send_loop_");
   histogram(
-    "watch_stream_duration",
+    "watch_stream_duration_seconds",
     "The total duration in seconds of running through the send loop watch stream response all events.",
     watches.events,
   );
   histogram(
-    "watch_stream_duration_per_event",
+    "watch_stream_duration_per_event_seconds",
     "The average duration in seconds of running through the send loop watch stream response, per event.",
     watches.perEvent,
   );
   histogram(
-    "control_stream_duration",
+    "control_stream_duration_seconds",
     "The total duration in seconds of running through the send loop control stream response.",
     watches.control,
   );
   histogram(
-    "progress_duration",
+    "progress_duration_seconds",
     "The total duration in seconds of running through the progress loop control stream response.",
     watches.progress,
   );
 }
 
 function exposeWatchers(registry: Registry, member: Member): void {
-  const gauge = (name: string, help: string, read: () => number): void =>
-    expose(registry, "gauge", `etcd_debugging_mvcc_${name}`, help, read);
+  const { gauge, counter } = prefixed(registry, "etcd_debugging_mvcc_");
   gauge("watch_stream_total", "Total number of watch streams.", () => member.watch.streamCount);
   gauge("watcher_total", "Total number of watchers.", () => member.watch.watcherCount);
   gauge(
@@ -181,18 +162,15 @@ function exposeWatchers(registry: Registry, member: Member): void {
     "Total number of pending events to be sent.",
     () => member.watch.backlog().pendingEvents,
   );
-  expose(
-    registry,
-    "counter",
-    "etcd_debugging_mvcc_events_total",
+  counter(
+    "events_total",
     "Total number of events sent by this member.",
     () => member.watch.eventsDelivered,
   );
 }
 
 function exposeLeases(registry: Registry, member: Member): void {
-  const counter = (name: string, help: string, read: () => number): void =>
-    expose(registry, "counter", `etcd_debugging_${name}`, help, read);
+  const { counter } = prefixed(registry, "etcd_debugging_");
   counter(
     "lease_granted_total",
     "The total number of granted leases.",

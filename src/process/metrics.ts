@@ -5,6 +5,7 @@
 import type { Metric, Registry } from "prom-client";
 
 export type Labels = Readonly<Record<string, string>>;
+type Read = () => number | null;
 export type Sample = readonly [labels: Labels, value: number];
 
 export interface HistogramValues {
@@ -45,12 +46,24 @@ export function expose(
   type: "gauge" | "counter",
   name: string,
   help: string,
-  read: () => number | null,
+  read: Read,
 ): void {
   exposeLabeled(registry, type, name, help, [], () => {
     const value = read();
     return value === null ? [] : [[NO_LABELS, value]];
   });
+}
+
+type Expose<Source> = (name: string, help: string, source: Source) => void;
+type Prefixed = Record<"gauge" | "counter", Expose<Read>> & { histogram: Expose<HistogramValues> };
+
+/** The functions that add metrics without labels whose names begin with `prefix`. */
+export function prefixed(registry: Registry, prefix: string): Prefixed {
+  return {
+    gauge: (name, help, read) => expose(registry, "gauge", prefix + name, help, read),
+    counter: (name, help, read) => expose(registry, "counter", prefix + name, help, read),
+    histogram: (name, help, values) => exposeHistogram(registry, prefix + name, help, () => values),
+  };
 }
 
 /** Adds a gauge or counter with labels. It has as many samples as `read` returns. */

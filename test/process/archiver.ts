@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openAgent } from "../../src/backup/archive/serve.ts";
-import { transferOptions } from "../support/transfer-options.ts";
+import { transferOptions, captured } from "../support/transfer-commands.ts";
 import { runArchive } from "../../src/backup/archive/commands.ts";
 import type { ArchiveStatus } from "../../src/backup/archive/state.ts";
 import { type Time, systemTime } from "../../src/process/time.ts";
@@ -102,15 +102,10 @@ export class Archiver {
 
   /** Runs a command that prints a result. */
   async result(name: string, ...flags: readonly string[]): Promise<Record<string, unknown>> {
-    const printed: string[] = [];
-    const code = await runArchive([name, ...this.#archive, QUORATE, ...flags], {
-      print: (line) => printed.push(line),
-      log: () => {},
-      signal: AbortSignal.timeout(60_000),
-      now: () => Date.now(),
-    });
-    assert.equal(code, 0, printed.join("\n"));
-    return JSON.parse(printed.join("")) as Record<string, unknown>;
+    const args = [name, ...this.#archive, QUORATE, ...flags];
+    const { code, result } = await captured(runArchive, args);
+    assert.equal(code, 0, JSON.stringify(result));
+    return result;
   }
 
   /** Returns the lines of `archive extract`. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describe, it } from "node:test";
+import { captured } from "../support/transfer-commands.ts";
 import { runTransfer } from "../../src/backup/transfer/transfer.ts";
 import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { MemberAdminPool } from "../../operator/members/client.ts";
@@ -13,14 +14,8 @@ import { QUICK } from "./support.ts";
 const WAIT_MS_MAX = 60_000;
 
 async function transfer(...args: readonly string[]): Promise<TransferResult> {
-  let printed = "";
-  await runTransfer([...args, `--quorate=${commandOf("quorate").join(" ")}`], {
-    print: (line) => (printed = line),
-    log: () => {},
-    signal: new AbortController().signal,
-    now: () => Date.now(),
-  });
-  return JSON.parse(printed) as TransferResult;
+  const quorate = `--quorate=${commandOf("quorate").join(" ")}`;
+  return (await captured(runTransfer, [...args, quorate])).result as unknown as TransferResult;
 }
 
 describe("a restore from a running cluster", { timeout: 120_000 }, () => {

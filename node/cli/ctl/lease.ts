@@ -1,4 +1,5 @@
 /** The commands of the group lease. */
+import { sleep, systemTime } from "../../../src/process/time.ts";
 import { Lease } from "../../../src/api/gen/methods.ts";
 import type { LeaseKeepAliveResponse } from "../../../src/api/gen/lease.ts";
 import { encodeResponseHeader } from "../../../src/api/gen/header.ts";
@@ -37,19 +38,6 @@ function showRenewal(ctl: Context, { header, id, ttl }: LeaseKeepAliveResponse):
     simple: () => `lease ${hex16(id)} keepalived with TTL(${ttl})\n`,
     fields: () => `${headerFields(header, ctl.isHex)}${idField(id, ctl.isHex)}"TTL" : ${ttl}\n`,
     ...headed(header, `"ID":${id},"TTL":${ttl}`),
-  });
-}
-
-function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener("abort", done);
-    if (signal.aborted) done();
   });
 }
 
@@ -188,7 +176,7 @@ export const LEASE_COMMANDS = [
         });
         if (answer === null) break;
         show(answer);
-        await sleep((answer.ttl * 1000) / 3, ctl.io.signal);
+        await sleep(systemTime, (answer.ttl * 1000) / 3, ctl.io.signal);
       }
       if (ctl.format === "simple" && !ctl.io.signal.aborted)
         ctl.print(`lease ${hex16(id)} expired or revoked.\n`);

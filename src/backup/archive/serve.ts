@@ -3,7 +3,7 @@ import { Registry, collectDefaultMetrics } from "prom-client";
 import type { Logger } from "../../base/ports.ts";
 import type { FlagValues } from "../../process/flag.ts";
 import { openLog } from "../../process/logger.ts";
-import { expose } from "../../process/metrics.ts";
+import { prefixed } from "../../process/metrics.ts";
 import { type Probes, serveProbes } from "../../process/probes.ts";
 import { type Time, systemTime } from "../../process/time.ts";
 import { AGENT, PLACE, SOURCE, STORE } from "../flags.ts";
@@ -84,10 +84,7 @@ async function serveState(state: ArchiveState, host: string | null, port: number
 
 export function metricsOf(state: ArchiveState): Registry {
   const registry = new Registry();
-  const gauge = (name: string, help: string, read: () => number | null): void =>
-    expose(registry, "gauge", `quorate_archive_${name}`, help, read);
-  const counter = (name: string, help: string, read: () => number): void =>
-    expose(registry, "counter", `quorate_archive_${name}`, help, read);
+  const { gauge, counter } = prefixed(registry, "quorate_archive_");
   gauge(
     "lag_seconds",
     "Age of the newest state of the cluster that is stored completely.",

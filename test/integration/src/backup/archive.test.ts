@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { captured } from "../../../support/transfer-commands.ts";
 import { Terminal } from "../../../support/terminal.ts";
 import { runArchive } from "../../../../src/backup/archive/commands.ts";
 import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
@@ -52,25 +53,9 @@ describe("an archive", () => {
   const root = folder.path;
   after(() => folder[Symbol.dispose]());
 
-  async function archive(
-    name: string,
-    ...flags: readonly string[]
-  ): Promise<{
-    readonly code: number;
-    readonly result: Record<string, unknown>;
-    readonly log: string;
-  }> {
-    const printed: string[] = [];
-    const lines: string[] = [];
-    const [command = "", ...rest] = name.split(" ");
-    const common = [`--store-dir=${root}`, ...rest];
-    const code = await runArchive([command, ...common, ...flags], {
-      print: (line) => printed.push(line),
-      log: (line) => lines.push(line),
-      signal: new AbortController().signal,
-      now: () => NOON + 3_600_000,
-    });
-    return { code, result: JSON.parse(printed[0] ?? "{}"), log: lines.join("\n") };
+  function archive(name: string, ...flags: readonly string[]) {
+    const args = [...name.split(" "), `--store-dir=${root}`, ...flags];
+    return captured(runArchive, args, () => NOON + 3_600_000);
   }
 
   /** The revision that a restore gives, and the number of segments for it. */
@@ -211,16 +196,8 @@ describe("an archive", () => {
     it("becomes the data of a member by the Jobs of a restore, which check everything first", async () => {
       using work = scratch();
       const target = ["--cluster=two", `--to-revision=${revisions[3]}`, `--claim-root=${root}`];
-      const transfer = async (...args: readonly string[]): Promise<Record<string, unknown>> => {
-        const printed: string[] = [];
-        await runTransfer([...args, ...target, "--store=claim"], {
-          print: (line) => printed.push(line),
-          log: () => {},
-          signal: new AbortController().signal,
-          now: () => Date.now(),
-        });
-        return JSON.parse(printed.join("")) as Record<string, unknown>;
-      };
+      const transfer = async (...args: readonly string[]) =>
+        (await captured(runTransfer, [...args, ...target, "--store=claim"])).result;
       const { kind, uri } = await transfer("verify");
       assert.deepEqual([kind, String(uri).includes("/two/5/base/")], ["verify", true]);
       const dataDir = join(work.path, "data");

@@ -8,7 +8,7 @@ import { delimiter } from "node:path";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { transferOptions } from "../../../support/transfer-options.ts";
+import { transferOptions } from "../../../support/transfer-commands.ts";
 import { openTokens } from "../../../../node/config/auth-token.ts";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { areEqual, readFiles } from "../../../../node/tls/material.ts";

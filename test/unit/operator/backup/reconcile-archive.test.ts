@@ -1,7 +1,7 @@
 /** The objects of an archive, and the Jobs that prove it. */
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import { transferOptions } from "../../../support/transfer-options.ts";
+import { transferOptions } from "../../../support/transfer-commands.ts";
 import {
   DEPLOYMENT,
   JOB,

@@ -1,7 +1,7 @@
 /** Restores: where the snapshot is, the Jobs that verify and restore it, and their results. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { transferOptions } from "../../../support/transfer-options.ts";
+import { transferOptions } from "../../../support/transfer-commands.ts";
 import {
   JOB,
   PERSISTENT_VOLUME_CLAIM,

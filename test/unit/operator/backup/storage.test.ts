@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 import { describe, it } from "node:test";
-import { transferOptions } from "../../../support/transfer-options.ts";
+import { transferOptions } from "../../../support/transfer-commands.ts";
 import type { QuorateBackupStoreSpec, S3StoreSpec } from "../../../../operator/api/gen/types.ts";
 import type { Attached } from "../../../../operator/backup/jobs/attached.ts";
 import { openGcs } from "../../../../src/backup/gcs.ts";

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import fc from "fast-check";
+import { captured } from "../../../support/transfer-commands.ts";
 import {
   type Manifest,
   decodeManifest,
@@ -15,7 +16,6 @@ import {
 } from "../../../../src/backup/layout.ts";
 import {
   TransferError,
-  type TransferResult,
   decodeResult,
   encodeResult,
   exitCodeOf,
@@ -151,28 +151,12 @@ describe("transfer verify", () => {
   after(() => rmSync(root, { recursive: true, force: true }));
 
   /** Its result, its exit code, and how often it fetched the file again. */
-  async function verify(file: string, ...more: readonly string[]): Promise<Verified> {
-    const log: string[] = [];
+  async function verify(file: string, ...more: readonly string[]) {
     const result = join(root, "result");
-    const code = await runTransfer(
-      ["verify", "--store=claim", `--claim-root=${root}`, `--key=${file}`, ...more].concat(
-        `--result=${result}`,
-      ),
-      {
-        print: () => {},
-        log: (line) => log.push(line),
-        signal: AbortSignal.timeout(60_000),
-        now: () => Date.now(),
-      },
-    );
-    const again = log.filter((line) => line.includes("fetching it once more")).length;
+    const flags = ["--store=claim", `--claim-root=${root}`, `--key=${file}`, `--result=${result}`];
+    const { code, log } = await captured(runTransfer, ["verify", ...flags, ...more]);
+    const again = log.split("fetching it once more").length - 1;
     return { code, again, result: decodeResult(readFileSync(result, "utf8")) };
-  }
-
-  interface Verified {
-    readonly code: number;
-    readonly again: number;
-    readonly result: TransferResult | null;
   }
 
   it("reports the size of a valid snapshot, compressed or not", async () => {
