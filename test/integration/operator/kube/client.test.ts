@@ -1,4 +1,4 @@
-/** The client with a server that fails or hangs. What holds for healthy ones is checked in test/operator-model/contract.ts. */
+/** The client with a server that fails or hangs. What holds for healthy ones is checked in test/operator-model/contract. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, it } from "node:test";
