@@ -212,9 +212,11 @@ export interface Rpc {
 /** In the order of the schema. */
 export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(RPCS).flatMap(
   ([service, rows]) =>
-    Object.entries(SERVICES[service as keyof Services]).map(
-      ([name, spec]) => ({ spec, row: rows[name] }) as Rpc,
-    ),
+    Object.entries(SERVICES[service as keyof Services]).map(([name, spec]) => {
+      // `npm run generate` gets here with a new RPC before the compiler does.
+      const row = assertDefined(rows[name], `${service}.${name} needs a row in node/rpc/rpcs.ts`);
+      return { spec, row } as Rpc;
+    }),
 );
 
 /** Not for methods that are always served. */
