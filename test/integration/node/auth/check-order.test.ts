@@ -42,6 +42,12 @@ describe("while authentication is on", () => {
     assert.match(await promise, /error unmarshalling request/);
   });
 
+  it("a request for the leader is rejected if it cannot be decoded, even one without fields", async () => {
+    const damaged = { ...Lease.leaseLeases, encodeRequest: () => Buffer.of(0x0a, 9) };
+    const asked = member.ask(await member.asRoot(), damaged, {});
+    await assert.rejects(asked, { code: "internal", message: /error unmarshalling request/ });
+  });
+
   it("AuthStatus needs no user, but fails with an invalid token", async () => {
     const status = await member.ask(ANONYMOUS, Auth.authStatus, {});
     assert.equal(status.enabled, true);
