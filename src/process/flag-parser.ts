@@ -151,7 +151,8 @@ function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: D
     throw dialect.error({ kind: "unknown", argument, name: word, known: [...names.keys()] });
   const tail = argument.slice(2);
   if (tail === "") return { name, flag };
-  return flag.kind === "boolean" && /^[a-z]/i.test(tail)
+  // In `-ftrue`, the tail is a value.
+  return flag.kind === "boolean" && [...names.values()].some(({ short }) => short === tail[0])
     ? { name, flag, grouped: `-${tail}` }
     : { name, flag, attached: tail.replace(/^=/, "") };
 }

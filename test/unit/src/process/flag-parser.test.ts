@@ -12,7 +12,7 @@ const FLAGS = {
 
 describe("parseFlags", () => {
   it("reads every spelling, and gives the other flags their defaults", () => {
-    for (const line of ["-f -o x", "-fox", "-fo=x", "--follow=1 -output=x", "--output x -f"]) {
+    for (const line of ["-f -o x", "-fox", "-fo=x", "--follow=1 -output=x", "--output x -ftrue"]) {
       const { values } = parseFlags(FLAGS, line.split(" "));
       assert.deepEqual(values, { output: "x", follow: true, limit: 5, wait: 90_000 }, line);
     }
