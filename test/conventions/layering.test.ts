@@ -134,6 +134,8 @@ const MEMBER: Program = {
   common: ["src/", "node:*"],
   only: {
     "src/backup/": ["cli/"],
+    // For the reference of all commands.
+    "operator/plugin/": [],
     "@grpc/grpc-js": ["peer/", "integrity/", "cli/"],
     bcryptjs: ["auth/"],
     esbuild: [],

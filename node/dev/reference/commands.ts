@@ -1,4 +1,6 @@
 /** docs/reference/commands.md: every command beside the member, with its flags. */
+import { COMMANDS as PLUGIN_COMMANDS } from "../../../operator/plugin/arguments.ts";
+import { GLOBAL_FLAGS as PLUGIN_FLAGS } from "../../../operator/plugin/command.ts";
 import { SUBCOMMANDS as ARCHIVE } from "../../../src/backup/archive/commands.ts";
 import { STORE } from "../../../src/backup/flags.ts";
 import { SUBCOMMANDS as TRANSFER } from "../../../src/backup/transfer/transfer.ts";
@@ -22,15 +24,15 @@ export async function commandsPage(): Promise<string> {
       return [`## quorate ${command.words}`, usage, about, ...flagTable(command)];
     }),
     "## quorate ctl",
-    table(
-      ["command", "what it does"],
-      CTL_COMMANDS.map((command) => [code(synopsis(command)), prose(command.help)]),
-    ),
+    commandTable(CTL_COMMANDS),
     "Every command takes these flags, also as `QUORATECTL_NAME` or `ETCDCTL_NAME` in the environment:",
     ...flagTable({ flags: GLOBAL_FLAGS }),
-    ...CTL_COMMANDS.flatMap((command) =>
-      command.flags === undefined ? [] : [`### ctl ${command.words}`, ...flagTable(command)],
-    ),
+    ...flagSections("ctl", CTL_COMMANDS),
+    "## kubectl quorate",
+    commandTable(PLUGIN_COMMANDS),
+    "Every command takes these flags:",
+    ...flagTable({ flags: PLUGIN_FLAGS }),
+    ...flagSections("kubectl quorate", PLUGIN_COMMANDS),
     "## quorate archive",
     "`quorate-operator archive` is the same command. [Archive](../archive.md) shows how to use it.",
     ...backupSections("archive", ARCHIVE),
@@ -40,6 +42,17 @@ export async function commandsPage(): Promise<string> {
     "## Flags of stores",
     "The commands of `archive` and `transfer` take these flags too.",
     ...flagTable({ flags: STORE }),
+  );
+}
+
+function commandTable(commands: readonly Command[]): string {
+  const rows = commands.map((command) => [code(synopsis(command)), prose(command.help)]);
+  return table(["command", "what it does"], rows);
+}
+
+function flagSections(program: string, commands: readonly Command[]): string[] {
+  return commands.flatMap((command) =>
+    command.flags === undefined ? [] : [`### ${program} ${command.words}`, ...flagTable(command)],
   );
 }
 

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { COMMANDS } from "../../../../node/cli/commands.ts";
+import { COMMANDS, loadCommands } from "../../../../node/cli/commands.ts";
+import { CTL_COMMANDS } from "../../../../node/cli/ctl/commands.ts";
 import { isCommand } from "../../../../node/cli/is-command.ts";
 import { helpText } from "../../../../node/cli/help.ts";
 import { QUORATE_VERSION } from "../../../../node/runtime/version.ts";
+import * as plugin from "../../../../operator/plugin/arguments.ts";
+import { GLOBAL_FLAGS } from "../../../../operator/plugin/command.ts";
 import { command } from "./command-io.ts";
 
 describe("commands", () => {
@@ -30,6 +33,17 @@ describe("commands", () => {
 
   it("--help lists every command", () => {
     for (const { words } of COMMANDS) assert.ok(helpText().includes(`\n  ${words}  `), words);
+  });
+
+  it("a synopsis names only flags of its command, also in the kubectl plugin", async () => {
+    const all = [
+      ...(await loadCommands()),
+      ...CTL_COMMANDS,
+      ...plugin.COMMANDS.map((each) => ({ ...each, flags: { ...GLOBAL_FLAGS, ...each.flags } })),
+    ];
+    for (const { words, usage = "", flags = {} } of all)
+      for (const [, name = ""] of usage.matchAll(/--([a-z-]+)/g))
+        assert.ok(name in flags, `${words} --${name}`);
   });
 
   it("a variable QUORATECTL_NAME hides ETCDCTL_NAME, even if it is empty", async () => {

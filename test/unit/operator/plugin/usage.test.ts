@@ -4,7 +4,6 @@ import { beforeEach, describe, it } from "node:test";
 import { KubeError } from "../../../../operator/kube/api.ts";
 import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
 import { COMMANDS, readArguments } from "../../../../operator/plugin/arguments.ts";
-import { GLOBAL_FLAGS } from "../../../../operator/plugin/command.ts";
 import { NAMESPACE, Stage } from "./stage.ts";
 
 const FROZEN = { type: "Ready", status: "False", reason: "Frozen", message: "not yet" };
@@ -81,12 +80,6 @@ describe("usage errors of kubectl quorate", () => {
   it("--timeout takes seconds or a duration", () => {
     for (const text of ["90", "1m30s"])
       assert.equal(readArguments(["pause", "kv", "--timeout", text]).flags.timeout, 90_000);
-  });
-
-  it("a synopsis names only flags of its command", () => {
-    for (const { words, usage = "", flags } of COMMANDS)
-      for (const [, name = ""] of usage.matchAll(/--([a-z-]+)/g))
-        assert.ok(name in { ...GLOBAL_FLAGS, ...flags }, `${words} --${name}`);
   });
 
   it("a command of etcdctl gets the hint to use ctl", async () => {
