@@ -1,6 +1,6 @@
 /** Metrics of backups: the age of the last success of each cluster and schedule, and the time between two backups. */
 import { Gauge, type Registry } from "prom-client";
-import type { BackupGauges, ClusterBackups, ScheduleBackups } from "./controllers/context.ts";
+import type { BackupGauges, ClusterBackups, ScheduleBackups } from "./runtime/context.ts";
 import type { ObjectRef } from "./kube/api.ts";
 
 type Labels = Readonly<Record<string, string>>;

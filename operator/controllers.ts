@@ -2,7 +2,7 @@
 import { backupControllers } from "./backup/controllers.ts";
 import { BackupService } from "./backup/backup-service.ts";
 import { clusterController } from "./cluster/controller.ts";
-import type { ControllerDefinition } from "./controllers/context.ts";
+import type { ControllerDefinition } from "./runtime/context.ts";
 import { userController } from "./users/controller.ts";
 
 export const CONTROLLERS: readonly ControllerDefinition[] = [

@@ -2,7 +2,7 @@
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from "prom-client";
 import { BackupMetrics } from "./backup-metrics.ts";
 import type { Resource } from "./kube/api.ts";
-import type { ControllerObserver } from "./kube/controller.ts";
+import type { RunnerObserver } from "./kube/runner.ts";
 import type { CallReport } from "./kube/transport.ts";
 
 const RECONCILE_SECONDS = [0.005, 0.02, 0.1, 0.5, 1, 2.5, 5, 10, 30, 60];
@@ -102,7 +102,7 @@ export class Metrics {
     this.#eventsDropped.inc();
   }
 
-  observer(controller: string): ControllerObserver {
+  observer(controller: string): RunnerObserver {
     this.#depth.set({ controller }, 0);
     return {
       onDepth: (depth) => this.#depth.set({ controller }, depth),

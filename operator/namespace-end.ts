@@ -6,7 +6,7 @@
  * nothing in the first five seconds (`namespaceDeletionGracePeriod` of its namespace controller), so the operator looks more
  * often.
  */
-import type { ControllerDefinition } from "./controllers/context.ts";
+import type { ControllerDefinition } from "./runtime/context.ts";
 import type { KubeApi, KubeObject, Resource } from "./kube/api.ts";
 import { stateOfNamespace } from "./kube/finalizer.ts";
 import type { ReconcileResult } from "./kube/queue.ts";

@@ -3,11 +3,11 @@ import { randomUUID } from "node:crypto";
 import { QuorateError } from "../src/base/errors.ts";
 import type { Logger, Random } from "../src/base/ports.ts";
 import { QUORATE_VERSION } from "../src/base/version.ts";
-import type { OperatorConfig } from "./controllers/config.ts";
-import type { BuiltController, ControllerDefinition } from "./controllers/context.ts";
-import { reportingFailures } from "./controllers/failures.ts";
+import type { OperatorConfig } from "./runtime/config.ts";
+import type { BuiltController, ControllerDefinition } from "./runtime/context.ts";
+import { reportingFailures } from "./runtime/failures.ts";
 import { type KubeApi, KubeError } from "./kube/api.ts";
-import { Controller } from "./kube/controller.ts";
+import { Runner } from "./kube/runner.ts";
 import { Elector } from "./kube/election.ts";
 import { Events } from "./kube/events.ts";
 import type { Metrics } from "./metrics.ts";
@@ -32,7 +32,7 @@ const RECONCILE_MS_MAX = 10 * 60_000;
 const FLUSH_MS_MAX = 3_000;
 
 interface Part {
-  readonly controller: Controller;
+  readonly controller: Runner;
   readonly built: BuiltController;
 }
 
@@ -128,7 +128,7 @@ export class Operator {
             },
             built.reconcile,
           );
-    const controller: Controller = new Controller({
+    const controller: Runner = new Runner({
       name,
       api,
       time,

@@ -10,7 +10,7 @@ import {
   helpText,
   readConfig,
   readCredentialFlags,
-} from "./controllers/config.ts";
+} from "./runtime/config.ts";
 import { CONTROLLERS } from "./controllers.ts";
 import { KubeClient } from "./kube/client.ts";
 import { Credentials } from "./kube/credentials.ts";

@@ -8,11 +8,11 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../kube/resources.ts";
-import type { ControllerDefinition, OperatorContext } from "../controllers/context.ts";
-import { OBJECT_FAILS } from "../controllers/failures.ts";
-import { keyInLabel, ownKey } from "../kube/controller.ts";
+import type { ControllerDefinition, OperatorContext } from "../runtime/context.ts";
+import { OBJECT_FAILS } from "../runtime/failures.ts";
+import { keyInLabel, ownKey } from "../kube/runner.ts";
 import { MemberAdminPool } from "../members/client.ts";
-import type { BackupContext } from "./controller.ts";
+import type { BackupContext } from "./context.ts";
 import { TRANSFER_NAME } from "../cluster/model/transfer-pod.ts";
 import { ARCHIVE_LABEL, BACKUP_LABEL, SCHEDULE_LABEL } from "./names.ts";
 import { type AskArchive, askArchive } from "./observe-archive.ts";

@@ -24,7 +24,7 @@ import {
   STATEFUL_SET,
 } from "../kube/resources.ts";
 import { proofPeriodMs } from "./archive-health.ts";
-import { type BackupContext, NOTHING_MORE, doAll, refOf } from "./controller.ts";
+import { type BackupContext, NOTHING_MORE, doAll, refOf } from "./context.ts";
 import {
   type ArchiveInput,
   buildArchive,

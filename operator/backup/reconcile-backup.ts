@@ -33,7 +33,7 @@ import {
   NOTHING_MORE,
   refOf,
   reportStatus,
-} from "./controller.ts";
+} from "./context.ts";
 import { FILE_FINALIZER, jobNameOf } from "./names.ts";
 import type { Job, JobPod } from "./objects.ts";
 import { reconcileRecord } from "./reconcile-record.ts";

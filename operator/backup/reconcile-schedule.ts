@@ -15,10 +15,10 @@ import type {
   QuorateBackupScheduleStatus,
 } from "../api/gen/types.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
-import type { ScheduleBackups } from "../controllers/context.ts";
+import type { ScheduleBackups } from "../runtime/context.ts";
 import { type KubeApi, KubeError, type ObjectRef } from "../kube/api.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
-import { type BackupContext, NOTHING_MORE, doAll, refOf, writeStatus } from "./controller.ts";
+import { type BackupContext, NOTHING_MORE, doAll, refOf, writeStatus } from "./context.ts";
 import { Schedule } from "./cron.ts";
 import { SCHEDULED_AT, SCHEDULE_LABEL } from "./names.ts";
 import { type EndedBackup, planRetention } from "./retention.ts";

@@ -23,7 +23,7 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../kube/resources.ts";
-import { type BackupContext, NOTHING_MORE, writeStatus } from "./controller.ts";
+import { type BackupContext, NOTHING_MORE, writeStatus } from "./context.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { bucketOf } from "./observed-backup.ts";
 import { MissingSecret, type Probe, targetOf } from "./probe.ts";

@@ -7,7 +7,7 @@ import { type KubeApi, KubeError, type ObjectRef, isRefusal } from "../kube/api.
 import { PERSISTENT_VOLUME_CLAIM, QUORATE_CLUSTER, VOLUME_SNAPSHOT } from "../kube/resources.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import type { Admin } from "../members/port.ts";
-import { type MemberBackupContext, NOTHING_MORE, refOf, reportStatus } from "./controller.ts";
+import { type MemberBackupContext, NOTHING_MORE, refOf, reportStatus } from "./context.ts";
 import {
   type Candidate,
   type SourcePolicy,

@@ -13,10 +13,10 @@ import {
   STATEFUL_SET,
 } from "../kube/resources.ts";
 import type { QuorateBackup, QuorateTask } from "../api/gen/types.ts";
-import type { ControllerDefinition } from "../controllers/context.ts";
-import { OBJECT_FAILS } from "../controllers/failures.ts";
+import type { ControllerDefinition } from "../runtime/context.ts";
+import { OBJECT_FAILS } from "../runtime/failures.ts";
 import type { KubeObject, Resource } from "../kube/api.ts";
-import { type Source, keyInLabel, ownKey } from "../kube/controller.ts";
+import { type Source, keyInLabel, ownKey } from "../kube/runner.ts";
 import { MemberAdminPool } from "../members/client.ts";
 import type { Action } from "./model/action.ts";
 import { NEWEST_LAYOUT } from "./objects/layout.ts";

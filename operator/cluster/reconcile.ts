@@ -2,9 +2,9 @@
 import { QUORATE_CLUSTER, apiVersion } from "../kube/resources.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { Observation } from "../api/conditions.ts";
-import type { BackupGauges, ClusterBackups, Recorder } from "../controllers/context.ts";
+import type { BackupGauges, ClusterBackups, Recorder } from "../runtime/context.ts";
 import type { ObjectRef } from "../kube/api.ts";
-import type { Reconcile } from "../kube/controller.ts";
+import type { Reconcile } from "../kube/runner.ts";
 import { act } from "./act/act.ts";
 import type { Action, Setback } from "./model/action.ts";
 import { type Failure, Setbacks, partsOf } from "./model/setbacks.ts";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseAllDocuments, stringify } from "yaml";
-import { DEFAULT_REPOSITORY } from "../controllers/config.ts";
+import { DEFAULT_REPOSITORY } from "../runtime/config.ts";
 import { RULE_SETS } from "./chart-files.ts";
 
 /** Path from the repository's root. */

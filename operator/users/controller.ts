@@ -2,9 +2,9 @@
 import { QUORATE_CLUSTER, QUORATE_USER } from "../kube/resources.ts";
 import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster, QuorateUser } from "../api/gen/types.ts";
-import type { ControllerDefinition } from "../controllers/context.ts";
-import { OBJECT_FAILS } from "../controllers/failures.ts";
-import { type Source, ownKey } from "../kube/controller.ts";
+import type { ControllerDefinition } from "../runtime/context.ts";
+import { OBJECT_FAILS } from "../runtime/failures.ts";
+import { type Source, ownKey } from "../kube/runner.ts";
 import { keyOf } from "../kube/key.ts";
 import { MemberAdminPool } from "../members/client.ts";
 import { reconcileUser } from "./reconcile-user.ts";

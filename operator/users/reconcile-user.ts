@@ -11,7 +11,7 @@ import type {
   QuorateCluster,
   QuorateUser,
 } from "../api/gen/types.ts";
-import { NOTHING_MORE } from "../backup/controller.ts";
+import { NOTHING_MORE } from "../backup/context.ts";
 import { isSameJson } from "../base/json.ts";
 import { textOf } from "../cluster/model/certificates.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
@@ -22,7 +22,7 @@ import { type KubeApi, KubeError, type ObjectRef } from "../kube/api.ts";
 import { setFinalizer } from "../kube/finalizer.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import type { Admin, AdminPool, StorePermission, StoreUser } from "../members/port.ts";
-import type { Recorder } from "../controllers/context.ts";
+import type { Recorder } from "../runtime/context.ts";
 import { specOf } from "../cluster/model/observed-state.ts";
 import { certificateFor, endOf } from "./certificate.ts";
 import { type Login, buildSecret, isOrphanOfUser, isOwnedBy, passwordFor } from "./secret.ts";

@@ -150,7 +150,7 @@ const OPERATOR: Program = {
     "base/",
     "kube/",
     "api/",
-    "controllers/",
+    "runtime/",
     "members/",
     "cluster/model/",
     "cluster/objects/",

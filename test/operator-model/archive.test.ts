@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Condition, QuorateClusterSpec } from "../../operator/api/gen/types.ts";
-import type { BackupContext } from "../../operator/backup/controller.ts";
+import type { BackupContext } from "../../operator/backup/context.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
 import {
   DEPLOYMENT,

@@ -2,7 +2,7 @@
  * Runs the pod of an archive as its Deployment's controller and kubelet do, and answers for the program in it. The operator's
  * side is the real one.
  */
-import type { BackupContext } from "../../operator/backup/controller.ts";
+import type { BackupContext } from "../../operator/backup/context.ts";
 import type { ArchiveReport } from "../../operator/backup/archive-report.ts";
 import type { AskArchive } from "../../operator/backup/observe-archive.ts";
 import { reconcileArchive } from "../../operator/backup/reconcile-archive.ts";

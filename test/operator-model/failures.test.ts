@@ -6,8 +6,8 @@ import type { Condition, QuorateUser } from "../../operator/api/gen/types.ts";
 import { backupControllers } from "../../operator/backup/controllers.ts";
 import { clusterController } from "../../operator/cluster/controller.ts";
 import { reconcileCluster } from "../../operator/cluster/reconcile.ts";
-import { readConfig } from "../../operator/controllers/config.ts";
-import type { ControllerDefinition } from "../../operator/controllers/context.ts";
+import { readConfig } from "../../operator/runtime/config.ts";
+import type { ControllerDefinition } from "../../operator/runtime/context.ts";
 import { KubeError } from "../../operator/kube/api.ts";
 import {
   DEPLOYMENT,

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "node:test";
-import { readConfig } from "../../operator/controllers/config.ts";
-import type { ControllerDefinition } from "../../operator/controllers/context.ts";
+import { readConfig } from "../../operator/runtime/config.ts";
+import type { ControllerDefinition } from "../../operator/runtime/context.ts";
 import { CONFIG_MAP, EVENT, LEASE } from "../../operator/kube/resources.ts";
-import { ownKey } from "../../operator/kube/controller.ts";
+import { ownKey } from "../../operator/kube/runner.ts";
 import { Metrics } from "../../operator/metrics.ts";
 import { Operator } from "../../operator/operator.ts";
 import { sleep } from "../../src/process/time.ts";

@@ -6,7 +6,7 @@ import type { BootFile } from "../../src/api/boot.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { Admin, RaisedAlarm } from "../../operator/members/port.ts";
 import { QUORATE_BACKUP, QUORATE_BACKUP_SCHEDULE } from "../../operator/kube/resources.ts";
-import type { MemberBackupContext } from "../../operator/backup/controller.ts";
+import type { MemberBackupContext } from "../../operator/backup/context.ts";
 import { reconcileBackup } from "../../operator/backup/reconcile-backup.ts";
 import { reconcileSchedule } from "../../operator/backup/reconcile-schedule.ts";
 import { reconcileCluster } from "../../operator/cluster/reconcile.ts";

@@ -9,7 +9,7 @@ import { metricsOf } from "../../src/backup/archive/serve.ts";
 import { SUBCOMMANDS as ARCHIVE_COMMANDS } from "../../src/backup/archive/commands.ts";
 import { ArchiveState } from "../../src/backup/archive/state.ts";
 import { systemTime } from "../../src/process/time.ts";
-import { helpText as operatorHelp } from "../../operator/controllers/config.ts";
+import { helpText as operatorHelp } from "../../operator/runtime/config.ts";
 import { Metrics } from "../../operator/metrics.ts";
 import { helpText as pluginHelp } from "../../operator/plugin/arguments.ts";
 import { labelNames, type Metric, scrape } from "../support/scrape.ts";

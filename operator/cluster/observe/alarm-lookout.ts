@@ -3,7 +3,7 @@
  * turn, one every two seconds between reconciles. That costs the API server nothing.
  */
 import type { Admin } from "../../members/port.ts";
-import type { Reconcile } from "../../kube/controller.ts";
+import type { Reconcile } from "../../kube/runner.ts";
 import { type ObservedState, valueOf } from "../model/observed-state.ts";
 
 type Lookout = NonNullable<Awaited<ReturnType<Reconcile>>["lookout"]>;

@@ -16,7 +16,7 @@ import {
 } from "../../../operator/kube/resources.ts";
 import type { QuorateBackup, QuorateBackupStore } from "../../../operator/api/gen/types.ts";
 import { isTrue } from "../../support/conditions.ts";
-import type { MemberBackupContext } from "../../../operator/backup/controller.ts";
+import type { MemberBackupContext } from "../../../operator/backup/context.ts";
 import type { JobPod } from "../../../operator/backup/objects.ts";
 import { readJob, reconcileBackup } from "../../../operator/backup/reconcile-backup.ts";
 import { reconcileSchedule } from "../../../operator/backup/reconcile-schedule.ts";

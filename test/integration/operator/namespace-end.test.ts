@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { silentLogger } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { readConfig } from "../../../operator/controllers/config.ts";
+import { readConfig } from "../../../operator/runtime/config.ts";
 import { KubeError, type Resource } from "../../../operator/kube/api.ts";
-import { Controller } from "../../../operator/kube/controller.ts";
+import { Runner } from "../../../operator/kube/runner.ts";
 import { setFinalizer } from "../../../operator/kube/finalizer.ts";
 import {
   NAMESPACE as NAMESPACES,
@@ -45,7 +45,7 @@ describe("a namespace that is being deleted", () => {
         metadata: { name: "kv", namespace: NAMESPACE, finalizers: [finalizer, "example.org/a"] },
       });
     const { name, sources, build } = namespaceController();
-    const controller = new Controller({
+    const controller = new Runner({
       name,
       sources,
       api: api.operator,

@@ -12,9 +12,9 @@ import type { QuorateBackup, QuorateBackupStore } from "../../../../operator/api
 import { isTrue } from "../../../support/conditions.ts";
 import { backupControllers } from "../../../../operator/backup/controllers.ts";
 import type { Job } from "../../../../operator/backup/objects.ts";
-import { readConfig } from "../../../../operator/controllers/config.ts";
-import type { OperatorContext } from "../../../../operator/controllers/context.ts";
-import { Controller } from "../../../../operator/kube/controller.ts";
+import { readConfig } from "../../../../operator/runtime/config.ts";
+import type { OperatorContext } from "../../../../operator/runtime/context.ts";
+import { Runner } from "../../../../operator/kube/runner.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import {
@@ -55,7 +55,7 @@ describe("the backup controllers", () => {
     };
     const controllers = backupControllers(async () => {}).map(
       ({ name, sources, build }) =>
-        new Controller({
+        new Runner({
           name,
           sources,
           ...build(context),

@@ -17,7 +17,7 @@ import type {
   QuorateBackupSpec,
 } from "../../../../operator/api/gen/types.ts";
 import type { ReconcileResult } from "../../../../operator/kube/queue.ts";
-import type { MemberBackupContext } from "../../../../operator/backup/controller.ts";
+import type { MemberBackupContext } from "../../../../operator/backup/context.ts";
 import type { Job } from "../../../../operator/backup/objects.ts";
 import { reconcileBackup } from "../../../../operator/backup/reconcile-backup.ts";
 import { reconcileSchedule } from "../../../../operator/backup/reconcile-schedule.ts";

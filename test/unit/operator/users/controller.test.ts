@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { KubeObject, Resource } from "../../../../operator/kube/api.ts";
-import { Controller } from "../../../../operator/kube/controller.ts";
+import { Runner } from "../../../../operator/kube/runner.ts";
 import { QUORATE_CLUSTER, QUORATE_USER, apiVersion } from "../../../../operator/kube/resources.ts";
 import { userController } from "../../../../operator/users/controller.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
@@ -28,7 +28,7 @@ describe("the controller of users", () => {
     make(QUORATE_USER, "one", "other", { clusterRef: { name: "other" } });
     make(QUORATE_USER, "two", "web", { clusterRef: { name: "kv" } });
     const reconciles: string[] = [];
-    const controller = new Controller({
+    const controller = new Runner({
       name: "users",
       sources: userController().sources,
       api: api.operator,

@@ -7,7 +7,7 @@ import {
   readConfig,
   readCredentialFlags,
   repositoryOf,
-} from "../../../../operator/controllers/config.ts";
+} from "../../../../operator/runtime/config.ts";
 
 function config(
   args: readonly string[] = [],

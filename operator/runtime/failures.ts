@@ -3,7 +3,7 @@ import { timeText } from "../../src/base/time-text.ts";
 import { RECONCILE_FAILED, setConditions } from "../api/conditions.ts";
 import type { Condition } from "../api/gen/types.ts";
 import { type KubeObject, type ObjectRef, type Resource, isRefusal } from "../kube/api.ts";
-import type { Reconcile } from "../kube/controller.ts";
+import type { Reconcile } from "../kube/runner.ts";
 import { apiVersion } from "../kube/resources.ts";
 import type { FailureConditions, OperatorContext } from "./context.ts";
 

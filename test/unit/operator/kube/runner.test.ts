@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 import { CONFIG_MAP, NAMESPACE, SECRET } from "../../../../operator/kube/resources.ts";
 import type { KubeObject } from "../../../../operator/kube/api.ts";
 import {
-  Controller,
-  type ControllerOptions,
+  Runner,
+  type RunnerOptions,
   keyInLabel,
   ownKey,
-} from "../../../../operator/kube/controller.ts";
+} from "../../../../operator/kube/runner.ts";
 import { refOfKey } from "../../../../operator/kube/key.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
@@ -19,15 +19,15 @@ interface Stage {
   readonly time: VirtualTime;
   readonly fake: FakeApi;
   readonly user: FakeClient;
-  readonly controller: Controller;
+  readonly controller: Runner;
   readonly reconciles: string[];
 }
 
-function stage(more: Partial<ControllerOptions> = {}): Stage {
+function stage(more: Partial<RunnerOptions> = {}): Stage {
   const time = new VirtualTime();
   const fake = new FakeApi({ time, namespaces: ["default", "one", "two"] });
   const reconciles: string[] = [];
-  const controller = new Controller({
+  const controller = new Runner({
     name: "test",
     api: fake.operator,
     time,
@@ -115,7 +115,7 @@ describe("a controller", () => {
   });
 
   it("continues with other objects if one is malformed", async () => {
-    const keysOf: ControllerOptions["sources"][number]["keysOf"] = (object) => {
+    const keysOf: RunnerOptions["sources"][number]["keysOf"] = (object) => {
       if (object.metadata.name === "odd")
         throw new TypeError("cannot read properties of undefined");
       return ownKey(object);

@@ -1,4 +1,4 @@
-/** A controller: watches report changed objects, their keys wait in a queue, and workers reconcile one key at a time. */
+/** Runs a controller: watches report changed objects, their keys wait in a queue, and workers reconcile one key at a time. */
 import type { Logger, Random } from "../../src/base/ports.ts";
 import type { Time } from "../../src/process/time.ts";
 import type { KubeApi, KubeObject, ObjectRef, Resource } from "./api.ts";
@@ -21,11 +21,11 @@ export interface Source {
 export type Reconcile = (ref: ObjectRef, signal: AbortSignal) => Promise<ReconcileResult>;
 
 /** Callbacks for metrics. */
-export interface ControllerObserver extends QueueObserver {
+export interface RunnerObserver extends QueueObserver {
   onRestart(resource: Resource, reason: string): void;
 }
 
-export interface ControllerOptions {
+export interface RunnerOptions {
   readonly name: string;
   readonly api: KubeApi;
   readonly time: Time;
@@ -36,7 +36,7 @@ export interface ControllerOptions {
   readonly sources: readonly Source[];
   readonly workers: number;
   readonly reconcile: Reconcile;
-  readonly observe?: ControllerObserver;
+  readonly observe?: RunnerObserver;
   /** Interval at which all objects of the first source are reconciled even without a change; ten minutes by default. */
   readonly resyncMs?: number;
 }
@@ -54,15 +54,15 @@ export function keyInLabel(label: string): Source["keysOf"] {
   };
 }
 
-export class Controller {
+export class Runner {
   readonly name: string;
-  readonly #options: ControllerOptions;
+  readonly #options: RunnerOptions;
   readonly #queue: WorkQueue;
   readonly #reflectors: readonly { readonly resource: Resource; readonly reflector: Reflector }[];
   #cancelResync: () => void = () => {};
   #stopped = false;
 
-  constructor(options: ControllerOptions) {
+  constructor(options: RunnerOptions) {
     const { name, time, random, workers, reconcile, observe } = options;
     this.name = name;
     this.#options = options;

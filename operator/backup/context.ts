@@ -3,7 +3,7 @@ import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
 import { QUORATE_BACKUP, apiVersion } from "../kube/resources.ts";
 import type { KubeApi, KubeObject, ObjectRef, Resource } from "../kube/api.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
-import { type BackupGauges, type Recorder } from "../controllers/context.ts";
+import { type BackupGauges, type Recorder } from "../runtime/context.ts";
 import type { AdminPool } from "../members/port.ts";
 import type { TransferImage } from "./jobs/job.ts";
 import { isSameJson } from "../base/json.ts";

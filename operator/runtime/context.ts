@@ -3,7 +3,7 @@ import type { Logger, Random } from "../../src/base/ports.ts";
 import type { ConditionStatus, Reason, ConditionType } from "../api/conditions.ts";
 import type { OperatorConfig } from "./config.ts";
 import type { KubeApi, ObjectRef, KubeObject } from "../kube/api.ts";
-import type { Reconcile, Source } from "../kube/controller.ts";
+import type { Reconcile, Source } from "../kube/runner.ts";
 import type { Time } from "../../src/process/time.ts";
 
 export interface ClusterBackups {
