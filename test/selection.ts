@@ -9,7 +9,7 @@ const BY_TOPIC = /^test\/(?:process|operator-model)\//;
 
 /**
  * The test files in `path`, if there are any. Otherwise the tests that load it with the fewest modules in between, those of its
- * folder that load it at all, and those that have its name as their topic.
+ * folder that load it at all, and those whose name begins with its name.
  */
 export function testsFor(path: string, files: readonly SourceFile[]): string[] {
   const tests = files.map((file) => file.path).filter((file) => file.endsWith(".test.ts"));
@@ -28,7 +28,7 @@ export function testsFor(path: string, files: readonly SourceFile[]): string[] {
     test
       .split(/[/.]/)
       .slice(2, -2)
-      .some((name) => topics.includes(name));
+      .some((name) => topics.some((topic) => `${name}-`.startsWith(`${topic}-`)));
   return [
     ...loading.filter((test) => distances.get(test) === least || isIn(mirrorOf(test), folder)),
     ...tests.filter(isOnTopic),

@@ -51,7 +51,7 @@ export function withoutComments(text: string): string {
   return text.replace(token, (match) => (match.startsWith("/") ? "" : match));
 }
 
-/** Module specifiers in a file: static, type-only, re-exported, dynamic, and workers' `new URL("./x.ts", …)`. */
+/** Module specifiers in a file: static, type-only, re-exported, dynamic, `new URL("./x.ts", …)`, and the scripts of threads. */
 export function importsOf(text: string): string[] {
   const code = withoutComments(text);
   const patterns = [
@@ -60,7 +60,10 @@ export function importsOf(text: string): string[] {
     /\bimport\s*\(\s*["']([^"']+)["']/g,
     /\bnew URL\(\s*["'](\.[^"']+\.ts)["']/g,
   ];
-  return patterns.flatMap((pattern) => [...code.matchAll(pattern)].map((match) => match[1] ?? ""));
+  const matches = (pattern: RegExp): string[] =>
+    [...code.matchAll(pattern)].map((match) => match[1] ?? "");
+  const threads = matches(/\bthreadScript\(import\.meta\.url, "([^"]+)"/g);
+  return [...patterns.flatMap(matches), ...threads.map((name) => `./${name}.ts`)];
 }
 
 /** The path in the repository for a relative specifier. Names of packages and `node:` modules are returned unchanged. */

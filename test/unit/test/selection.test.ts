@@ -26,6 +26,17 @@ it("a source has its nearest tests, those of its folder that load it, and those 
   assert.deepEqual(testsFor("src/a", FILES), LOADING);
 });
 
+it("a thread has the tests of the code that starts it, and a program those that begin with its name", () => {
+  const files = [
+    { path: "src/a/thread.ts", text: "" },
+    { path: "src/a/pool.ts", text: 'threadScript(import.meta.url, "thread");' },
+    { path: "test/unit/pool.test.ts", text: 'import "../../src/a/pool.ts";' },
+    { path: "test/process/thread-ends.test.ts", text: "" },
+    { path: "test/process/threadbare.test.ts", text: "" },
+  ];
+  assert.deepEqual(testsFor("src/a/thread.ts", files), [files[2]?.path, files[3]?.path]);
+});
+
 it("a folder of tests stands for itself", () => {
   assert.deepEqual(testsFor("test/e2e", FILES), ["test/e2e/leaf.test.ts"]);
 });
