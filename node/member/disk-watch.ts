@@ -42,7 +42,7 @@ export class DiskWatch {
       const fields = context.wal.full
         ? { walDir: dataDir.wal }
         : { dataDir: dataDir.root, freeBytes };
-      if (!this.#wasFull) logger.info(fields, "disk has space again");
+      if (!this.#wasFull) logger.info({}, "disk has space again");
       else logger.error(fields, "disk is full: writes are rejected until there is space again");
     }
     if (!context.isLeader() || !isOutOfSpace(context)) this.#leadsStuckSinceMs = nowMs;

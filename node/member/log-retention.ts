@@ -62,14 +62,15 @@ export class LogRetention {
   tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    this.#isDiskFull = this.#disk.isFull || this.#wal.isStalled;
+    // Writes are rejected from `wal.full` on, so the log would never fill its last file and stall.
+    this.#isDiskFull = this.#disk.isFull || this.#wal.full;
     this.#release();
     if (!this.#isDiskFull) this.#checkpoints.tick(nowMs);
     if (buffer.flushDue(nowMs)) void this.#flush();
     if (!this.#wal.full || nowMs - this.#retriedAtMs < RETRY_MS) return;
     this.#retriedAtMs = nowMs;
     this.#wal.retryAllocation();
-    if (this.#isDiskFull && buffer.committedIndex > buffer.durableIndex) void this.#flush();
+    if (buffer.committedIndex > buffer.durableIndex) void this.#flush();
   }
 
   /** Waits for a flush or checkpoint in progress. */
@@ -102,6 +103,6 @@ export class LogRetention {
   /** The first entry that the log keeps for its readers. They never keep the member from writing. */
   #firstForReaders(end: number): number {
     const first = this.#readers.firstNeeded(this.#nowMs);
-    return first < end && (this.#wal.full || this.#disk.isLogDiskLow()) ? end : first;
+    return first < end && this.#disk.isLogDiskLow() ? end : first;
   }
 }

@@ -1,11 +1,12 @@
 /** Members with a full disk: of the write-ahead log alone, or of log and store together. */
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { status } from "@grpc/grpc-js";
 
-import { type MemberClient, statusOf } from "../support/client.ts";
+import { segmentName } from "../../src/wal/format.ts";
+import type { MemberClient } from "../support/client.ts";
 import { until } from "../support/tools.ts";
 import { mountSmall } from "./small-disk.ts";
 import { Cluster } from "../support/cluster.ts";
@@ -35,72 +36,86 @@ async function putUntilError(client: MemberClient, acknowledged: Set<string>): P
   throw new Error("no put has failed");
 }
 
-describe("a full disk", () => {
-  it("rejects writes, serves reads, loses no data, and accepts writes again once there is space", async (context) => {
-    const small = mountSmall(32);
-    if (typeof small === "string") {
-      context.skip(small);
-      return;
-    }
+const accepts = (client: MemberClient) => () =>
+  client.call("KV/Put", { key: Buffer.from("after") }, 5_000).then(Boolean, () => false);
+
+/** Takes all free space, as another program would. */
+function fill(path: string): void {
+  const more = () => appendFileSync(join(path, "ballast"), Buffer.alloc(8 * 1024 * 1024));
+  assert.throws(() => Array.from({ length: 100 }, more), /ENOSPC/);
+}
+
+describe("a full disk of the log alone", () => {
+  /** `body` returns the keys that the member must still have after a crash. */
+  async function withSmallLog(
+    context: TestContext,
+    body: (cluster: Cluster, path: string) => Promise<readonly string[]>,
+  ): Promise<void> {
+    const small = mountSmall(10);
+    if (typeof small === "string") return context.skip(small);
     using mounted = small;
-    const flags = [
-      `--wal-dir=${join(mounted.path, "wal")}`,
-      "--wal-segment-bytes=4194304",
-      "--snapshot-catchup-entries=100000",
-    ];
-    const ballast = join(mounted.path, "ballast");
+    const flags = [`--wal-dir=${join(mounted.path, "wal")}`, "--wal-segment-bytes=4194304"];
     await withMembers(1, flags, async (cluster) => {
       const member = cluster.member(0);
-      const { bavail, bsize } = statfsSync(mounted.path);
-      writeFileSync(ballast, Buffer.alloc(bavail * bsize - 6 * 1024 * 1024, 1));
-      const acknowledged = new Set<string>();
-      const thrown = await withClient(member, (client) => putUntilError(client, acknowledged));
-      assert.ok(acknowledged.size > 10, `${acknowledged.size} were acknowledged`);
-      // The first write that finds the disk full may time out. Later ones are rejected at once.
-      assert.ok([status.RESOURCE_EXHAUSTED, status.DEADLINE_EXCEEDED].includes(statusOf(thrown)));
-      await withClient(member, async (client) => {
-        const refused = client.call("KV/Put", { key: Buffer.from("more") }, 3_000);
-        await assert.rejects(refused, (error: unknown) => {
-          assert.equal(statusOf(error), status.RESOURCE_EXHAUSTED);
-          assert.match(String(error), /database space exceeded/);
-          return true;
-        });
-        const all = { key: Buffer.from("k0"), serializable: true };
-        await client.call("KV/Range", all, 3_000);
-        const there = await readAll(client);
-        for (const key of acknowledged) assert.ok(there.has(key), key);
-      });
-      await until("the log names the full disk", 15_000, () =>
-        /"walDir":.*"disk is full/.test(readFileSync(member.logFile, "utf8")),
-      );
-      rmSync(ballast);
-      await withClient(member, async (client) => {
-        await until("writes go on", 15_000, () =>
-          client.call("KV/Put", { key: Buffer.from("after") }, 1_000).then(
-            () => true,
-            () => false,
-          ),
-        );
-      });
+      const acknowledged = await body(cluster, mounted.path);
       await member.stop("SIGKILL");
       cluster.restart(member);
       await member.awaitHealthy();
       const there = await withClient(member, readAll);
-      for (const key of [...acknowledged, "after"]) assert.ok(there.has(key), key);
+      for (const key of acknowledged) assert.ok(there.has(key), key);
     });
-  });
+  }
+
+  it("that another program has filled rejects writes from the start, serves reads and deletes, and recovers", (context) =>
+    withSmallLog(context, async (cluster, path) => {
+      const member = cluster.member(0);
+      await withClient(member, async (client) => {
+        for (const key of ["kept", "deleted"])
+          await client.call("KV/Put", { key: Buffer.from(key), value: VALUE }, 20_000);
+      });
+      await member.stop("SIGKILL");
+      // As if the member had been killed before it created its next file.
+      rmSync(join(path, "wal", segmentName(2)), { force: true });
+      fill(path);
+      cluster.restart(member);
+      await member.awaitHealthy();
+      await withClient(member, async (client) => {
+        await assert.rejects(client.call("KV/Put", { key: Buffer.from("more") }, 20_000), {
+          code: status.RESOURCE_EXHAUSTED,
+          message: /database space exceeded/,
+        });
+        const key = Buffer.from("deleted");
+        const { header } = await client.call("KV/DeleteRange", { key }, 20_000);
+        const { revision } = header as { revision: string };
+        await client.call("KV/Compact", { revision, physical: true }, 20_000);
+        await client.call("KV/Range", { key, serializable: true }, 20_000);
+        assert.deepEqual([...(await readAll(client)).keys()], ["kept"]);
+        await until("the log names the full disk", 15_000, () =>
+          /"walDir":.*"disk is full/.test(readFileSync(member.logFile, "utf8")),
+        );
+        rmSync(join(path, "ballast"));
+        await until("writes go on", 30_000, accepts(client));
+      });
+      return ["kept", "after"];
+    }));
+
+  it("that the log has filled is freed of the entries that were kept for followers", (context) =>
+    withSmallLog(context, (cluster) =>
+      withClient(cluster.member(0), async (client) => {
+        const keys = Array.from({ length: 160 }, (_, at) => `k${at}`);
+        for (const key of keys) {
+          const put = { key: Buffer.from(key), value: VALUE };
+          await until(`the put of ${key}`, 30_000, () =>
+            client.call("KV/Put", put, 10_000).then(Boolean, () => false),
+          );
+        }
+        return keys;
+      }),
+    ));
 });
 
 describe("a full disk that log and store share", () => {
   const ALL = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
-  const accepts = (client: MemberClient) => () =>
-    client.call("KV/Put", { key: Buffer.from("after") }, 5_000).then(Boolean, () => false);
-
-  /** Takes all free space, as another program would. */
-  function fill(path: string): void {
-    const more = () => appendFileSync(join(path, "ballast"), Buffer.alloc(8 * 1024 * 1024));
-    assert.throws(() => Array.from({ length: 100 }, more), /ENOSPC/);
-  }
 
   /** The first member has its data on a disk of 128 MiB. */
   async function withSmallDisk(
