@@ -1,12 +1,12 @@
 /** What the controllers of backups share. */
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
-import { QUORATE_BACKUP, apiVersion } from "../kube/resources.ts";
-import type { KubeApi, KubeObject, ObjectRef, Resource } from "../kube/api.ts";
+import { QUORATE_BACKUP } from "../kube/resources.ts";
+import type { KubeApi, KubeObject, ObjectRef } from "../kube/api.ts";
 import type { ReconcileResult } from "../kube/queue.ts";
 import { type BackupGauges, type Recorder } from "../runtime/context.ts";
 import type { AdminPool } from "../members/port.ts";
 import type { TransferImage } from "./jobs/job.ts";
-import { isSameJson } from "../base/json.ts";
+import { writeStatus } from "../kube/write-status.ts";
 
 export interface BackupContext {
   readonly kube: KubeApi;
@@ -34,25 +34,6 @@ export async function doAll(steps: readonly (() => Promise<unknown>)[]): Promise
   const errors: unknown[] = [];
   for (const step of steps) await step().catch((thrown: unknown) => errors.push(thrown));
   if (errors.length > 0) throw errors[0];
-}
-
-/** Writes the status unless it is unchanged. Resolves to whether it was written. */
-export async function writeStatus(
-  kube: KubeApi,
-  resource: Resource,
-  object: KubeObject & { readonly status?: object },
-  status: object,
-): Promise<boolean> {
-  if (isSameJson(status, object.status ?? {})) return false;
-  const { name, namespace } = object.metadata;
-  const patch: KubeObject & { readonly status: object } = {
-    apiVersion: apiVersion(resource),
-    kind: resource.kind,
-    metadata: { name, ...(namespace === undefined ? {} : { namespace }) },
-    status,
-  };
-  await kube.applyStatus(resource, patch);
-  return true;
 }
 
 /** Writes the status of a backup, with an event if its phase changes. */

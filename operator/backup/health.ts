@@ -1,5 +1,5 @@
 /** The condition BackupHealthy: whether a cluster's backups are as recent as its schedules require. Pure. */
-import type { ClusterCondition, ClusterReason } from "../api/conditions.ts";
+import { type ClusterCondition, condition } from "../api/conditions.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateBackupSchedule } from "../api/gen/types.ts";
 import { Schedule } from "./cron.ts";
@@ -17,7 +17,8 @@ export function backupHealth(
   const overdue = schedules
     .map((schedule) => overdueOf(schedule, backups, now))
     .find((note) => note !== null);
-  if (overdue !== undefined && overdue !== null) return health("False", "Overdue", overdue);
+  if (overdue !== undefined && overdue !== null)
+    return condition("BackupHealthy", false, "Overdue", overdue);
   const ended = backups
     .filter(({ status }) => status?.phase === "Complete" || status?.phase === "Failed")
     .toSorted((a, b) => endedAt(a) - endedAt(b));
@@ -25,30 +26,23 @@ export function backupHealth(
   const success = ended.findLast(({ status }) => status?.phase === "Complete");
   if (last === undefined) {
     return schedules.length === 0
-      ? health("Unknown", "NoBackup", "there are no backups and no schedules")
-      : health("Unknown", "NoBackup", "no backup has ended yet");
+      ? condition("BackupHealthy", null, "NoBackup", "there are no backups and no schedules")
+      : condition("BackupHealthy", null, "NoBackup", "no backup has ended yet");
   }
   const age =
     success === undefined
       ? "no backup is complete"
       : `the last complete backup is ${success.metadata.name} of ${success.status?.completedAt ?? ""}`;
   if (last !== success)
-    return health(
-      "False",
+    return condition(
+      "BackupHealthy",
+      false,
       "Failed",
       `the backup ${last.metadata.name} failed: ${last.status?.message ?? ""}; ${age}`,
     );
   return success.status?.verified === true
-    ? health("True", "Complete", age)
-    : health("True", "Unverified", `${age}; it was not verified`);
-}
-
-function health(
-  status: "True" | "False" | "Unknown",
-  reason: ClusterReason<"BackupHealthy">,
-  message: string,
-): ClusterCondition<"BackupHealthy"> {
-  return { type: "BackupHealthy", status, reason, message };
+    ? condition("BackupHealthy", true, "Complete", age)
+    : condition("BackupHealthy", true, "Unverified", `${age}; it was not verified`);
 }
 
 function endedAt({ status, metadata }: QuorateBackup): number {

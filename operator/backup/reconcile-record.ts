@@ -5,7 +5,8 @@ import { canonicalJson } from "../base/json.ts";
 import type { ConfigMap } from "../cluster/model/kube-types.ts";
 import { type KubeApi, KubeError, type KubeObject } from "../kube/api.ts";
 import { CONFIG_MAP, QUORATE_BACKUP } from "../kube/resources.ts";
-import { type BackupContext, refOf, writeStatus } from "./context.ts";
+import { writeStatus } from "../kube/write-status.ts";
+import { type BackupContext, refOf } from "./context.ts";
 import { BACKUP_LABEL } from "./names.ts";
 import { statusOf } from "./observed-backup.ts";
 import {

@@ -23,11 +23,12 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../kube/resources.ts";
-import { type BackupContext, NOTHING_MORE, writeStatus } from "./context.ts";
+import { type BackupContext, NOTHING_MORE } from "./context.ts";
 import { archivePath } from "./jobs/archive.ts";
 import { bucketOf } from "./observed-backup.ts";
 import { MissingSecret, type Probe, targetOf } from "./probe.ts";
 import { StoreError, type StoreErrorKind } from "../../src/backup/store.ts";
+import { writeStatus } from "../kube/write-status.ts";
 
 const PROBE_MS = 10_000;
 const FOLDERS_MAX = 5;

@@ -1,5 +1,5 @@
 /** One reconcile of one cluster: observe, plan, act, write the status. */
-import { QUORATE_CLUSTER, apiVersion } from "../kube/resources.ts";
+import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { Observation } from "../api/conditions.ts";
 import type { BackupGauges, ClusterBackups, Recorder } from "../runtime/context.ts";
@@ -16,7 +16,7 @@ import { plan } from "./plan/plan.ts";
 import { eventsOf } from "./status/events.ts";
 import { buildStatus } from "./status/status.ts";
 import { buildView } from "./model/cluster-view.ts";
-import { isSameJson } from "../base/json.ts";
+import { writeStatus } from "../kube/write-status.ts";
 import { problemsOf } from "./status/problems.ts";
 
 export interface ClusterReconciler extends Observer {
@@ -63,7 +63,7 @@ export async function reconcileCluster(
     : null;
   // The status comes last: if it cannot be written, the action was done all the same, and it can include what Kubernetes
   // refused.
-  await writeStatus(reconciler, observed, planned, setbacks.all);
+  await reportStatus(reconciler, observed, planned, setbacks.all);
   if (failure !== null) throw failure.thrown;
   const pauseMs = planned.kind === "wait" ? planned.afterMs : IDLE_MS;
   const afterMs = hasActed ? 0 : Math.min(pauseMs, (retry?.at ?? Infinity) - observed.now);
@@ -105,7 +105,7 @@ function backupsOf({ backups, backupHealth, archive }: ObservedState): ClusterBa
 }
 
 /** Writes the status if it changed, and records events for what is new in it. */
-async function writeStatus(
+async function reportStatus(
   { kube, recorder }: ClusterReconciler,
   observed: ObservedState,
   action: Action,
@@ -118,13 +118,5 @@ async function writeStatus(
   const status = buildStatus(observed, view, outcome);
   for (const { type, reason, message } of eventsOf(cluster, status, view, outcome))
     recorder.event(cluster, type, reason, message);
-  if (isSameJson(status, cluster.status ?? {})) return;
-  const { name, namespace = "" } = cluster.metadata;
-  const object = {
-    apiVersion: apiVersion(QUORATE_CLUSTER),
-    kind: QUORATE_CLUSTER.kind,
-    metadata: { name, namespace },
-    status,
-  };
-  await kube.applyStatus(QUORATE_CLUSTER, object);
+  await writeStatus(kube, QUORATE_CLUSTER, cluster, status);
 }

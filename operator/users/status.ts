@@ -3,9 +3,9 @@ import { timeText } from "../../src/base/time-text.ts";
 import { QUORATE_USER } from "../kube/resources.ts";
 import { findCondition, setConditions, type UserReason, conditionsFor } from "../api/conditions.ts";
 import type { QuorateUser, QuorateUserStatus } from "../api/gen/types.ts";
-import { writeStatus } from "../backup/context.ts";
 import type { KubeApi } from "../kube/api.ts";
 import type { Recorder } from "../runtime/context.ts";
+import { writeStatus } from "../kube/write-status.ts";
 
 /** What a reconcile reached. */
 export interface Outcome {

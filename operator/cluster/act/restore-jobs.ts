@@ -10,7 +10,7 @@ import { jobTemplateOf, volumeJobTemplateOf } from "../objects/job-template.ts";
 import { ownerOf } from "../objects/owned.ts";
 import { buildClaim, imageOf } from "../objects/stateful-set.ts";
 import type { ObservedState } from "../model/observed-state.ts";
-import { type Journal, type RestoreOperation, templateSource } from "../model/journal.ts";
+import { type Journal, templateSource, type Operation } from "../model/journal.ts";
 import type { Claim } from "../model/kube-types.ts";
 import {
   COPY_ANNOTATION,
@@ -56,7 +56,7 @@ function restoring<One>(
     actor: Actor,
     action: One,
     journal: Journal,
-    operation: RestoreOperation,
+    operation: Operation<"Restore">,
   ) => Promise<unknown>,
 ): Handler<One> {
   return async (actor, action) => {
@@ -91,7 +91,7 @@ function copied(claim: Claim, size: string | number, { name, bytes }: VolumeCopy
 function checkRequestOf(
   observed: ObservedState,
   journal: Journal,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   origin: SnapshotLocation,
 ): CheckRequest {
   const job = checkJobName(observed.cluster.metadata.name, operation.nonce);
@@ -124,7 +124,7 @@ function imageFor(journal: Journal): Omit<SnapshotSource, "origin"> {
 function restoreRequestOf(
   observed: ObservedState,
   journal: Journal,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   origin: SnapshotLocation | null,
 ): RestoreRequest {
   const { cluster } = observed;

@@ -76,33 +76,6 @@ interface OperationHead {
   readonly task: string | null;
 }
 
-export interface BootstrapOperation extends OperationHead {
-  readonly type: "Bootstrap";
-  /** UIDs of claims that existed before the cluster. Each must be known to be empty before the first member gets its ticket. */
-  readonly priorClaims: readonly string[];
-  /** Of the only bootstrap ticket; null before it is issued. */
-  readonly nonce: string | null;
-  /** The namespace from which the claims were copied; absent if they are no copies, or if that is not known. */
-  readonly copyOf?: string;
-}
-
-export interface AddMemberOperation extends OperationHead {
-  readonly type: "AddMember";
-  readonly member: string;
-  /** The member id in the ticket; null before it is issued. */
-  readonly memberId: string | null;
-  readonly nonce: string | null;
-  /** Why the join is being undone: the learner and its disk are removed. Null if it is not. */
-  readonly abandoned: string | null;
-}
-
-export interface RemoveMemberOperation extends OperationHead {
-  readonly type: "RemoveMember";
-  readonly member: string;
-  /** The claim to delete afterwards; null if the retention policy keeps it. */
-  readonly claimUid: string | null;
-}
-
 /** Why a member is replaced. All but the last two mean that its data are lost. */
 export type MemberReplacement =
   /** It is in the member list and its disk is empty. */
@@ -122,102 +95,7 @@ export type MemberReplacement =
   /** A QuorateTask asked for it. */
   | "Asked";
 
-export interface ReplaceMemberOperation extends OperationHead {
-  readonly type: "ReplaceMember";
-  readonly member: string;
-  readonly reason: MemberReplacement;
-  /** The member to remove; null if there was none at this peer URL. A member with another id there is its successor. */
-  readonly memberId: string | null;
-  /** Claim and pod to delete; null if they did not exist. */
-  readonly claimUid: string | null;
-  readonly podUid: string | null;
-}
-
-export interface RecreatePodOperation extends OperationHead {
-  readonly type: "RecreatePod";
-  readonly member: string;
-  readonly podUid: string;
-}
-
-export interface RolloutOperation extends OperationHead {
-  readonly type: "Roll";
-  readonly revision: string;
-  /** The pod that is being replaced. */
-  readonly current: { readonly member: string; readonly podUid: string } | null;
-  /** When its member was first seen healthy again. */
-  readonly seenAt: string | null;
-  /** Pods of this revision differ from the new one only in CPU and memory, and change without a restart. Absent: none do. */
-  readonly resizeFrom?: string;
-}
-
-export interface GrowVolumesOperation extends OperationHead {
-  readonly type: "GrowVolumes";
-  /** The StatefulSet to delete without its pods. It is created again with a larger claim template. */
-  readonly statefulSetUid: string;
-}
-
-export interface HibernateOperation extends OperationHead {
-  readonly type: "Hibernate";
-}
-
-export interface WakeOperation extends OperationHead {
-  readonly type: "Wake";
-}
-
-export interface RepairSpaceOperation extends OperationHead {
-  readonly type: "RepairSpace";
-  readonly defragmented: readonly string[];
-}
-
-export interface RepairCorruptionOperation extends OperationHead {
-  readonly type: "RepairCorruption";
-  /** The members are compared at this revision; null before it is chosen. */
-  readonly revision: number | null;
-  /** The divergent member's id, kept while alarms that name other members are cleared. Null or absent if there is none. */
-  readonly divergentId?: string | null;
-}
-
-export interface DefragmentOperation extends OperationHead {
-  readonly type: "Defragment";
-  readonly members: readonly string[];
-  readonly done: readonly string[];
-}
-
-export interface MoveLeaderOperation extends OperationHead {
-  readonly type: "MoveLeader";
-  readonly member: string;
-}
-
-export interface DowngradeOperation extends OperationHead {
-  readonly type: "Downgrade";
-  readonly version: string;
-}
-
-export interface RecoverQuorumOperation extends OperationHead {
-  readonly type: "RecoverQuorum";
-  /** The member that survives. */
-  readonly member: string;
-  readonly nonce: string;
-  /** Claims of all other members. The administrator has acknowledged their loss. */
-  readonly claimUids: readonly string[];
-}
-
-export interface MovePeersOperation extends OperationHead {
-  readonly type: "MovePeers";
-  /** Scheme of the new peer URLs. */
-  readonly scheme: Scheme;
-  /** The member that gets its new URL, until all members were seen healthy with it. */
-  readonly current: string | null;
-  /** When all members were first seen healthy again. */
-  readonly seenAt: string | null;
-}
-
 export type RotationPhase = "TrustBoth" | "SignWithNew" | "TrustNewAlone";
-
-export interface RotateAuthorityOperation extends OperationHead {
-  readonly type: "RotateAuthority";
-  readonly step: RotationPhase;
-}
 
 /** `refusal`: why the snapshot cannot be restored; null if it can. */
 export interface RestoreCheckResult {
@@ -230,51 +108,122 @@ export interface DataSource extends RestoreSource {
   readonly followed?: { readonly clusterId: string | null };
 }
 
-export interface RestoreOperation extends OperationHead {
-  readonly type: "Restore";
-  readonly source: DataSource;
-  /** Whether a running cluster goes back to the snapshot, and not a new one begins with it. */
-  readonly inPlace: boolean;
-  /** Identifies this restore, also in names on the volume. */
-  readonly nonce: string;
-  /** Number of pods afterwards. */
-  readonly size: number;
-  /** Claims of all members but the first. The administrator has acknowledged their loss. */
-  readonly claimUids: readonly string[];
-  /** In place: where the snapshot was found. The objects that led there may be deleted later. Null before it is found. */
-  readonly origin: SnapshotLocation | null;
-  /** Result of the check that runs before the members stop; null before it ends, or if no member runs. */
-  readonly verdict: RestoreCheckResult | null;
-  /** Result of the Job; null before it has succeeded. */
-  readonly restored: {
-    readonly clusterId: string;
-    readonly memberId: string;
-    readonly revision: number;
-  } | null;
+/** What each operation stores beside its head. */
+interface OperationStates {
+  Bootstrap: {
+    /** UIDs of claims that existed before the cluster. Each must be known to be empty before the first member gets its ticket. */
+    readonly priorClaims: readonly string[];
+    /** Of the only bootstrap ticket; null before it is issued. */
+    readonly nonce: string | null;
+    /** The namespace from which the claims were copied; absent if they are no copies, or if that is not known. */
+    readonly copyOf?: string;
+  };
+  AddMember: {
+    readonly member: string;
+    /** The member id in the ticket; null before it is issued. */
+    readonly memberId: string | null;
+    readonly nonce: string | null;
+    /** Why the join is being undone: the learner and its disk are removed. Null if it is not. */
+    readonly abandoned: string | null;
+  };
+  RemoveMember: {
+    readonly member: string;
+    /** The claim to delete afterwards; null if the retention policy keeps it. */
+    readonly claimUid: string | null;
+  };
+  ReplaceMember: {
+    readonly member: string;
+    readonly reason: MemberReplacement;
+    /** The member to remove; null if there was none at this peer URL. A member with another id there is its successor. */
+    readonly memberId: string | null;
+    /** Claim and pod to delete; null if they did not exist. */
+    readonly claimUid: string | null;
+    readonly podUid: string | null;
+  };
+  RecreatePod: {
+    readonly member: string;
+    readonly podUid: string;
+  };
+  Roll: {
+    readonly revision: string;
+    /** The pod that is being replaced. */
+    readonly current: { readonly member: string; readonly podUid: string } | null;
+    /** When its member was first seen healthy again. */
+    readonly seenAt: string | null;
+    /** Pods of this revision differ from the new one only in CPU and memory, and change without a restart. Absent: none do. */
+    readonly resizeFrom?: string;
+  };
+  GrowVolumes: {
+    /** The StatefulSet to delete without its pods. It is created again with a larger claim template. */
+    readonly statefulSetUid: string;
+  };
+  Hibernate: object;
+  Wake: object;
+  RepairSpace: {
+    readonly defragmented: readonly string[];
+  };
+  RepairCorruption: {
+    /** The members are compared at this revision; null before it is chosen. */
+    readonly revision: number | null;
+    /** The divergent member's id, kept while alarms that name other members are cleared. Null or absent if there is none. */
+    readonly divergentId?: string | null;
+  };
+  Defragment: {
+    readonly members: readonly string[];
+    readonly done: readonly string[];
+  };
+  MoveLeader: {
+    readonly member: string;
+  };
+  Downgrade: {
+    readonly version: string;
+  };
+  RecoverQuorum: {
+    /** The member that survives. */
+    readonly member: string;
+    readonly nonce: string;
+    /** Claims of all other members. The administrator has acknowledged their loss. */
+    readonly claimUids: readonly string[];
+  };
+  MovePeers: {
+    /** Scheme of the new peer URLs. */
+    readonly scheme: Scheme;
+    /** The member that gets its new URL, until all members were seen healthy with it. */
+    readonly current: string | null;
+    /** When all members were first seen healthy again. */
+    readonly seenAt: string | null;
+  };
+  RotateAuthority: {
+    readonly step: RotationPhase;
+  };
+  Restore: {
+    readonly source: DataSource;
+    /** Whether a running cluster goes back to the snapshot, and not a new one begins with it. */
+    readonly inPlace: boolean;
+    /** Identifies this restore, also in names on the volume. */
+    readonly nonce: string;
+    /** Number of pods afterwards. */
+    readonly size: number;
+    /** Claims of all members but the first. The administrator has acknowledged their loss. */
+    readonly claimUids: readonly string[];
+    /** In place: where the snapshot was found. The objects that led there may be deleted later. Null before it is found. */
+    readonly origin: SnapshotLocation | null;
+    /** Result of the check that runs before the members stop; null before it ends, or if no member runs. */
+    readonly verdict: RestoreCheckResult | null;
+    /** Result of the Job; null before it has succeeded. */
+    readonly restored: {
+      readonly clusterId: string;
+      readonly memberId: string;
+      readonly revision: number;
+    } | null;
+  };
 }
 
-export type Operation =
-  | BootstrapOperation
-  | AddMemberOperation
-  | RemoveMemberOperation
-  | ReplaceMemberOperation
-  | RecreatePodOperation
-  | RolloutOperation
-  | GrowVolumesOperation
-  | HibernateOperation
-  | WakeOperation
-  | RepairSpaceOperation
-  | RepairCorruptionOperation
-  | DefragmentOperation
-  | MoveLeaderOperation
-  | DowngradeOperation
-  | RecoverQuorumOperation
-  | RotateAuthorityOperation
-  | MovePeersOperation
-  | RestoreOperation;
+type Operations = {
+  [Type in OperationType]: OperationHead & { readonly type: Type } & OperationStates[Type];
+};
 
-/** Each operation by its type. */
-export type Operations = { [One in Operation as One["type"]]: One };
+export type Operation<Type extends OperationType = OperationType> = Operations[Type];
 
 export interface FinishedOperation {
   readonly id: string;
@@ -409,7 +358,7 @@ export function withBootFile(
 /** Whether members still run, so that the snapshot must be verified before they stop. */
 export function isBeforeStop(
   { size }: Pick<Journal, "size">,
-  { inPlace, restored }: RestoreOperation,
+  { inPlace, restored }: Operation<"Restore">,
 ): boolean {
   return inPlace && restored === null && size > 0;
 }

@@ -1,6 +1,6 @@
 /** The journal as its ConfigMap has it. Only this file knows the names under which renamed properties are stored. */
 import { withDefaults } from "../../api/apply-defaults.ts";
-import type { Journal, LastGoodTemplate, RepairCorruptionOperation } from "./journal.ts";
+import type { Journal, LastGoodTemplate, Operation } from "./journal.ts";
 import { REMEDIES } from "./remedies.ts";
 
 /** The stored name of a property, and those of the properties inside it. */
@@ -21,7 +21,7 @@ const NAMES: Names<keyof Journal> = {
   },
   operation: {
     stored: "operation",
-    inside: { divergentId: { stored: "odd" } } satisfies Names<keyof RepairCorruptionOperation>,
+    inside: { divergentId: { stored: "odd" } } satisfies Names<keyof Operation<"RepairCorruption">>,
   },
 };
 

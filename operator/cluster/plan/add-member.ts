@@ -5,8 +5,7 @@
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import type { AddMemberOperation } from "../model/journal.ts";
-import { withBootFile } from "../model/journal.ts";
+import { withBootFile, type Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { awaitReplacement, neededMembers } from "../model/safe-copies.ts";
 import { wipe } from "./wipe.ts";
@@ -26,7 +25,7 @@ import { describePod } from "./pod-diagnosis.ts";
 import { needsReplacement } from "./member-repair.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-export function planAddMemberStep(view: ClusterView, operation: AddMemberOperation): Action {
+export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMember">): Action {
   if (view.memberList === null)
     return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
   const slot = slotOf(view, operation.member);
@@ -48,7 +47,7 @@ export function planAddMemberStep(view: ClusterView, operation: AddMemberOperati
 }
 
 /** A join can be abandoned until the promotion. The newest spec counts, not the accepted one. */
-function reasonToAbandon(view: ClusterView, operation: AddMemberOperation): string | null {
+function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): string | null {
   const ordinal = slotOf(view, operation.member)?.ordinal ?? 0;
   const wanted = view.observed.cluster.spec.replicas ?? view.spec.replicas;
   const isVoter = view.voters.some(({ peerUrls }) =>
@@ -112,7 +111,7 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
 
 function planPromotion(
   view: ClusterView,
-  operation: AddMemberOperation,
+  operation: Operation<"AddMember">,
   slot: MemberSlot,
   id: string,
 ): Action {
@@ -156,7 +155,7 @@ function planPromotion(
 
 function issueTicket(
   view: ClusterView,
-  operation: AddMemberOperation,
+  operation: Operation<"AddMember">,
   slot: MemberSlot,
   id: string,
 ): Action {
@@ -180,7 +179,7 @@ function issueTicket(
 /** Removes the learner, and then its disk, which has only a copy of the data. */
 function planJoinRollback(
   view: ClusterView,
-  operation: AddMemberOperation,
+  operation: Operation<"AddMember">,
   slot: MemberSlot | null,
   reason: string,
 ): Action {

@@ -5,7 +5,7 @@
  */
 import type { BootFile } from "../../../src/api/boot.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import type { BootstrapOperation, Journal } from "../model/journal.ts";
+import type { Journal, Operation } from "../model/journal.ts";
 import { withBootFile } from "../model/journal.ts";
 import { begin, finish, isLate, proceed, revoked, write } from "../model/step.ts";
 import {
@@ -25,7 +25,7 @@ import { firstRestore, firstSource } from "./restore.ts";
 import { planRecoveryTask } from "./tasks.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-export function planBootstrapStep(view: ClusterView, operation: BootstrapOperation): Action {
+export function planBootstrapStep(view: ClusterView, operation: Operation<"Bootstrap">): Action {
   const first = slotOf(view, podName(view.observed.cluster.metadata.name, 0));
   if (first === null || first.pod === null)
     return wait("AwaitPods", "the pod of the first member does not exist yet");
@@ -75,7 +75,7 @@ function planUnboundClaims(view: ClusterView, prior: readonly MemberSlot[]): Act
 /** Null if all older claims are empty. */
 function planPriorClaims(
   view: ClusterView,
-  operation: BootstrapOperation,
+  operation: Operation<"Bootstrap">,
   prior: readonly MemberSlot[],
 ): Action | null {
   const { copyOf } = operation;
@@ -114,7 +114,7 @@ function planPriorClaims(
 
 function issueFirstTicket(
   view: ClusterView,
-  operation: BootstrapOperation,
+  operation: Operation<"Bootstrap">,
   first: MemberSlot,
 ): Action {
   const nonce = view.observed.entropy;
@@ -132,7 +132,7 @@ function issueFirstTicket(
 
 function planFirstMember(
   view: ClusterView,
-  operation: BootstrapOperation,
+  operation: Operation<"Bootstrap">,
   first: MemberSlot,
 ): Action {
   const { boot } = first;

@@ -17,7 +17,7 @@ import {
   textOf,
   signedAt,
 } from "../model/certificates.ts";
-import type { RotationPhase, RotateAuthorityOperation } from "../model/journal.ts";
+import type { RotationPhase, Operation } from "../model/journal.ts";
 import { clusterNames } from "../model/names.ts";
 import { type Secret, isTerminating } from "../model/kube-types.ts";
 import { begin, finish, write } from "../model/step.ts";
@@ -71,7 +71,10 @@ function caSecretOf({ observed }: ClusterView): Secret | undefined {
   return observed.secrets.get(clusterNames(observed.cluster.metadata.name).authority);
 }
 
-export function planCaRotationStep(view: ClusterView, operation: RotateAuthorityOperation): Action {
+export function planCaRotationStep(
+  view: ClusterView,
+  operation: Operation<"RotateAuthority">,
+): Action {
   const secret = caSecretOf(view);
   const next = textOf(secret, "next.crt");
   const hasPrevious = textOf(secret, "previous.crt") !== null;

@@ -7,12 +7,12 @@ import { isFreeze } from "../model/freeze.ts";
 import { valueOf } from "../model/observed-state.ts";
 import type { RaisedAlarm } from "../../members/port.ts";
 import { hasTrait } from "../../api/operations.ts";
-import type { RepairCorruptionOperation } from "../model/journal.ts";
 import { isOnDeletedClaim, isReplacementManual } from "../model/safe-copies.ts";
 import { begin, finish, proceed } from "../model/step.ts";
 import { type MemberSlot, type ClusterView, canRemove } from "../model/cluster-view.ts";
 import { beginReplacement, needsReplacement, planReplacementStart } from "./member-repair.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import type { Operation } from "../model/journal.ts";
 
 /** Time until the next comparison after one without a majority, if the members have not changed. */
 const RETRY_MS = 600_000;
@@ -49,7 +49,7 @@ export function corruptionRefusal(view: ClusterView): string | null {
 
 export function planCorruptionRepairStep(
   view: ClusterView,
-  operation: RepairCorruptionOperation,
+  operation: Operation<"RepairCorruption">,
 ): Action {
   if (!view.observed.alarms.known) return wait("AwaitAlarms", "the alarms cannot be read");
   const isDivergentLeft = view.memberList === null || isMember(view, operation.divergentId ?? null);
@@ -83,7 +83,7 @@ function isMember({ memberList }: ClusterView, id: string | null): boolean {
 
 function compareHistories(
   view: ClusterView,
-  operation: RepairCorruptionOperation,
+  operation: Operation<"RepairCorruption">,
   members: readonly MemberSlot[],
 ): Action {
   const groups = new Map<string, MemberSlot[]>();
@@ -124,7 +124,7 @@ function compareHistories(
  */
 function planDivergentMember(
   view: ClusterView,
-  operation: RepairCorruptionOperation,
+  operation: Operation<"RepairCorruption">,
   divergent: MemberSlot,
   majority: readonly MemberSlot[],
 ): Action {

@@ -5,7 +5,6 @@
 import { durationMs } from "../../../src/process/duration.ts";
 import { type Action, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
-import type { MovePeersOperation } from "../model/journal.ts";
 import { finish, proceed } from "../model/step.ts";
 import { mayMove, schemeOf } from "../model/transport.ts";
 import {
@@ -14,13 +13,14 @@ import {
   runningMembersOf,
   slotOf,
 } from "../model/cluster-view.ts";
+import type { Operation } from "../model/journal.ts";
 import { describePod } from "./pod-diagnosis.ts";
 import { planMemberRepair } from "./member-repair.ts";
 
 /** Minimum time between the two observations. */
 const HEALTHY_MS = 3_000;
 
-export function planPeerUrlStep(view: ClusterView, operation: MovePeersOperation): Action {
+export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePeers">): Action {
   if (view.memberList === null)
     return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
   // The member list shows later which URLs have changed.
@@ -50,7 +50,7 @@ export function planPeerUrlStep(view: ClusterView, operation: MovePeersOperation
 
 function move(
   view: ClusterView,
-  operation: MovePeersOperation,
+  operation: Operation<"MovePeers">,
   slot: MemberSlot,
   id: string,
 ): Action {
@@ -70,7 +70,7 @@ function move(
 }
 
 /** A member that others cannot reach loses its leader after an election timeout, and is unhealthy then. */
-function verify(view: ClusterView, operation: MovePeersOperation, slot: MemberSlot): Action {
+function verify(view: ClusterView, operation: Operation<"MovePeers">, slot: MemberSlot): Action {
   const waiting = awaitHealthy(view, null);
   if (waiting !== null)
     return operation.seenAt === null
@@ -93,7 +93,7 @@ function verify(view: ClusterView, operation: MovePeersOperation, slot: MemberSl
 }
 
 /** Unhealthy members first, since the new URL may help them, then followers from the highest ordinal, the leader last. */
-function chooseMember(view: ClusterView, { scheme }: MovePeersOperation): MemberSlot | null {
+function chooseMember(view: ClusterView, { scheme }: Operation<"MovePeers">): MemberSlot | null {
   const others = view.slots.filter(
     ({ member, peerUrl }) => member !== null && schemeOf(peerUrl) !== scheme,
   );

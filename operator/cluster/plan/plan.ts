@@ -15,7 +15,7 @@ import { planClusterCreation } from "./cluster-creation.ts";
 import { planDeletion, planFinalizer } from "./deletion.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { planCertificates } from "./certificates.ts";
-import type { Operation, Operations } from "../model/journal.ts";
+import type { Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
 import { isLate, proceed, stepMs } from "../model/step.ts";
@@ -184,7 +184,7 @@ const AT_REST: readonly Decision[] = [
 
 /** The next step of each operation. */
 const STEPS: {
-  readonly [Type in OperationType]: (view: ClusterView, operation: Operations[Type]) => Action;
+  readonly [Type in OperationType]: (view: ClusterView, operation: Operation<Type>) => Action;
 } = {
   Bootstrap: planBootstrapStep,
   AddMember: planAddMemberStep,
@@ -340,7 +340,7 @@ function firstAction(decisions: readonly Decision[], walk: Walk): Action | null 
 
 function planOperation<Type extends OperationType>(
   view: ClusterView,
-  operation: Operations[Type] & { readonly type: Type },
+  operation: Operation<Type>,
 ): Action {
   const step = STEPS[operation.type];
   return assertDefined(step, `the operation ${operation.type} is known`)(view, operation);

@@ -5,7 +5,7 @@
  */
 import { type BootFile, CANNOT_FORCE } from "../../../src/api/boot.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import type { Journal, RecoverQuorumOperation } from "../model/journal.ts";
+import type { Journal, Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { begin, finish, proceed } from "../model/step.ts";
 import {
@@ -91,7 +91,7 @@ export function recoveryCommand(view: ClusterView): string {
 
 export function planQuorumRecoveryStep(
   view: ClusterView,
-  operation: RecoverQuorumOperation,
+  operation: Operation<"RecoverQuorum">,
 ): Action {
   const survivor = slotOf(view, operation.member);
   if (survivor === null || survivor.pod === null)
@@ -122,7 +122,7 @@ export function planQuorumRecoveryStep(
 
 function planSurvivorStart(
   view: ClusterView,
-  operation: RecoverQuorumOperation,
+  operation: Operation<"RecoverQuorum">,
   survivor: MemberSlot,
 ): Action {
   const { name, pod, boot } = survivor;
@@ -140,7 +140,7 @@ function planSurvivorStart(
 }
 
 /** Deletes the acknowledged claims. It does not wait for pods, since their node may be dead. */
-function deleteOtherDisks(view: ClusterView, operation: RecoverQuorumOperation): Action | null {
+function deleteOtherDisks(view: ClusterView, operation: Operation<"RecoverQuorum">): Action | null {
   for (const { name, claim, pod, member } of view.slots) {
     if (name === operation.member || member !== null || claim === null) continue;
     const uid = claim.metadata.uid ?? "";

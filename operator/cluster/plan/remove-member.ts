@@ -4,8 +4,7 @@
  */
 import { type Action, stalled, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
-import type { RemoveMemberOperation } from "../model/journal.ts";
-import { withBootFile } from "../model/journal.ts";
+import { withBootFile, type Operation } from "../model/journal.ts";
 import { isKept, isTerminating } from "../model/kube-types.ts";
 import { finish, isLate, proceed, write } from "../model/step.ts";
 import {
@@ -20,7 +19,10 @@ import { describePod } from "./pod-diagnosis.ts";
 /** After this many attempts to transfer leadership the leader is removed all the same. */
 const TRANSFERS_MAX = 3;
 
-export function planRemoveMemberStep(view: ClusterView, operation: RemoveMemberOperation): Action {
+export function planRemoveMemberStep(
+  view: ClusterView,
+  operation: Operation<"RemoveMember">,
+): Action {
   if (view.memberList === null)
     return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
   const slot = slotOf(view, operation.member);
@@ -28,7 +30,7 @@ export function planRemoveMemberStep(view: ClusterView, operation: RemoveMemberO
   return deletePodAndDisk(view, operation, slot);
 }
 
-function leave(view: ClusterView, operation: RemoveMemberOperation, slot: MemberSlot): Action {
+function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: MemberSlot): Action {
   const wanted = view.observed.cluster.spec.replicas ?? view.spec.replicas;
   if (wanted > slot.ordinal)
     return finish(view, "Abandoned", `the spec asks for ${wanted} members now`);
@@ -52,7 +54,7 @@ function leave(view: ClusterView, operation: RemoveMemberOperation, slot: Member
 
 function transferLeadership(
   view: ClusterView,
-  operation: RemoveMemberOperation,
+  operation: Operation<"RemoveMember">,
   slot: MemberSlot,
 ): Action | null {
   if (view.leader?.name !== slot.name || operation.attempts >= TRANSFERS_MAX) return null;
@@ -65,7 +67,7 @@ function transferLeadership(
 /** Cannot be undone from here on. Pod and claim go later if something keeps them, and hold up no other operation. */
 function deletePodAndDisk(
   view: ClusterView,
-  operation: RemoveMemberOperation,
+  operation: Operation<"RemoveMember">,
   slot: MemberSlot | null,
 ): Action {
   const { member } = operation;

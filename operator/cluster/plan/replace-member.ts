@@ -1,8 +1,7 @@
 /** Removes a member, its disk and its pod. The new pod waits with an empty disk, and `AddMember` lets it join like any other. */
 import { type Action, stalled, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
-import type { ReplaceMemberOperation } from "../model/journal.ts";
-import { withBootFile } from "../model/journal.ts";
+import { withBootFile, type Operation } from "../model/journal.ts";
 import { isKept, isTerminating } from "../model/kube-types.ts";
 import { finish, isLate, write } from "../model/step.ts";
 import {
@@ -16,7 +15,7 @@ import { REMEDIES } from "../model/remedies.ts";
 
 export function planReplaceMemberStep(
   view: ClusterView,
-  operation: ReplaceMemberOperation,
+  operation: Operation<"ReplaceMember">,
 ): Action {
   if (view.memberList === null)
     return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
@@ -31,7 +30,7 @@ export function planReplaceMemberStep(
 
 function remove(
   view: ClusterView,
-  operation: ReplaceMemberOperation,
+  operation: Operation<"ReplaceMember">,
   slot: MemberSlot,
   id: string,
 ): Action {
@@ -62,7 +61,7 @@ function remove(
  */
 function deleteDiskAndPod(
   view: ClusterView,
-  operation: ReplaceMemberOperation,
+  operation: Operation<"ReplaceMember">,
   slot: MemberSlot,
 ): Action {
   const { journal } = view;

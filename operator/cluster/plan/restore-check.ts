@@ -1,7 +1,7 @@
 /** The first part of a restore in place: a Job verifies the snapshot while the members run. */
 import { unreachable } from "../../../src/base/assert.ts";
 import { type Action, wait } from "../model/action.ts";
-import type { RestoreOperation, RestoreCheckResult } from "../model/journal.ts";
+import type { RestoreCheckResult, Operation } from "../model/journal.ts";
 import { finish, proceed } from "../model/step.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { ONLY_NEW, withOrigin } from "./restore-job.ts";
@@ -9,12 +9,12 @@ import { ONLY_NEW, withOrigin } from "./restore-job.ts";
 /** How long to wait for a snapshot that may still appear, while the members run. */
 const SOURCE_MS = 600_000;
 
-export function stopMembers(view: ClusterView, operation: RestoreOperation): Action {
+export function stopMembers(view: ClusterView, operation: Operation<"Restore">): Action {
   return proceed(view, operation, { step: "StopMembers" }, { size: 0, wakeSize: null });
 }
 
 /** Verifies the snapshot before any member stops. */
-export function planSnapshotCheck(view: ClusterView, operation: RestoreOperation): Action {
+export function planSnapshotCheck(view: ClusterView, operation: Operation<"Restore">): Action {
   const { check, now } = view.observed;
   if (check === null) return wait("AwaitSource", "the snapshot has not been looked up yet");
   if (operation.verdict !== null)
@@ -57,14 +57,14 @@ export function planSnapshotCheck(view: ClusterView, operation: RestoreOperation
 }
 
 /** Whether the task was deleted, which cancels the restore before any member stops. */
-function isCanceled({ observed }: ClusterView, { task }: RestoreOperation): boolean {
+function isCanceled({ observed }: ClusterView, { task }: Operation<"Restore">): boolean {
   return task !== null && !observed.tasks.some(({ metadata }) => metadata.uid === task);
 }
 
 /** The result is recorded before its Job is deleted. */
 function recordResult(
   view: ClusterView,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   refusal: string | null,
 ): Action {
   return proceed(view, operation, { step: "CheckSource", verdict: { refusal } });
@@ -72,7 +72,7 @@ function recordResult(
 
 function applyResult(
   view: ClusterView,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   { refusal }: RestoreCheckResult,
 ): Action {
   return refusal === null

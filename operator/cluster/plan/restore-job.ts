@@ -5,7 +5,7 @@ import { isSameJson } from "../../base/json.ts";
 import { PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
 import type { WaitReason } from "../../api/conditions.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import type { Journal, RestoreOperation } from "../model/journal.ts";
+import type { Journal, Operation } from "../model/journal.ts";
 import { COPY_ANNOTATION, claimName, podName } from "../model/names.ts";
 import { type Claim, isOverdue, isTerminating } from "../model/kube-types.ts";
 import type {
@@ -25,7 +25,7 @@ export function firstMemberOf({ observed }: ClusterView): string {
   return podName(observed.cluster.metadata.name, 0);
 }
 
-export function planRestoreJob(view: ClusterView, operation: RestoreOperation): Action {
+export function planRestoreJob(view: ClusterView, operation: Operation<"Restore">): Action {
   const { observed } = view;
   if (mayStillServe(view, operation))
     return wait("AwaitPodsGone", `${observed.pods.size} pods have not stopped yet`);
@@ -66,7 +66,7 @@ export function planRestoreJob(view: ClusterView, operation: RestoreOperation): 
 /** The cluster that this one follows, with the present settings of the spec; null if the source is another one. */
 function runningSource(
   { observed: { followed } }: ClusterView,
-  { source }: RestoreOperation,
+  { source }: Operation<"Restore">,
 ): FoundSnapshot | null {
   if (source.followed === undefined) return null;
   if (followed === null)
@@ -77,7 +77,7 @@ function runningSource(
 }
 
 /** Whether the spec has other settings for the followed cluster than the last Job. */
-function isCorrected(view: ClusterView, operation: RestoreOperation): boolean {
+function isCorrected(view: ClusterView, operation: Operation<"Restore">): boolean {
   const running = runningSource(view, operation);
   return running?.kind === "found" && !isSameJson(running.origin, operation.origin);
 }
@@ -85,7 +85,7 @@ function isCorrected(view: ClusterView, operation: RestoreOperation): boolean {
 /** Creates the first member's claim and then the Job. Only a new claim can be made from a VolumeSnapshot. */
 function planFromSource(
   view: ClusterView,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   claim: Claim | undefined,
   source: FoundSnapshot,
 ): Action {
@@ -111,7 +111,7 @@ function planFromSource(
  */
 function planCopiedClaim(
   view: ClusterView,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   claim: Claim | undefined,
   copy: VolumeCopy,
 ): Action {
@@ -138,7 +138,7 @@ function planCopyEnd({ metadata }: Claim): Action | null {
  * Whether old members may still take writes, or use the disk of the first one. Fewer than a quorum of them may remain on machines
  * that are off.
  */
-function mayStillServe(view: ClusterView, { size }: RestoreOperation): boolean {
+function mayStillServe(view: ClusterView, { size }: Operation<"Restore">): boolean {
   const { pods, now } = view.observed;
   const isStopping = [...pods.values()].some((pod) => !isOverdue(pod, now));
   return isStopping || pods.has(firstMemberOf(view)) || pods.size >= quorumOf(size);
@@ -147,7 +147,7 @@ function mayStillServe(view: ClusterView, { size }: RestoreOperation): boolean {
 /** Running clusters start again with their old data. A new cluster has none. */
 function fail(
   view: ClusterView,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   reason: WaitReason,
   message: string,
 ): Action {
@@ -165,7 +165,7 @@ function fail(
 /** From here on the fences keep out members with older data. */
 function raiseFences(
   view: ClusterView,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   result: RestoredCluster,
 ): Action {
   const { clusterId, memberId, revision } = result;
@@ -184,7 +184,7 @@ function raiseFences(
 }
 
 /** The incarnation of the restored member. */
-export function incarnationOf(journal: Journal, { inPlace }: RestoreOperation): number {
+export function incarnationOf(journal: Journal, { inPlace }: Operation<"Restore">): number {
   return inPlace ? journal.incarnation + 1 : journal.incarnation;
 }
 
@@ -194,7 +194,7 @@ export function incarnationOf(journal: Journal, { inPlace }: RestoreOperation): 
  */
 export function withOrigin(
   view: ClusterView,
-  operation: RestoreOperation,
+  operation: Operation<"Restore">,
   origin: SnapshotLocation,
   kind: "checkJob" | "restoreJob",
 ): Action {

@@ -6,7 +6,7 @@
 import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../api/gen/types.ts";
 import { isSameJson } from "../../base/json.ts";
 import { type Action, wait } from "../model/action.ts";
-import { type DataSource, type RestoreOperation, isBeforeStop } from "../model/journal.ts";
+import { type DataSource, isBeforeStop, type Operation } from "../model/journal.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { podName } from "../model/names.ts";
 import { isOverdue, isTerminating } from "../model/kube-types.ts";
@@ -91,14 +91,14 @@ export function firstRestore(
 }
 
 /** Progress, for the status of the task. */
-export function restoreStage({ journal }: ClusterView, operation: RestoreOperation): string {
+export function restoreStage({ journal }: ClusterView, operation: Operation<"Restore">): string {
   if (operation.restored !== null) return "the cluster starts with the restored data";
   return isBeforeStop(journal, operation)
     ? "the snapshot is being verified while the members run"
     : "the members are stopped, and the snapshot is being restored";
 }
 
-export function planRestoreStep(view: ClusterView, operation: RestoreOperation): Action {
+export function planRestoreStep(view: ClusterView, operation: Operation<"Restore">): Action {
   if (operation.restored !== null) return planRestoredStart(view, operation, operation.restored);
   // A running cluster is no file that could be missing or damaged.
   const isFile = operation.source.followed === undefined;
@@ -108,8 +108,8 @@ export function planRestoreStep(view: ClusterView, operation: RestoreOperation):
 
 function planRestoredStart(
   view: ClusterView,
-  operation: RestoreOperation,
-  restored: NonNullable<RestoreOperation["restored"]>,
+  operation: Operation<"Restore">,
+  restored: NonNullable<Operation<"Restore">["restored"]>,
 ): Action {
   for (const { claim, pod } of view.slots) {
     if (claim === null || !operation.claimUids.includes(claim.metadata.uid ?? "")) continue;

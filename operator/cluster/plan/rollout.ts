@@ -7,7 +7,6 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
 import { isFreeze } from "../model/freeze.ts";
 import { isBackupReading } from "../model/observed-state.ts";
-import type { RolloutOperation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { begin, finish, proceed } from "../model/step.ts";
 import {
@@ -21,6 +20,7 @@ import {
   isDown,
 } from "../model/cluster-view.ts";
 import { resizableRevision, resizableSlots } from "../objects/resizes.ts";
+import type { Operation } from "../model/journal.ts";
 import { cannotStart, deleteDown, describePod, isFaulty, isOnSilentNode } from "./pod-diagnosis.ts";
 import { planTemplateRollback, lastGoodNow } from "./rollout-rollback.ts";
 import { needsReplacement } from "./member-repair.ts";
@@ -85,7 +85,7 @@ export function planEarlyRolloutFailure(view: ClusterView): Action | null {
   return planTemplateRollback(view, slot, why);
 }
 
-export function planRolloutStep(view: ClusterView, operation: RolloutOperation): Action {
+export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">): Action {
   const revision = updateRevision(view);
   if (revision === null)
     return wait("AwaitRevision", "the StatefulSet controller has not processed the template yet");
@@ -118,8 +118,8 @@ export function planRolloutStep(view: ClusterView, operation: RolloutOperation):
 
 function planCurrentPod(
   view: ClusterView,
-  operation: RolloutOperation,
-  current: NonNullable<RolloutOperation["current"]>,
+  operation: Operation<"Roll">,
+  current: NonNullable<Operation<"Roll">["current"]>,
 ): Action {
   const slot = slotOf(view, current.member);
   const pod = slot?.pod ?? null;
@@ -167,7 +167,7 @@ function planCurrentPod(
   return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
 }
 
-function isInTime({ observed }: ClusterView, { deadline }: RolloutOperation): boolean {
+function isInTime({ observed }: ClusterView, { deadline }: Operation<"Roll">): boolean {
   return deadline === null || observed.now <= Date.parse(deadline);
 }
 
@@ -185,7 +185,7 @@ function hasNewerSpec({ observed, journal }: ClusterView): boolean {
 
 function replacePod(
   view: ClusterView,
-  operation: RolloutOperation,
+  operation: Operation<"Roll">,
   slot: MemberSlot,
   uid: string,
 ): Action {

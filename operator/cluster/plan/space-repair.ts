@@ -3,7 +3,7 @@
  * there is space again.
  */
 import { type Action, wait } from "../model/action.ts";
-import type { DefragmentOperation, RepairSpaceOperation } from "../model/journal.ts";
+import type { Operation } from "../model/journal.ts";
 import { revised, templateSource } from "../model/journal.ts";
 import { begin, finish } from "../model/step.ts";
 import { isBackupReading, valueOf, isFollowing } from "../model/observed-state.ts";
@@ -51,7 +51,10 @@ function hasFailedRecently(view: ClusterView): boolean {
   return observed.now - Date.parse(last.finishedAt) < retryMs;
 }
 
-export function planSpaceRepairStep(view: ClusterView, operation: RepairSpaceOperation): Action {
+export function planSpaceRepairStep(
+  view: ClusterView,
+  operation: Operation<"RepairSpace">,
+): Action {
   const [alarm] = spaceAlarms(view);
   if (alarm === undefined)
     return view.observed.alarms.known
@@ -82,7 +85,7 @@ export function planSpaceRepairStep(view: ClusterView, operation: RepairSpaceOpe
   return finish(view, "Failed", "the data in use fill the database");
 }
 
-export function planDefragmentStep(view: ClusterView, operation: DefragmentOperation): Action {
+export function planDefragmentStep(view: ClusterView, operation: Operation<"Defragment">): Action {
   const lost = lostMember(view);
   if (lost !== null) return finish(view, "Abandoned", `${lost.name} must be replaced first`);
   const next = nextToDefragment(view, operation.done, operation.members);

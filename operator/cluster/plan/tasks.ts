@@ -5,12 +5,7 @@ import { withTaskDefaults } from "../../api/apply-defaults.ts";
 import { hasTrait } from "../../api/operations.ts";
 import { findCondition } from "../../api/conditions.ts";
 import { type Action, type TaskProgress, type Wait, wait } from "../model/action.ts";
-import type {
-  DowngradeOperation,
-  Journal,
-  MoveLeaderOperation,
-  Operation,
-} from "../model/journal.ts";
+import type { Journal, Operation } from "../model/journal.ts";
 import { appendHistory, revised } from "../model/journal.ts";
 import { begin, finish } from "../model/step.ts";
 import { isOver } from "../model/task-status.ts";
@@ -268,7 +263,7 @@ function bestTransferTarget(view: ClusterView): MemberSlot | null {
   return able.toSorted((a, b) => index(b) - index(a))[0] ?? null;
 }
 
-export function planMoveLeaderStep(view: ClusterView, operation: MoveLeaderOperation): Action {
+export function planMoveLeaderStep(view: ClusterView, operation: Operation<"MoveLeader">): Action {
   const { leader } = view;
   if (leader?.name === operation.member)
     return finish(view, "Done", `${leader.name} is the leader`);
@@ -293,7 +288,7 @@ function refuseDowngrade(from: string, to: string): string | null {
  * Only records the permission: the data can still be read by the previous minor version. etcd's own downgrade request does not
  * help, since it counts versions of etcd.
  */
-export function planDowngradeStep(view: ClusterView, { version }: DowngradeOperation): Action {
+export function planDowngradeStep(view: ClusterView, { version }: Operation<"Downgrade">): Action {
   const message = `a downgrade to ${version} is allowed: ${REMEDIES.setVersion()}`;
   return finish(view, "Done", message, { downgradeTo: version });
 }

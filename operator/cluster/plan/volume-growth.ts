@@ -5,13 +5,13 @@
 import { quantityOf } from "../../api/quantity.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
 import { type ClusterView, memberClaims } from "../model/cluster-view.ts";
-import type { GrowVolumesOperation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { begin, finish, write } from "../model/step.ts";
 import { templateOf, withPossibleQuota } from "../model/volumes.ts";
 import { rolloutStateFor } from "./rollout-rollback.ts";
 import { changesOf, pendingChange, refusalOf } from "./volume-problems.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import type { Operation } from "../model/journal.ts";
 
 /** After this time a change that is not complete is reported as stalled. */
 const CHANGE_MS = 600_000;
@@ -53,7 +53,10 @@ function isTemplateOutdated(view: ClusterView): boolean {
 }
 
 /** A claim template cannot be changed. So the StatefulSet is deleted without its pods, and created again around them. */
-export function planVolumeGrowthStep(view: ClusterView, operation: GrowVolumesOperation): Action {
+export function planVolumeGrowthStep(
+  view: ClusterView,
+  operation: Operation<"GrowVolumes">,
+): Action {
   const set = view.observed.statefulSet;
   if (set !== null && set.metadata.uid === operation.statefulSetUid) {
     return isTerminating(set)

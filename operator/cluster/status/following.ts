@@ -1,6 +1,6 @@
 /** Whether a cluster is up to date with the one that it follows. Pure. */
 import { timeText } from "../../../src/base/time-text.ts";
-import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
+import { type ClusterCondition, type ClusterReason, condition } from "../../api/conditions.ts";
 import type { FollowStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
 import type { FollowReport } from "../../members/port.ts";
 import type { Action } from "../model/action.ts";
@@ -28,19 +28,22 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
   if (operation?.type === "Restore" && operation.source.followed !== undefined) {
     const progress = action.kind === "wait" ? `: ${action.message}` : "";
     const message = `the first member gets a snapshot of the other cluster${progress}`;
-    return { condition: condition("False", "Seeding", message), status: { phase: "Seeding" } };
+    return {
+      condition: condition("Following", false, "Seeding", message),
+      status: { phase: "Seeding" },
+    };
   }
   if (!following.known) {
     const [reason, message] =
       view.spec.replicas === 0
         ? (["Hibernating", "spec.replicas is 0: nothing is followed"] as const)
         : (["NoAnswer", `no member tells how far it has followed: ${following.why}`] as const);
-    return { condition: condition("Unknown", reason, message), status: before ?? null };
+    return { condition: condition("Following", null, reason, message), status: before ?? null };
   }
   const [phase, holds, reason, message] = judge(following.value);
   const next = statusOf(following.value, phase, holds ? null : message, now);
   return {
-    condition: condition(holds ? "True" : "False", reason, message),
+    condition: condition("Following", holds, reason, message),
     status: isStill(before, next, PROGRESS) ? before : next,
   };
 }
@@ -102,12 +105,4 @@ function statusOf(
     ...(hashEqualAt === null ? {} : { hashEqualAt: timeText(hashEqualAt) }),
     ...(message === null || !isLive ? {} : { message }),
   };
-}
-
-function condition(
-  status: "True" | "False" | "Unknown",
-  reason: ClusterReason<"Following">,
-  message: string,
-): ClusterCondition<"Following"> {
-  return { type: "Following", status, reason, message };
 }

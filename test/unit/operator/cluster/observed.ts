@@ -17,7 +17,6 @@ import type {
   Journal,
   PinnedSettings,
   Operation,
-  RolloutOperation,
 } from "../../../../operator/cluster/model/journal.ts";
 import { BOOT_ANNOTATION, ROLE_LABEL } from "../../../../operator/cluster/model/names.ts";
 import type { Claim, Pod, StatefulSet } from "../../../../operator/cluster/model/kube-types.ts";
@@ -37,7 +36,7 @@ export const PINNED: PinnedSettings = {
 };
 
 /** A rollout that has deleted the pod of kv-2, and waits until the next one is healthy. */
-export const ROLLING: RolloutOperation = {
+export const ROLLING: Operation<"Roll"> = {
   id: "1-4",
   type: "Roll",
   step: "AwaitParticipating",

@@ -12,17 +12,12 @@ const CODE = readTree(["operator"], /\.ts$/)
   .map(({ text }) => text)
   .join("\n");
 
-const DOCUMENTED = [
-  reasons.WAIT_REASONS,
-  reasons.STALLED_REASONS,
-  ...Object.values(reasons.CLUSTER_CONDITIONS).map((row) => row.reasons),
-  reasons.BACKUP_REASONS,
-  reasons.TRANSFER_REASONS,
-  reasons.SCHEDULE_REASONS,
-  reasons.STORE_REASONS,
-  reasons.USER_REASONS,
-  reasons.EVENT_REASONS,
-].flatMap((each) => Object.keys(each));
+const { CLUSTER_CONDITIONS, ...others } = reasons;
+const TABLES = [
+  ...Object.values(CLUSTER_CONDITIONS).map((row) => row.reasons),
+  ...Object.values(others),
+];
+const DOCUMENTED = TABLES.flatMap((each) => Object.keys(each));
 
 describe(REFERENCE, () => {
   it("is up to date; if not, run `npm run generate`", () => {

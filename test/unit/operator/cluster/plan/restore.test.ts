@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { QuorateTask } from "../../../../../operator/api/gen/types.ts";
 import type { Action } from "../../../../../operator/cluster/model/action.ts";
-import {
-  type RestoreOperation,
-  type RestoreCheckResult,
+import type {
+  RestoreCheckResult,
+  Operation,
 } from "../../../../../operator/cluster/model/journal.ts";
 import type {
   CheckProgress,
@@ -26,7 +26,7 @@ const ORIGIN: SnapshotLocation = {
 };
 const FOUND: CheckProgress = { kind: "absent", source: { kind: "found", origin: ORIGIN } };
 
-function operationOf(changes: Partial<RestoreOperation> = {}): RestoreOperation {
+function operationOf(changes: Partial<Operation<"Restore">> = {}): Operation<"Restore"> {
   return {
     type: "Restore",
     id: "1-4",
