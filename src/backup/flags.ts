@@ -4,8 +4,8 @@ import * as flag from "../process/flag.ts";
 const FILE = { placeholder: "FILE" };
 const DIR = { placeholder: "DIR" };
 const URLS = { placeholder: "URLS" };
-/** Another kind of store ignores these flags, whatever their values. */
-const OF_S3 = { checkedOnUse: true };
+/** Another kind of store or source ignores these flags, whatever their values. */
+const ON_USE = { checkedOnUse: true };
 const POSITIVE = { sign: "positive" } as const;
 /** Not shorter than the deadline of any backup Job: Kubernetes enforces that one and reports it to the operator. */
 const DEADLINE_SECONDS = 86_400;
@@ -18,6 +18,7 @@ export const STORE = {
     ["s3", "gcs", "azure", "claim"],
     null,
     "kind of any other store: s3 (the default), gcs, azure or claim",
+    ON_USE,
   ),
   "claim-root": flag.text(null, "with --store=claim: where a Kubernetes volume is mounted", DIR),
   "s3-bucket": flag.text(
@@ -32,25 +33,25 @@ export const STORE = {
     ["WhenRequired", "WhenSupported"],
     "WhenRequired",
     "when to send checksums: WhenRequired or WhenSupported",
-    OF_S3,
+    ON_USE,
   ),
   "s3-storage-class": flag.text(null, "storage class of new objects"),
   "s3-encryption": flag.choice(
     ["AES256", "aws:kms", "aws:kms:dsse"],
     null,
     "server-side encryption: AES256, aws:kms or aws:kms:dsse",
-    OF_S3,
+    ON_USE,
   ),
   "s3-kms-key-id": flag.text(null, "KMS key for --s3-encryption"),
   "s3-lock-days": flag.integer(0, "days for which Object Lock protects new objects; 0: no lock", {
     min: 0,
-    ...OF_S3,
+    ...ON_USE,
   }),
   "s3-lock-mode": flag.choice(
     ["Governance", "Compliance"],
     "Governance",
     "mode of that lock: Governance or Compliance",
-    OF_S3,
+    ON_USE,
   ),
   "gcs-bucket": flag.text(null, "with --store=gcs: the bucket"),
   "gcs-endpoint": flag.text(null, "URL of a service other than Google's"),
@@ -110,7 +111,10 @@ export const SOURCE = {
 
 export const CLUSTER_ID = {
   "cluster-id": flag.map(
-    flag.text(null, "only this cluster and those that it has replaced", { placeholder: "ID" }),
+    flag.text(null, "only this cluster and those that it has replaced", {
+      placeholder: "ID",
+      ...ON_USE,
+    }),
     (text, { reject }) =>
       /^[0-9a-f]{1,16}$/i.test(text)
         ? BigInt(`0x${text}`).toString(16)
@@ -126,7 +130,7 @@ export const TARGET = {
     "the state at this time, such as 2026-12-19T10:14:59Z, instead of the newest",
     { placeholder: "TIME" },
   ),
-  "to-revision": flag.integer(null, "the state at this revision", { min: 0 }),
+  "to-revision": flag.integer(null, "the state at this revision", { min: 0, ...ON_USE }),
 };
 
 export const QUORATE = {

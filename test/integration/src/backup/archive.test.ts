@@ -161,6 +161,8 @@ describe("an archive", () => {
         `fetch --result=${root}`,
         "fetch --to-time=noon",
         "extract --to-time=noon",
+        "fetch --to-revision=last",
+        "fetch --cluster-id=null",
         "prove",
         "restore",
       ]) {

@@ -170,6 +170,13 @@ describe("transfer verify", () => {
     }
   });
 
+  it("ignores the flags for another kind of source, whatever their values", async () => {
+    writeFileSync(join(root, "plain.db"), snapshot(Buffer.alloc(4096, 7)));
+    assert.equal((await verify("plain.db", "--cluster-id=null", "--to-revision=last")).code, 0);
+    const { result } = await captured(runTransfer, ["restore", "--follow=etcd", "--store=none"]);
+    assert.equal(result["message"], "--endpoints is missing");
+  });
+
   it("fails for good if the snapshot is missing, or damaged after a second read", async () => {
     const plain = snapshot(Buffer.alloc(4096, 7));
     writeFileSync(join(root, "plain.db"), plain);
