@@ -1,0 +1,149 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// write sends the transaction with which kube-apiserver creates, updates or deletes an object.
+func (r *resource) write(m *meter, index int, deletes bool) {
+	o := &r.objects[index]
+	change, value := clientv3.OpDelete(o.key), []byte(nil)
+	if !deletes {
+		change, value = clientv3.OpPut(o.key, ""), r.value(index, o.version+1)
+		change.WithValueBytes(value)
+	}
+	txn := client.Txn(background).If(clientv3.Compare(clientv3.ModRevision(o.key), "=", o.revision)).Then(change)
+	if o.version > 0 {
+		txn = txn.Else(clientv3.OpGet(o.key))
+	}
+	sent := time.Now()
+	response := must(txn.Commit())
+	m.note(sent, 1, len(value))
+	if !response.Succeeded {
+		fail("%s is not at revision %d", o.key, o.revision)
+	}
+	o.version, o.revision = o.version+1, response.Header.Revision
+	if deletes {
+		o.version, o.revision = 0, 0
+	}
+}
+
+// A watcher follows a resource with prev_kv. Nothing else writes meanwhile, so each revision must bring exactly one event.
+type watcher struct {
+	cancel context.CancelFunc
+	// The last revision to wait for, and then the size of all values received.
+	until      chan int64
+	valueBytes chan int
+}
+
+func (r *resource) watch(after int64) watcher {
+	ctx, cancel := context.WithCancel(background)
+	responses := client.Watch(ctx, r.prefix, clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithRev(after+1))
+	w := watcher{cancel, make(chan int64), make(chan int)}
+	go func() {
+		seen, size := after, 0
+		for last := int64(-1); last < 0 || seen < last; {
+			select {
+			case last = <-w.until:
+			case response, isOpen := <-responses:
+				if !isOpen || response.Err() != nil {
+					fail("the watch ended after revision %d: %v", seen, response.Err())
+				}
+				for _, event := range response.Events {
+					seen++
+					size += r.checkEvent(event, seen)
+				}
+				progress.Add(1)
+			}
+		}
+		w.valueBytes <- size
+	}()
+	return w
+}
+
+func (r *resource) checkEvent(event *clientv3.Event, revision int64) (valueBytes int) {
+	kv, previous := event.Kv, event.PrevKv
+	if kv.ModRevision != revision {
+		fail("the watcher got revision %d instead of %d", kv.ModRevision, revision)
+	}
+	if event.Type == mvccpb.PUT {
+		valueBytes = r.check(kv)
+		if kv.Version == 1 {
+			return valueBytes
+		}
+	}
+	if previous == nil || string(previous.Key) != string(kv.Key) || event.Type == mvccpb.PUT && previous.Version != kv.Version-1 {
+		fail("the event at revision %d has a wrong prev_kv, or none", revision)
+	}
+	return valueBytes + r.check(previous)
+}
+
+// await returns the size of the values received, once the watcher has every event up to a revision.
+func (w watcher) await(revision int64) int {
+	defer w.cancel()
+	w.until <- revision
+	return <-w.valueBytes
+}
+
+// watched measures writes, until a watcher has all their events.
+func (r *resource) watched(writes func(*meter)) result {
+	before := currentRevision()
+	w := r.watch(before)
+	m := startMeter()
+	writes(m)
+	w.await(before + int64(m.result.Count))
+	return m.stop()
+}
+
+func (r *resource) writeEach(indexes []int, deletes bool) result {
+	return r.watched(func(m *meter) {
+		inParallel(*callers, len(indexes), func(i int) { r.write(m, indexes[i], deletes) })
+	})
+}
+
+func create(r *resource) result     { return r.writeEach(shuffled(upTo(len(r.objects))), false) }
+func update(r *resource) result     { return r.writeEach(shuffled(r.existing()), false) }
+func heartbeat(r *resource) result  { return r.writeEach(r.existing(), false) }
+func deleteHalf(r *resource) result { return r.writeEach(half(shuffled(r.existing())), true) }
+
+func updateCompacting(r *resource) result {
+	indexes := half(shuffled(r.existing()))
+	return compacting(func() result { return r.writeEach(indexes, false) })
+}
+
+// soak updates for -interval, at -rate if that is set.
+func soak(r *resource) result {
+	indexes := r.existing()
+	return compacting(func() result {
+		return r.watched(func(m *meter) {
+			for done := 0; time.Since(m.began) < *interval; done += len(indexes) {
+				inParallel(*callers, len(shuffled(indexes)), func(i int) {
+					if *rate > 0 {
+						due := time.Duration(done+i) * time.Second / time.Duration(*rate)
+						time.Sleep(min(due, *interval) - time.Since(m.began))
+					}
+					if time.Since(m.began) < *interval {
+						r.write(m, indexes[i], false)
+					}
+				})
+			}
+		})
+	})
+}
+
+// compacting starts a compaction of all history together with a phase, and waits for both.
+func compacting(phase func() result) result {
+	revision, took := currentRevision(), make(chan time.Duration, 1)
+	go func() {
+		began := time.Now()
+		must(client.Compact(background, revision, clientv3.WithCompactPhysical()))
+		took <- time.Since(began)
+	}()
+	measured := phase()
+	measured.CompactionSeconds = (<-took).Seconds()
+	return measured
+}
