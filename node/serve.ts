@@ -3,6 +3,7 @@ import type { Registry } from "prom-client";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
 import { dropGatherBuffers } from "../src/grpc/receive/message-reader.ts";
+import { dropFreeBuffers } from "../src/base/buffer-pool.ts";
 import { dropFreeSegments } from "../src/grpc/send/output.ts";
 import type { HttpHandler, Limits } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
@@ -345,6 +346,7 @@ function reclaimMemory(member: Member): NodeJS.Timeout | undefined {
   const trimCaches = (): void => {
     member.trimLogCache(IDLE_LOG_CACHE_BYTES);
     dropFreeSegments();
+    dropFreeBuffers();
     dropGatherBuffers();
   };
   const memory = processMemory(trimCaches, () => member.machine.appliedIndex);

@@ -1,0 +1,62 @@
+/**
+ * Reuses the large buffers of messages. New memory costs a page fault for every 4 KiB, which is more than it costs to read a file
+ * into it, and V8 frees a buffer only when it collects all garbage, which takes long with a large index.
+ */
+
+/** Buffers have a power of two as their size, from 8 KiB to 2 MiB. Larger ones are not reused. */
+const POWER_MIN = 13;
+const POWER_MAX = 21;
+const FREE_BYTES_MAX = 8 * 1024 * 1024;
+
+/** Free buffers by size. The last one was used last, so it may still be in the processor's cache. */
+const free: Buffer[][] = Array.from({ length: POWER_MAX - POWER_MIN + 1 }, () => []);
+let freeBytes = 0;
+
+function powerOf(size: number): number {
+  return size <= 1 << POWER_MIN ? POWER_MIN : 32 - Math.clz32(size - 1);
+}
+
+/** At least `size` uninitialized bytes. A buffer that is never given back is collected like any other. */
+export function takeBuffer(size: number): Buffer {
+  if (size > 1 << POWER_MAX) return Buffer.allocUnsafeSlow(size);
+  const power = powerOf(size);
+  const buffer = free[power - POWER_MIN]?.pop();
+  if (buffer === undefined) return Buffer.allocUnsafeSlow(1 << power);
+  freeBytes -= buffer.length;
+  return buffer;
+}
+
+/** Reuses or frees all the memory of which `view` is a part. Call this once, when nothing will read or write it any more. */
+export function giveBuffer(view: ArrayBufferView): void {
+  const memory = view.buffer as ArrayBuffer;
+  const size = memory.byteLength;
+  const power = powerOf(size);
+  const sameSize = size === 2 ** power ? free[power - POWER_MIN] : undefined;
+  if (sameSize === undefined) {
+    release(memory);
+    return;
+  }
+  sameSize.push(Buffer.from(memory));
+  freeBytes += size;
+  while (freeBytes > FREE_BYTES_MAX) dropOne();
+}
+
+/** Empties the pool, to give memory back while the process is idle. */
+export function dropFreeBuffers(): void {
+  while (freeBytes > 0) dropOne();
+}
+
+/** Drops a buffer of the size that takes the most memory, so that a size that is no longer used leaves room for the others. */
+function dropOne(): void {
+  const bytesOf = (buffers: readonly Buffer[]): number =>
+    buffers.length * (buffers[0]?.length ?? 0);
+  const most = free.reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a));
+  const buffer = most.shift() as Buffer;
+  freeBytes -= buffer.length;
+  release(buffer.buffer as ArrayBuffer);
+}
+
+function release(memory: ArrayBuffer): void {
+  // The result is empty, so the memory has no owner any more.
+  memory.transfer(0);
+}
