@@ -1,8 +1,10 @@
 /**
  * Manages leases on the leader: deadlines, expiry, checkpoints and renewals. Other members forward renewals to it.
  *
- * After a stall (more than half an election timeout between two ticks), no lease is renewed or expires until a quorum
- * has confirmed this member as the leader: another one may have been elected meanwhile.
+ * Another member may lead without this one knowing. So a lease is renewed only shortly after a quorum has confirmed this
+ * member as the leader. Any later leader was elected after that, and adds an election timeout to each lease.
+ *
+ * After a stall (more than half an election timeout between two ticks), no lease expires until a quorum has confirmed it.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { encodeLeaseCheckpoint } from "../../src/api/gen/command.ts";
@@ -14,7 +16,7 @@ import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 import type { RequestIds } from "./request-ids.ts";
-import { linearize, proposeInternal } from "./propose.ts";
+import { linearize, proposeAsLeader } from "./propose.ts";
 
 /** `notLeader`: the leader must renew the lease. `lost`: leadership could not be confirmed, so the client should retry. */
 export type Renewal =
@@ -32,14 +34,21 @@ export interface LeaseManagerContext {
 
 const RETRY_EXPIRING_MS = 50;
 const RENEW_ATTEMPTS = 100;
+/**
+ * For how many election timeouts a confirmation counts. Less than the refusals take that precede an early election
+ * (src/raft/failover.ts), so that a lease is not renewed here after a new leader has revoked it.
+ */
+const CONFIRMED_ELECTIONS = 1 / 20;
 
 export class LeaseManager {
   readonly #context: LeaseManagerContext;
   readonly #clock: Clock;
   readonly #electionMs: number;
   #lastTickMs: number;
-  /** Resolves true once a quorum has confirmed the leader after a stall; null if no stall is being checked. */
-  #confirming: Promise<boolean> | null = null;
+  /** The read index that is awaited after a stall; null if no stall is being checked. */
+  #confirming: Promise<void> | null = null;
+  /** When the last read index that a renewal has waited for was requested. No later leader was elected before. */
+  #confirmedAtMs = Number.NEGATIVE_INFINITY;
   #isFrozen = false;
   expiredCount = 0;
   renewedCount = 0;
@@ -85,18 +94,20 @@ export class LeaseManager {
   }
 
   /**
-   * Renews a lease; TTL 0 means that there is no such lease. Answers at once if this member has applied everything that
-   * any leader may have acknowledged. Otherwise the lease may have been granted or revoked without this member's
-   * knowledge. "No such lease" always needs a confirmation by the quorum, because the client then gives up everything
-   * that depends on it.
+   * Renews a lease; TTL 0 means that there is no such lease. Answers at once if this member was just confirmed, and has
+   * applied everything that any leader may have acknowledged. Otherwise the lease may have been granted or revoked without
+   * this member's knowledge. "No such lease" always needs a confirmation by the quorum, because the client then gives up
+   * everything that depends on it.
    */
   renew(id: bigint): Renewal | Promise<Renewal> {
-    this.#noteStall(this.#clock.now());
+    const now = this.#clock.now();
+    this.#noteStall(now);
     const { loop, machine } = this.#context;
     if (!machine.lessor.isPrimary) return { kind: "notLeader" };
-    if (this.#confirming !== null || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
+    const isConfirmed = now - this.#confirmedAtMs < CONFIRMED_ELECTIONS * this.#electionMs;
+    if (!isConfirmed || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
     this.#assertNotFrozen();
-    const outcome = machine.lessor.renew(id, this.#clock.now());
+    const outcome = machine.lessor.renew(id, now);
     if (outcome.kind !== "renewed") return this.#renewSlowly(id);
     this.renewedCount++;
     return outcome;
@@ -115,28 +126,25 @@ export class LeaseManager {
       { gapMs: Math.round(gap) },
       "event loop was blocked; confirming leadership",
     );
-    const confirming: Promise<boolean> = linearize(this.#context).then(
-      () => this.#confirmed(confirming, true),
-      () => this.#confirmed(confirming, false),
-    );
+    const confirming = linearize(this.#context);
+    const end = (): void => {
+      if (this.#confirming === confirming) this.#confirming = null;
+    };
+    confirming.then(end, end);
     this.#confirming = confirming;
   }
 
-  #confirmed(confirming: Promise<boolean>, ok: boolean): boolean {
-    if (this.#confirming === confirming) this.#confirming = null;
-    return ok;
-  }
-
   async #renewSlowly(id: bigint): Promise<Renewal> {
+    const askedAtMs = this.#clock.now();
     try {
       await linearize(this.#context);
     } catch {
       return { kind: "lost" };
     }
+    this.#confirmedAtMs = Math.max(this.#confirmedAtMs, askedAtMs);
     this.#assertNotFrozen();
     const { lessor } = this.#context.machine;
     for (let attempt = 0; attempt < RENEW_ATTEMPTS; attempt++) {
-      if (this.#confirming !== null && !(await this.#confirming)) return { kind: "lost" };
       const outcome = lessor.renew(id, this.#clock.now());
       switch (outcome.kind) {
         case "renewed":
@@ -167,7 +175,7 @@ export class LeaseManager {
   #revoke(id: bigint): void {
     this.expiredCount++;
     const body = Buffer.from(encodeLeaseRevokeRequest({ id }));
-    proposeInternal(this.#context, CommandField.leaseRevoke, body).then(
+    proposeAsLeader(this.#context, CommandField.leaseRevoke, body).then(
       () => this.#revokeExpired(),
       () => this.#context.machine.lessor.revokeFailed(id),
     );
@@ -179,7 +187,7 @@ export class LeaseManager {
   ): Promise<boolean> {
     const body = Buffer.from(encodeLeaseCheckpoint({ leases }));
     try {
-      const reply = await proposeInternal(this.#context, CommandField.leaseCheckpoint, body);
+      const reply = await proposeAsLeader(this.#context, CommandField.leaseCheckpoint, body);
       return reply.kind !== "error";
     } catch {
       return false; // retried at the next checkpoint interval

@@ -30,7 +30,7 @@ export interface Proposal {
   index: number;
   /** True for a client's proposal, which may be held. The member's own proposals are not. */
   readonly mayWait?: boolean;
-  /** True once the caller has gone. The proposal is then dropped, unless it was already submitted. */
+  /** True once the caller has gone, or no longer wants it. The proposal is then dropped, unless it was already submitted. */
   readonly isAbandoned?: boolean;
   /** Called in the turn that applied the entry. */
   onReply(reply: Reply): void;
@@ -123,7 +123,9 @@ export class Proposals {
     const taken: Proposal[] = [];
     this.#wasRejected = false;
     for (const waiting of this.#internal) {
-      if (this.#isHeld(waiting)) this.#take(waiting, now, taken);
+      if (!this.#isHeld(waiting)) continue;
+      if (waiting.proposal.isAbandoned === true) this.#fail(waiting, "leaderChanged");
+      else this.#take(waiting, now, taken);
     }
     if (this.#internal.length > 0) this.#internal = [];
     if (!withClients || this.#unsent.length === 0) return taken;

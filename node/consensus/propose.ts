@@ -191,15 +191,30 @@ function isKnownToDecode(field: CommandField, body: Uint8Array): boolean {
   return field === CommandField.put || field === CommandField.deleteRange;
 }
 
+type Proposer = Pick<MemberContext, "requestIds" | "loop"> & {
+  readonly stats: Pick<MemberStats, "requests">;
+};
+
+/** Proposes what this member has decided as the leader. Rejects instead of forwarding it to the next one, which knows better. */
+export function proposeAsLeader(
+  context: Proposer,
+  field: CommandField,
+  body: Uint8Array,
+): Promise<Reply> {
+  const { loop } = context;
+  const { term } = loop.softState;
+  const isDeposed = (): boolean => !loop.leadsIn(term);
+  return proposeInternal(context, field, body, EntryKind.normal, INTERNAL_ORIGIN, isDeposed);
+}
+
 /** Proposes a command of the member itself. Rejects if the command fails before it is applied. */
 export function proposeInternal(
-  context: Pick<MemberContext, "requestIds" | "loop"> & {
-    readonly stats: Pick<MemberStats, "requests">;
-  },
+  context: Proposer,
   field: CommandField,
   body: Uint8Array,
   kind: EntryKind = EntryKind.normal,
   origin: Origin = INTERNAL_ORIGIN,
+  isAbandoned: () => boolean = () => false,
 ): Promise<Reply> {
   const sequence = context.requestIds.next();
   const data = encodeCommand(context.requestIds.prefix, sequence, field, body, origin);
@@ -212,6 +227,9 @@ export function proposeInternal(
       data,
       sentAtMs: -1,
       index: 0,
+      get isAbandoned(): boolean {
+        return isAbandoned();
+      },
       onReply: (reply) => {
         times.succeeded.observe((performance.now() - began) / 1000);
         resolve(reply);

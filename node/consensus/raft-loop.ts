@@ -97,6 +97,10 @@ export class RaftLoop {
 
   readonly isLeaderUpToDate = (): boolean => this.#raft.isLeaderUpToDate();
 
+  leadsIn(term: Term): boolean {
+    return this.#raft.leadsIn(term);
+  }
+
   /** Bytes of clients' writes that can be accepted now; not positive if they have to wait. */
   get roomBytes(): number {
     return this.#isBehind() ? 0 : this.proposals.roomBytes;
@@ -164,6 +168,11 @@ export class RaftLoop {
   onUnreachable(peer: MemberId): void {
     this.#raft.step({ kind: "unreachable", peer });
     if (peer === this.#softState.leader) this.proposals.failSent("linkLost");
+    this.schedule();
+  }
+
+  onDisconnected(peer: MemberId, refusals: number): void {
+    this.#raft.step({ kind: "disconnected", peer, refusals });
     this.schedule();
   }
 

@@ -51,8 +51,6 @@ import type { Opened } from "../boot/open-member.ts";
 
 /** A leadership transfer counts as failed after this many election timeouts, as in etcd. */
 const TRANSFER_ELECTIONS = 2;
-/** How many election timeouts the connections to a removed member stay open, so that it learns of its removal. */
-const REMOVED_PEER_GRACE_ELECTIONS = 10;
 const POLL_TRANSFER_MS = 10;
 
 export interface MemberOptions {
@@ -296,13 +294,14 @@ export class Member {
           this.admission.onTried(peer);
           this.loop.onUnreachable(peer);
         },
+        onDisconnected: (peer, refusals) => this.loop.onDisconnected(peer, refusals),
         onAnswer: (peer, answer) => this.admission.onAnswer(peer, answer),
         evidenceFor: (peer) => this.admission.evidenceFor(peer),
         onRemoved: (peer) => this.#selfRemoval.onRefused(peer),
         onSnapshot: (message) => this.snapshots.send(message),
       },
       logger,
-      REMOVED_PEER_GRACE_ELECTIONS * config.electionMs,
+      config.electionMs,
       config.advertisePeerUrls.filter((url) => url !== DEFAULT_PEER_URL),
     );
   }

@@ -105,10 +105,17 @@ async function connectToAny(hosts: readonly string[], port: number): Promise<Soc
   const first = await Promise.any(attempts).catch(({ errors }: { errors: Error[] }) => {
     throw errors.length === 1
       ? errors[0]
-      : new Error(errors.map(({ message }) => message).join(", "));
+      : new AggregateError(errors, errors.map(({ message }) => message).join(", "));
   });
   for (const socket of sockets) if (socket !== first) socket.destroy();
   return first;
+}
+
+/** Whether the error of a `PeerConnector` says that the machine is up, and nothing listens at the port. */
+export function isRefused(error: NodeJS.ErrnoException): boolean {
+  return error instanceof AggregateError
+    ? error.errors.some(isRefused)
+    : error.code === "ECONNREFUSED";
 }
 
 /** Resolves with the event. Rejects, and destroys the socket, on an error or after `ms`. */

@@ -7,7 +7,7 @@ import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
 
 /** The versions of the peer protocol that this release speaks, both inclusive. See node/consensus/entry-rules.ts. */
 export const PROTOCOL_MIN = 1;
-export const PROTOCOL_MAX = 3;
+export const PROTOCOL_MAX = 4;
 
 /** A member that gets this refusal stops. Members of all versions compare the text, so it must not change. */
 export const REMOVED_REFUSAL = "the member has been removed from the cluster";

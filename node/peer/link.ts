@@ -11,8 +11,15 @@ import { hostUrl, withoutZone } from "../../src/base/urls.ts";
 import { ClientStream } from "../../src/grpc/client-stream.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { MemberId } from "../../src/raft/types.ts";
+import { Absence } from "./absence.ts";
 import { toWire } from "./codec.ts";
-import { arePeerUrls, type PeerConnector, RETRY_FIRST_MS, RETRY_MAX_MS } from "./dialer.ts";
+import {
+  arePeerUrls,
+  isRefused,
+  type PeerConnector,
+  RETRY_FIRST_MS,
+  RETRY_MAX_MS,
+} from "./dialer.ts";
 import { exponentialBounds, Histogram } from "../metrics/histogram.ts";
 import { REMOVED_REFUSAL } from "./handshake.ts";
 
@@ -24,6 +31,8 @@ export interface Route {
 export interface LinkEvents {
   /** Messages may have been lost. */
   onUnreachable(peer: MemberId): void;
+  /** No connection to or from the peer is left, and the last `refusals` attempts found that nothing listens at its address. */
+  onDisconnected(peer: MemberId, refusals: number): void;
   /** The peer reports that this member was removed from the cluster. */
   onRemoved(peer: MemberId): void;
   /** The peer has answered a handshake or a probe. */
@@ -41,6 +50,7 @@ export class Link {
   readonly #connect: PeerConnector;
   readonly #events: LinkEvents;
   readonly #logger: Logger;
+  readonly #absence: Absence;
   /** The peer's URLs in the member list of this member. */
   #peerUrls: readonly string[];
   /** The URLs that the peer itself reports. */
@@ -82,7 +92,9 @@ export class Link {
     connect: PeerConnector,
     events: LinkEvents,
     logger: Logger,
+    electionMs: number,
   ) {
+    this.#absence = new Absence(electionMs, (refusals) => events.onDisconnected(peer, refusals));
     this.#connect = connect;
     this.#peerUrls = peerUrls;
     this.#makeHandshake = makeHandshake;
@@ -185,15 +197,20 @@ export class Link {
   }
 
   /**
-   * Called when the peer has opened a stream to this member: it is running, so a waiting retry can begin now. `urls` are the
-   * URLs that it reports. If the member list has other ones, all are tried in turn.
+   * Called when the peer has opened a stream to this member: it is running, so a waiting retry can begin now. If it reports
+   * other URLs than the member list has, all are tried in turn.
    */
-  onPeerHandshake(urls: readonly string[]): void {
-    this.#reportedUrls = arePeerUrls(urls) ? urls : [];
+  onPeerHandshake(theirs: Handshake, stream: object): void {
+    this.#absence.onIncoming(stream, theirs);
+    this.#reportedUrls = arePeerUrls(theirs.peerUrls) ? theirs.peerUrls : [];
     if (this.#retry === null) return;
     clearTimeout(this.#retry);
     this.#retryMs = RETRY_FIRST_MS;
     this.#open();
+  }
+
+  onPeerStreamClosed(stream: object): void {
+    this.#absence.onIncomingClosed(stream);
   }
 
   /** Called when the peer was removed from the cluster. Closes the link when the peer does, or after `graceMs`. */
@@ -218,11 +235,12 @@ export class Link {
     this.#retry = null;
     this.#url = url;
     const scheme = isTls(url) ? "https" : "http";
+    let wasRefused = false;
     const stream: ClientStream = new ClientStream(
       { scheme, authority: withoutZone(hostUrl(url).host), path: Peer.stream.path },
       {
         onMessage: (message) => this.#onMessage(stream, message),
-        onEnd: (reason) => this.#onEnd(stream, reason),
+        onEnd: (reason) => this.#onEnd(stream, reason, wasRefused),
       },
     );
     this.#stream = stream;
@@ -231,6 +249,7 @@ export class Link {
       (socket) => stream.attach(socket),
       (error: Error) => {
         if (stream === this.#stream) this.#refusal = ""; // An unreachable peer does not reject the link.
+        wasRefused = isRefused(error);
         stream.fail(error.message);
       },
     );
@@ -281,6 +300,7 @@ export class Link {
     const url = this.#url;
     const isMoved = !this.#peerUrls.includes(url) && this.#route?.url !== url;
     this.#connected = true;
+    this.#absence.onAnswer();
     this.#route = { url };
     if (!isMoved) return;
     this.#logger.warn(
@@ -289,7 +309,7 @@ export class Link {
     );
   }
 
-  #onEnd(stream: ClientStream, reason: string): void {
+  #onEnd(stream: ClientStream, reason: string, wasRefused: boolean): void {
     if (stream !== this.#stream || this.#closed) return;
     this.#stream = null;
     // A URL that has worked gets one more attempt before the others.
@@ -304,9 +324,11 @@ export class Link {
     if (!this.#down) this.#logger.warn({ peer: this.peer, reason }, "peer is unreachable");
     this.#down = true;
     this.#reportLoss();
-    this.#retry = setTimeout(() => this.#open(again), this.#retryMs);
+    this.#absence.onOutgoingClosed(wasRefused);
+    const { redialMs } = this.#absence;
+    this.#retry = setTimeout(() => this.#open(again), redialMs ?? this.#retryMs);
     this.#retry.unref();
-    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);
+    if (redialMs === null) this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);
   }
 
   #reportLoss(): void {

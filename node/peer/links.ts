@@ -17,12 +17,15 @@ export interface LinksEvents extends LinkEvents {
   evidenceFor(peer: MemberId): Evidence;
 }
 
+/** How many election timeouts the link to a removed member stays open, so that it learns of its removal. */
+const REMOVED_GRACE_ELECTIONS = 10;
+
 export class Links {
   readonly #self: Identity;
   readonly #connect: PeerConnector;
   readonly #events: LinksEvents;
   readonly #logger: Logger;
-  readonly #graceMs: number;
+  readonly #electionMs: number;
   readonly #links = new Map<MemberId, Link>();
   readonly #urls = new Map<MemberId, string>();
   readonly #advertisedUrls: readonly string[];
@@ -30,21 +33,18 @@ export class Links {
   #ownUrls: readonly string[] = [];
   #voters: readonly MemberId[] = [];
 
-  /**
-   * `graceMs`: how long the link to a removed member stays open. `advertisedUrls` lead peers to a member that has moved: the
-   * member list cannot be corrected without a quorum.
-   */
+  /** `advertisedUrls` lead peers to a member that has moved: the member list cannot be corrected without a quorum. */
   constructor(
     self: Identity,
     connect: PeerConnector,
     events: LinksEvents,
     logger: Logger,
-    graceMs: number,
+    electionMs: number,
     advertisedUrls: readonly string[],
   ) {
     this.#advertisedUrls = advertisedUrls;
     this.#connect = connect;
-    this.#graceMs = graceMs;
+    this.#electionMs = electionMs;
     this.#self = self;
     this.#events = events;
     this.#logger = logger;
@@ -72,22 +72,34 @@ export class Links {
         });
         this.#links.set(
           id,
-          new Link(greet, id, member.peerUrls, this.#connect, this.#events, this.#logger),
+          new Link(
+            greet,
+            id,
+            member.peerUrls,
+            this.#connect,
+            this.#events,
+            this.#logger,
+            this.#electionMs,
+          ),
         );
       } else if (this.#urls.get(id) !== urls) {
         link.redirect(member.peerUrls);
       }
       this.#urls.set(id, urls);
     }
+    const graceMs = REMOVED_GRACE_ELECTIONS * this.#electionMs;
     for (const [id, link] of this.#links) {
-      // The link stays open for a while, so that the removed member can learn of its removal.
-      if (!present.has(id)) link.retire(this.#graceMs, () => this.#links.delete(id));
+      if (!present.has(id)) link.retire(graceMs, () => this.#links.delete(id));
     }
   }
 
   /** Called when a peer has opened a stream to this member. */
-  onPeerHandshake({ from, peerUrls }: Handshake): void {
-    this.#links.get(from as MemberId)?.onPeerHandshake(peerUrls);
+  onPeerHandshake(theirs: Handshake, stream: object): void {
+    this.#links.get(theirs.from as MemberId)?.onPeerHandshake(theirs, stream);
+  }
+
+  onPeerStreamClosed({ from }: Handshake, stream: object): void {
+    this.#links.get(from as MemberId)?.onPeerStreamClosed(stream);
   }
 
   send(messages: readonly Message[]): void {

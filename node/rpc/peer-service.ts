@@ -159,7 +159,9 @@ class PeerStream implements StreamReceiver {
   }
 
   onClose(): void {
-    if (this.#theirs !== null) this.#context.admission.onStreamClosed(this.#theirs.from, this);
+    if (this.#theirs === null) return;
+    this.#context.admission.onStreamClosed(this.#theirs.from, this);
+    this.#context.links.onPeerStreamClosed(this.#theirs, this);
     this.#theirs = null;
   }
 
@@ -183,7 +185,7 @@ class PeerStream implements StreamReceiver {
     this.#call.send(encodePeerMessages({ handshake, messages: [] }));
     if (error === "") {
       this.#theirs = theirs;
-      this.#context.links.onPeerHandshake(theirs);
+      this.#context.links.onPeerHandshake(theirs, this);
       return;
     }
     logger.warn({ peer: from, reason: error }, "rejected the connection of a peer");

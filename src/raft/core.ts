@@ -38,7 +38,7 @@ export interface RaftConfig {
 /** The immediate result of an input. */
 export type StepOutcome =
   | "done"
-  /** No leader is known. The input was dropped. */
+  /** No leader is known, or all connections to it are closed. The input was dropped. */
   | "noLeader"
   /** Too many bytes are uncommitted: try again later. */
   | "overBudget"
@@ -54,6 +54,8 @@ export type Proposal = Pick<Entry, "kind" | "data">;
 export interface FollowerRole {
   readonly kind: "follower";
   readonly leader: MemberId;
+  /** What the connections say about the leader since its last message: see `failover.ts`. */
+  contact: "connected" | "disconnected" | "dead";
   /** Reads of this turn, not yet sent to the leader. */
   newReads: number[];
   /** Reads sent to the leader and not yet answered, by request number. */
@@ -71,6 +73,8 @@ export interface RequestedReads {
 export interface CandidateRole {
   readonly kind: "preCandidate" | "candidate";
   readonly votes: Map<MemberId, boolean>;
+  /** The campaign began because the leader seems dead, so other members are about to begin theirs. */
+  readonly isEarly: boolean;
 }
 
 /** A read that waits for confirmation. `from` is this member, or the follower that asked. */
@@ -226,6 +230,18 @@ export class Core {
   }
 }
 
+/** Whether a message can be sent to a leader. Requests that are not sent can wait for the next one. */
+export function reachesLeader({ leader, contact }: FollowerRole): boolean {
+  return leader !== NO_MEMBER && contact === "connected";
+}
+
 export function makeFollower(leader: MemberId): FollowerRole {
-  return { kind: "follower", leader, newReads: [], requestedReads: new Map(), forward: [] };
+  return {
+    kind: "follower",
+    leader,
+    contact: "connected",
+    newReads: [],
+    requestedReads: new Map(),
+    forward: [],
+  };
 }

@@ -35,14 +35,24 @@ export function becomeFollower(core: Core, term: Term, leader: MemberId): void {
 /** Called when the election timeout passed or a campaign was requested. `transfer`: the leader itself requested it. */
 export function campaign(core: Core, transfer: boolean): StepOutcome {
   if (core.role.kind === "leader") return "done";
+  const obstacle = obstacleToCampaign(core);
+  if (obstacle !== null) return obstacle;
+  // A transfer skips the pre-vote, because the leader has already agreed to step down.
+  if (core.config.preVote && !transfer) startPreVote(core, false);
+  else startVote(core, transfer);
+  return "done";
+}
+
+/** Called when the leader seems dead. It may only seem so to this member, so there is a pre-vote even if that is turned off. */
+export function campaignEarly(core: Core): void {
+  if (obstacleToCampaign(core) === null) startPreVote(core, true);
+}
+
+function obstacleToCampaign(core: Core): StepOutcome | null {
   if (!core.promotable) return "notVoter";
   // The election needs a quorum of the newest committed membership: quorums of memberships that are two changes apart may have no
   // voter in common.
-  if (core.log.hasUnappliedChange()) return "membershipPending";
-  // A transfer skips the pre-vote, because the leader has already agreed to step down.
-  if (core.config.preVote && !transfer) startPreVote(core);
-  else startVote(core, transfer);
-  return "done";
+  return core.log.hasUnappliedChange() ? "membershipPending" : null;
 }
 
 /** The caller has already compared the message's term with ours. */
@@ -71,6 +81,17 @@ export function onVote(core: Core, message: VoteMessage): void {
     core.vote = message.from;
     core.electionElapsed = 0;
   }
+  if (granted && pre && givesWay(core, message)) becomeFollower(core, core.term, NO_MEMBER);
+}
+
+/**
+ * Whether this member gives up its early campaign for a candidate that has its pre-vote, since two winners of the pre-vote would
+ * split the vote. Of two whose requests cross, the one with the newer log goes on, or else the one with the lower id.
+ */
+function givesWay({ id, log, role }: Core, { from, lastIndex, lastTerm }: VoteMessage): boolean {
+  if (role.kind === "follower") return role.contact === "dead";
+  if (role.kind !== "preCandidate" || !role.isEarly) return false;
+  return from < id || lastIndex !== log.last || lastTerm !== log.lastTerm;
 }
 
 export function onVoteReply(core: Core, role: CandidateRole, message: VoteReply): void {
@@ -104,8 +125,8 @@ export function resendPreVotes(core: Core): void {
   requestVotes(core, role, { kind: "preVote", term, transfer: false });
 }
 
-function startPreVote(core: Core): void {
-  const role = becomeCandidate(core, "preCandidate");
+function startPreVote(core: Core, isEarly: boolean): void {
+  const role = becomeCandidate(core, "preCandidate", isEarly);
   const term = (core.term + 1) as Term;
   if (count(core, role, false)) return;
   requestVotes(core, role, { kind: "preVote", term, transfer: false });
@@ -113,16 +134,16 @@ function startPreVote(core: Core): void {
 
 function startVote(core: Core, transfer: boolean): void {
   enterTerm(core, (core.term + 1) as Term);
-  const role = becomeCandidate(core, "candidate");
+  const role = becomeCandidate(core, "candidate", false);
   core.vote = core.id;
   if (count(core, role, transfer)) return;
   requestVotes(core, role, { kind: "vote", term: core.term, transfer });
 }
 
-function becomeCandidate(core: Core, kind: "preCandidate" | "candidate"): CandidateRole {
+function becomeCandidate(core: Core, kind: CandidateRole["kind"], isEarly: boolean): CandidateRole {
   assert(core.role.kind !== "leader", "a leader does not stand for election");
   loseReads(core);
-  const role: CandidateRole = { kind, votes: new Map([[core.id, true]]) };
+  const role: CandidateRole = { kind, votes: new Map([[core.id, true]]), isEarly };
   core.role = role;
   core.resetElapsed();
   const { term } = core;

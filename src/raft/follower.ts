@@ -2,12 +2,13 @@
 import { assert } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Core, FollowerRole, Proposal, StepOutcome } from "./core.ts";
+import { reachesLeader } from "./core.ts";
 import { resendPreVotes, campaign } from "./election.ts";
 import { assertMembership } from "./membership.ts";
 import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message.ts";
 import { requestReadIndex } from "./read-index.ts";
 import type { Index, Term } from "./types.ts";
-import { NO_INDEX, NO_MEMBER, NO_TERM } from "./types.ts";
+import { NO_INDEX, NO_TERM } from "./types.ts";
 import type { MemberId } from "./types.ts";
 
 /** One tick of a follower or a candidate. */
@@ -111,7 +112,7 @@ export function onSnapshot(core: Core, message: SnapshotMessage): void {
  * Forwards proposals of this member's own clients to the leader. They are sent once: a repeated proposal could be applied twice.
  */
 export function forward(core: Core, role: FollowerRole, entries: readonly Proposal[]): StepOutcome {
-  if (role.leader === NO_MEMBER) return "noLeader";
+  if (!reachesLeader(role)) return "noLeader";
   for (const entry of entries) role.forward.push(entry);
   core.dirty = true;
   return "done";

@@ -6,6 +6,7 @@
 import { assert, unreachable } from "../base/assert.ts";
 import { onVoteReply, onVote, becomeFollower, campaign } from "./election.ts";
 import { Core } from "./core.ts";
+import { onDisconnected } from "./failover.ts";
 import type { LeaderRole, Proposal, RaftConfig, StepOutcome } from "./core.ts";
 import {
   acknowledge,
@@ -62,6 +63,8 @@ export type Input =
       readonly membership: Membership;
     }
   | { readonly kind: "unreachable"; readonly peer: MemberId }
+  /** No connection to or from `peer` is left, and the last `refusals` attempts found that nothing listens at its address. */
+  | { readonly kind: "disconnected"; readonly peer: MemberId; readonly refusals: number }
   | { readonly kind: "snapshotResult"; readonly peer: MemberId; readonly ok: boolean };
 
 const NO_MESSAGES: readonly Message[] = [];
@@ -121,6 +124,9 @@ export class Raft {
         return "done";
       case "unreachable":
         if (role.kind === "leader") onUnreachable(core, role, input.peer);
+        return "done";
+      case "disconnected":
+        onDisconnected(core, input.peer, input.refusals);
         return "done";
       case "snapshotResult":
         if (role.kind === "leader") onSnapshotResult(role, input.peer, input.ok);
@@ -198,6 +204,11 @@ export class Raft {
     );
   }
 
+  /** Unlike the last Ready, this knows of all inputs so far. */
+  leadsIn(term: Term): boolean {
+    return this.#core.role.kind === "leader" && this.#core.term === term;
+  }
+
   #tick(): StepOutcome {
     const core = this.#core;
     core.ticks++;
@@ -259,6 +270,7 @@ export class Raft {
   #hearsLeader(): boolean {
     const core = this.#core;
     const { checkQuorum, electionTicks } = core.config;
+    if (core.role.kind === "follower" && core.role.contact === "dead") return false;
     return checkQuorum && core.leader !== NO_MEMBER && core.electionElapsed < electionTicks;
   }
 
@@ -355,8 +367,10 @@ export class Raft {
     const core = this.#core;
     const { role } = core;
     assert(role.kind !== "leader", "a term has one leader");
-    if (role.kind === "follower" && role.leader === from) core.electionElapsed = 0;
-    else becomeFollower(core, core.term, from);
+    if (role.kind === "follower" && role.leader === from) {
+      core.electionElapsed = 0;
+      role.contact = "connected";
+    } else becomeFollower(core, core.term, from);
   }
 
   #onMembershipApplied(index: Index, membership: Membership): void {

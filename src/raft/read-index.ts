@@ -12,10 +12,10 @@ import type {
   PendingRead,
   StepOutcome,
 } from "./core.ts";
+import { reachesLeader } from "./core.ts";
 import type { HeartbeatReply, ReadIndexMessage, ReadIndexReply } from "./message.ts";
 import { majorityReached } from "./quorum.ts";
 import type { Index } from "./types.ts";
-import { NO_MEMBER } from "./types.ts";
 import { isVoter } from "./membership.ts";
 
 /** A read that is not confirmed after this many election timeouts fails. By then the client has stopped waiting. */
@@ -29,7 +29,7 @@ export function read(core: Core, request: number): StepOutcome {
       core.dirty = true;
       return "done";
     case "follower":
-      if (role.leader === NO_MEMBER) return "noLeader";
+      if (!reachesLeader(role)) return "noLeader";
       role.newReads.push(request);
       core.dirty = true;
       return "done";

@@ -91,7 +91,7 @@ export class LeaseHolders {
     for (let count = 0; count < renewals && !isOver(); count++) {
       await this.#client.sleep((held.ttlMs / 3) * this.#random.next());
       const began = this.#now();
-      const answer = await this.#renew(held.id);
+      const answer = await renewOnce(this.#client, this.#choose(), held.id);
       if (answer === null) continue;
       if (answer.ttl === 0) {
         // The answer may have been on its way for long, but the lease was gone when the request arrived at the earliest.
@@ -114,23 +114,28 @@ export class LeaseHolders {
     await this.#client.call(this.#choose(), Lease.leaseRevoke, { id: held.id }, TIMEOUT_MS);
   }
 
-  #renew(id: bigint): Promise<LeaseKeepAliveResponse | null> {
-    const { promise, resolve } = Promise.withResolvers<LeaseKeepAliveResponse | null>();
-    const finish = (response: LeaseKeepAliveResponse | null): void => {
-      call.cancel();
-      resolve(response);
-    };
-    const call = this.#client.stream(
-      this.#choose(),
-      Lease.leaseKeepAlive,
-      { id },
-      { onMessage: finish, onEnd: () => finish(null) },
-    );
-    void this.#client.sleep(TIMEOUT_MS).then(() => finish(null));
-    return promise;
-  }
-
   #now(): number {
     return this.#client.now();
   }
+}
+
+/** Resolves with null if there is no answer in time. */
+export function renewOnce(
+  client: Client,
+  to: Endpoint,
+  id: bigint,
+): Promise<LeaseKeepAliveResponse | null> {
+  const { promise, resolve } = Promise.withResolvers<LeaseKeepAliveResponse | null>();
+  const finish = (response: LeaseKeepAliveResponse | null): void => {
+    call.cancel();
+    resolve(response);
+  };
+  const call = client.stream(
+    to,
+    Lease.leaseKeepAlive,
+    { id },
+    { onMessage: finish, onEnd: () => finish(null) },
+  );
+  void client.sleep(TIMEOUT_MS).then(() => finish(null));
+  return promise;
 }

@@ -132,8 +132,12 @@ class Cluster {
     if (roll < 0.25) this.crash(member);
     else if (roll < 0.4) member.raft.step({ kind: "campaign" });
     else if (roll < 0.5) member.raft.step({ kind: "transfer", target: other.id });
-    else if (roll < 0.6) member.raft.step({ kind: "unreachable", peer: other.id });
-    else if (roll < 0.7) {
+    else if (roll < 0.55) member.raft.step({ kind: "unreachable", peer: other.id });
+    else if (roll < 0.6) {
+      const refusals = this.random.between(0, 12);
+      for (const { raft } of [member, other])
+        raft.step({ kind: "disconnected", peer: member.status.leader, refusals });
+    } else if (roll < 0.7) {
       const ok = this.random.next() < 0.5;
       member.raft.step({ kind: "snapshotResult", peer: other.id, ok });
     } else if (roll < 0.75) {

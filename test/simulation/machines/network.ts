@@ -54,6 +54,11 @@ interface Side {
   run: Bind;
 }
 
+interface Listener {
+  readonly host: Host;
+  readonly accept: Accept;
+}
+
 interface Packet {
   readonly link: string;
   readonly sentAt: number;
@@ -73,10 +78,12 @@ export class Network {
   readMs = 0;
   readonly #schedule: Schedule;
   readonly #random: Prng;
-  readonly #listeners = new Map<string, { readonly host: Host; readonly accept: Accept }>();
+  readonly #listeners = new Map<string, Listener>();
   readonly #pipes = new Set<readonly [Side, Side]>();
   /** `from>to` of links that carry nothing. */
   readonly #cut = new Set<string>();
+  /** `from>to` of links on which new pipes are refused. */
+  readonly #refused = new Set<string>();
   /** What waits for a cut link, in order. */
   #waiting: { readonly link: string; readonly act: () => void }[] = [];
 
@@ -117,7 +124,7 @@ export class Network {
     const refused = near.run(() => settle(null));
     this.#schedule.after(CONNECT_MS_MAX, refused);
     this.#carry(from.address, address, near, () => {
-      const listener = this.#listeners.get(`${address}:${port}`);
+      const listener = this.#listenerFor(from, address, port);
       if (listener === undefined) {
         this.#carry(address, from.address, near, refused);
         return;
@@ -161,7 +168,7 @@ export class Network {
     this.#pipes.add(pipe);
     this.#carry(from.address, to.address, far, () => {
       if (!far.isOpen) return; // broken meanwhile
-      const listener = this.#listeners.get(`${to.address}:${to.port}`);
+      const listener = this.#listenerFor(from, to.address, to.port);
       if (listener === undefined) {
         this.#pipes.delete(pipe);
         this.#carry(to.address, from.address, near, near.run(onRefused));
@@ -191,7 +198,14 @@ export class Network {
     for (const { act } of arriving) act();
   }
 
+  /** Refuses new pipes from one machine to the other as if nobody listened there, like a proxy that is down, or ends that. */
+  refuse(from: string, to: string, isRefused: boolean): void {
+    if (isRefused) this.#refused.add(`${from}>${to}`);
+    else this.#refused.delete(`${from}>${to}`);
+  }
+
   healAll(): void {
+    this.#refused.clear();
     for (const link of this.#cut) {
       const [from = "", to = ""] = link.split(">");
       this.cut(from, to, false);
@@ -239,6 +253,11 @@ export class Network {
       if (a.host === host && !a.isOpen) this.#tellClosed(pipe, a, b);
       else if (b.host === host && !b.isOpen) this.#tellClosed(pipe, b, a);
     }
+  }
+
+  #listenerFor(from: Host, address: string, port: number): Listener | undefined {
+    if (this.#refused.has(`${from.address}>${address}`)) return undefined;
+    return this.#listeners.get(`${address}:${port}`);
   }
 
   #side(host: Host): Side {

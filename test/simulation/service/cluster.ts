@@ -14,8 +14,9 @@ import { Archive } from "./archive.ts";
 import type { ArchiveProgram } from "./archiver.ts";
 import { Authentication } from "./authentication.ts";
 import { SimulatedClient } from "./client.ts";
+import { Failovers } from "./failovers.ts";
 import { Faults, type FaultTarget } from "./faults.ts";
-import { HungTransfers } from "./hung-transfers.ts";
+import { HungTransfers, type ScenarioParts } from "./hung-transfers.ts";
 import { JWT_FLAG, Member, type MemberProgram } from "./member.ts";
 import { Mistakes } from "./mistakes.ts";
 import { drawSettings, type Part, type Settings } from "./settings.ts";
@@ -233,6 +234,7 @@ class Cluster implements FaultTarget {
     this.#workload.stop();
     const ending = Promise.all([working, changingUsers, reading, following]);
     await this.#await("every request ends", ending, 2 * DRAIN_MS);
+    await this.#failOver();
     await this.#hangTransfer();
     const comparing = this.#workload.compareMembers();
     await this.#await("watchers see the newest revision", comparing, DRAIN_MS);
@@ -288,17 +290,30 @@ class Cluster implements FaultTarget {
   }
 
   async #hangTransfer(): Promise<void> {
-    const members = this.members();
-    if (!this.#settings.has("hangs") || members.length < 3) return;
-    const transfers = new HungTransfers({
+    if (!this.#settings.has("hangs") || this.members().length < 3) return;
+    await this.#play(new HungTransfers(this.#scenarioParts("hangs")));
+  }
+
+  async #failOver(): Promise<void> {
+    if (!this.#settings.has("failover")) return;
+    const listing = this.#administrator.list();
+    await this.#await("a calm cluster serves", listing, DRAIN_MS);
+    await this.#play(new Failovers(this.#scenarioParts("failover"), await listing));
+  }
+
+  #scenarioParts(part: Part): ScenarioParts {
+    return {
       world: this.world,
       client: this.#client,
-      random: this.world.random.fork("hangs"),
+      random: this.world.random.fork(part),
       workload: this.#workload,
-      members,
+      members: this.members(),
       expect: (claim, work, withinMs) => this.#await(claim, work, withinMs),
-    });
-    for (const event of await transfers.run()) this.#faults.counts.set(event, 1);
+    };
+  }
+
+  async #play(scenario: { run(): Promise<readonly string[]> }): Promise<void> {
+    for (const event of await scenario.run()) this.#faults.counts.set(event, 1);
     await this.#converge();
   }
 

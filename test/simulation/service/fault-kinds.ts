@@ -126,6 +126,24 @@ export function faultKinds({
         return broken > 0 ? () => {} : null;
       },
     },
+    "connections refused": {
+      every: 4_000,
+      lasts: 1_500,
+      begin: (members) => {
+        // To the others, this looks like the death of its process.
+        const { address } = pick(random, members);
+        const refuse = (other: Member, isRefused: boolean): void => {
+          network.refuse(address, other.address, isRefused);
+          network.refuse(other.address, address, isRefused);
+          if (isRefused) network.breakPipes(address, other.address);
+        };
+        return each(
+          random.chance(0.5) ? members : some(members),
+          (other) => refuse(other, true),
+          (other) => refuse(other, false),
+        );
+      },
+    },
     "clients read slowly": {
       every: 6_000,
       lasts: 3_000,

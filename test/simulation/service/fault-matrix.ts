@@ -20,6 +20,11 @@ const ROWS: readonly Row[] = [
     ]),
   },
   {
+    id: "N8",
+    fault: "connections to a running member are refused",
+    events: ["connections refused", "living leader refused"],
+  },
+  {
     id: "P1",
     fault: "one, some or all processes are killed",
     events: ["process killed", "several processes killed"],

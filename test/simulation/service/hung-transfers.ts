@@ -19,21 +19,22 @@ const TRANSFER_MS_MAX = 5_000;
 const BULK_KEYS = 40;
 const BULK_KEY_BYTES = 24_000;
 
-export interface HungTransferParts {
+/** For a scenario that begins when the random faults are over. */
+export interface ScenarioParts {
   readonly world: World;
   readonly client: Client;
   readonly random: Prng;
   readonly workload: Workload;
-  /** All are voters, and serve. */
+  /** All serve. Those of a hung transfer are all voters. */
   readonly members: readonly Member[];
   /** Runs the world until the work is done. Fails with the claim if that takes longer. */
   readonly expect: (claim: string, work: Promise<unknown>, withinMs: number) => Promise<void>;
 }
 
 export class HungTransfers {
-  readonly #parts: HungTransferParts;
+  readonly #parts: ScenarioParts;
 
-  constructor(parts: HungTransferParts) {
+  constructor(parts: ScenarioParts) {
     this.#parts = parts;
   }
 

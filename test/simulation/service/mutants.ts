@@ -1,6 +1,7 @@
 /** Deliberate bugs in the shipped sources. Each breaks a promise to clients, and random seeds must find it. */
 import type { SourceChange } from "../machines/program.ts";
 import { ARCHIVE_MUTANTS } from "./archive-mutants.ts";
+import { FAILOVER_MUTANTS } from "./failover-mutants.ts";
 import type { Part } from "./settings.ts";
 
 export interface Mutant extends SourceChange {
@@ -14,6 +15,7 @@ export interface Mutant extends SourceChange {
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   ...ARCHIVE_MUTANTS,
+  ...FAILOVER_MUTANTS,
   "a member answers linearizable reads from its own state": {
     file: "node/rpc/kv.ts",
     find: "if (request.serializable)",
@@ -70,7 +72,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a leader reports a lease gone that others have granted": {
     file: "node/consensus/lease-manager.ts",
-    find: "if (this.#confirming !== null || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);",
+    find: "if (!isConfirmed || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);",
     replace: "if (!machine.lessor.has(id)) return { kind: 'renewed', ttl: 0 };",
     claim: "a lease lives as long as promised",
   },

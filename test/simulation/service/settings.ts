@@ -14,6 +14,7 @@ const ARCHIVING_MS = 12_000;
 const THINK_MS_MAX = 500;
 const CLOCK_RATES = [0.7, 0.9, 1.1, 1.4];
 const SHORT_LOG = ["--experimental-snapshot-catchup-entries=5"];
+const DEFAULT_TIMEOUTS = ["--election-timeout=1000", "--heartbeat-interval=100"];
 
 /** What only some runs have, and its share of the runs that can have it. */
 const SHARES = {
@@ -26,6 +27,7 @@ const SHARES = {
   archive: 0.1,
   /** The members' wall clocks jump, whichever other faults the run has. */
   jumpingClocks: 0.05,
+  failover: 0.4,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
@@ -72,6 +74,9 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
   const isChanged = usesAuthentication || changesMembers || isUpgraded;
   if (isChanged || parts.has("standby") || parts.has("archive")) parts.delete("mistakes");
   if (parts.has("mistakes")) parts.delete("hangs");
+  // Nothing else may cause an election or reject a write.
+  if (usesAuthentication || parts.has("standby") || parts.has("archive") || parts.has("mistakes"))
+    parts.delete("failover");
   const isArchived = parts.has("archive");
   const shortMs = changesMembers ? CHANGING_MS : pick(random, [1_500, 3_000, 5_000]);
   return {
@@ -83,7 +88,11 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
     members: Math.max(parts.has("mistakes") ? 3 : 1, pick(random, [1, 3, 3, 3, 5])),
     clockRates: random.chance(0.2) ? CLOCK_RATES : [],
     isUpgraded,
-    flags: [...drawFlags(random), ...(parts.has("hangs") ? SHORT_LOG : [])],
+    flags: [
+      ...drawFlags(random),
+      ...(parts.has("hangs") ? SHORT_LOG : []),
+      ...(parts.has("failover") ? DEFAULT_TIMEOUTS : []),
+    ],
     load: drawLoad(random, isArchived ? [10, 30] : [30, 100, 300]),
   };
 }

@@ -62,6 +62,13 @@ class LeaseLeader {
     await Promise.all(all);
   }
 
+  /** Renews the lease, which has the quorum confirm this leader. */
+  async confirm(): Promise<void> {
+    const renewed = watched(this.manager.renew(7n));
+    await this.cluster.settle();
+    assert.deepEqual(renewed, [{ kind: "renewed", ttl: TTL_S }]);
+  }
+
   get hasLease(): boolean {
     return this.member.machine.lessor.has(7n);
   }
@@ -88,6 +95,7 @@ describe("the lease manager", () => {
   it("revokes a lease soon after it expires, never before, and later after each renewal", async () => {
     const leader = await LeaseLeader.of(1);
     await leader.tick(90);
+    await leader.confirm();
     assert.deepEqual(leader.manager.renew(7n), { kind: "renewed", ttl: TTL_S }, "at once");
     await leader.tick(99);
     assert.equal(leader.hasLease, true);
@@ -142,6 +150,50 @@ describe("the lease manager", () => {
     assert.deepEqual(renewed, [{ kind: "notLeader" }]);
     assert.equal(manager.expiredCount, 0);
     assert.equal(next.machine.lessor.has(7n), true, "the new leader decides");
+    await cluster.close();
+  });
+
+  it("renews leases by itself for a moment after a confirmation, and no longer", async () => {
+    const leader = await LeaseLeader.of(3);
+    await leader.confirm();
+    leader.cluster.isolate(leader.member);
+    leader.cluster.nowMs += 49;
+    assert.deepEqual(leader.manager.renew(7n), { kind: "renewed", ttl: TTL_S });
+    leader.cluster.nowMs += 1;
+    const renewed = watched(leader.manager.renew(7n));
+    await leader.tick(2);
+    assert.deepEqual(renewed, []);
+    await leader.cluster.close();
+  });
+
+  it("counts a confirmation from its request, since the replies may be old", async () => {
+    const leader = await LeaseLeader.of(3);
+    const first = leader.manager.renew(7n);
+    leader.cluster.nowMs += 50;
+    await leader.cluster.settle();
+    assert.equal((await first).kind, "renewed");
+    assert.ok(leader.manager.renew(7n) instanceof Promise);
+    await leader.cluster.close();
+  });
+
+  it("does not forward a revoke to the leader that has replaced it", async () => {
+    const leader = await LeaseLeader.of(3);
+    const { cluster, member, manager } = leader;
+    await leader.tick(TTL_S * 10 - 1);
+    cluster.isolate(member);
+    const next = cluster.member(1);
+    for (const { loop } of cluster.members.slice(1)) loop.onDisconnected(member.id, 5);
+    await cluster.settle();
+    assert.equal(next.loop.softState.role, "leader");
+    cluster.heal();
+    // The lease expires here, and the new leader's heartbeat arrives before the next turn.
+    cluster.nowMs += 100;
+    manager.tick();
+    assert.equal(manager.expiredCount, 1);
+    next.loop.tick();
+    next.runTurns();
+    await cluster.settle();
+    assert.equal(next.machine.lessor.has(7n), true);
     await cluster.close();
   });
 

@@ -10,7 +10,7 @@ import { makeHandshake, REMOVED_REFUSAL } from "../../../../node/peer/handshake.
 import { Link } from "../../../../node/peer/link.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
 import { decodePeerMessages, encodePeerMessages } from "../../../../src/api/gen/peer.ts";
-import type { PeerMessages } from "../../../../src/api/gen/peer.ts";
+import type { Handshake, PeerMessages } from "../../../../src/api/gen/peer.ts";
 import { copyBytes } from "../../../../src/base/bytes.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
@@ -22,12 +22,15 @@ import { Scene } from "../../../unit/node/tls/fixture.ts";
 
 const SELF: Identity = { clusterId: 7n, memberId: 1n as MemberId, incarnation: 3n, ...NO_FENCE };
 const PEER = 2n as MemberId;
+const ELECTION_MS = 1_000;
 
 let scene: Scene;
 let events: string[];
+let refusals: number[];
 beforeEach(() => {
   scene = new Scene();
   events = [];
+  refusals = [];
 });
 afterEach(() => scene.close());
 
@@ -37,6 +40,7 @@ async function linkTo(...urls: readonly string[]): Promise<Link> {
     onUnreachable: () => void events.push("unreachable"),
     onRemoved: () => void events.push("removed"),
     onAnswer: () => {},
+    onDisconnected: (_: MemberId, count: number) => void refusals.push(count),
   };
   const link = new Link(
     () => makeHandshake(SELF, PEER),
@@ -45,6 +49,7 @@ async function linkTo(...urls: readonly string[]): Promise<Link> {
     peerConnector(credentials),
     linkEvents,
     scene.logger,
+    ELECTION_MS,
   );
   scene.open.push(link);
   return link;
@@ -88,6 +93,11 @@ async function peer(
   scene.open.push(server);
   const { port } = await server.listen({ host: "127.0.0.1", port: at }, null);
   return { url: `http://127.0.0.1:${port}`, received, calls: () => calls };
+}
+
+/** The handshake with which the peer opens its own stream. */
+function theirs(urls: readonly string[]): Handshake {
+  return makeHandshake({ ...SELF, memberId: PEER }, SELF.memberId, "", urls);
 }
 
 function logged(pattern: RegExp): boolean {
@@ -180,10 +190,10 @@ describe("a link", () => {
     await until("six failures", 10_000, () => events.length >= 6);
     const { calls } = await peer("", port);
     const startMs = performance.now();
-    link.onPeerHandshake([]);
+    link.onPeerHandshake(theirs([]), {});
     await until("the answer", 5_000, () => link.isActive, 1);
     assert.ok(performance.now() - startMs < RETRY_MAX_MS / 2, "it retried at once");
-    link.onPeerHandshake([]);
+    link.onPeerHandshake(theirs([]), {});
     link.probe();
     await until("the answer to a probe", 5_000, () => link.roundTrips.count === 2);
     assert.equal(calls(), 1);
@@ -194,7 +204,7 @@ describe("a link", () => {
     const link = await linkTo(`http://127.0.0.1:${dead}`);
     await until("the failure", 5_000, () => events.includes("unreachable"));
     const { url, calls } = await peer();
-    link.onPeerHandshake([url]);
+    link.onPeerHandshake(theirs([url]), {});
     await until("the answer", 5_000, () => link.isActive);
     link.redirect([url]);
     assert.ok(link.isActive);
@@ -207,8 +217,8 @@ describe("a link", () => {
     const [place = 0, dead = 0] = await freePorts(2);
     const link = await linkTo(`http://127.0.0.1:${place}`);
     await until("the failure", 5_000, () => events.includes("unreachable"));
-    link.onPeerHandshake(["here"]);
-    link.onPeerHandshake([`http://127.0.0.1:${dead}`]);
+    link.onPeerHandshake(theirs(["here"]), {});
+    link.onPeerHandshake(theirs([`http://127.0.0.1:${dead}`]), {});
     const failures = events.length;
     await until("both were tried", 10_000, () => events.length >= failures + 2);
     await peer("", place);
@@ -254,5 +264,38 @@ describe("a link", () => {
     });
     assert.ok(logged(/peer is unreachable.*the peer does not answer/));
     assert.equal(link.isActive, false);
+  });
+});
+
+describe("a link to a peer at whose address nothing listens", () => {
+  const failures = (count: number): Promise<unknown> =>
+    until("failures", 5_000, () => events.length >= count);
+
+  it("counts refusals once the peer's own stream has closed, and again after its next one", async () => {
+    using dead = await refusingEndpoint();
+    const link = await linkTo(`http://${dead.endpoint}`);
+    const [old, stream] = [{}, {}];
+    link.onPeerHandshake(theirs([]), old);
+    link.onPeerHandshake(theirs([]), stream);
+    link.onPeerStreamClosed(old);
+    await failures(1);
+    assert.deepEqual(refusals, []);
+    link.onPeerStreamClosed(stream);
+    await until("refusals", 5_000, () => refusals.length >= 4);
+    assert.deepEqual(refusals.splice(0).slice(0, 4), [0, 1, 2, 3]);
+    link.onPeerHandshake(theirs([]), old);
+    link.onPeerStreamClosed(old);
+    await until("a refusal", 5_000, () => refusals.length >= 2);
+    assert.deepEqual(refusals.slice(0, 2), [0, 1]);
+  });
+
+  it("counts none for an older release, whose leader must not be replaced early", async () => {
+    using dead = await refusingEndpoint();
+    const link = await linkTo(`http://${dead.endpoint}`);
+    const stream = {};
+    link.onPeerHandshake({ ...theirs([]), protocolMax: 3 }, stream);
+    link.onPeerStreamClosed(stream);
+    await failures(2);
+    assert.deepEqual(new Set(refusals), new Set([0]));
   });
 });

@@ -1,0 +1,56 @@
+/** Collects the evidence that a peer's process has died: its connections are closed, and nothing listens at its address. */
+import type { Handshake } from "../../src/api/gen/peer.ts";
+
+/** A leader with an older protocol renews leases without a quorum, and relies on not being replaced early. */
+const EARLY_ELECTION_PROTOCOL = 4;
+/** Enough for each of nine voters to campaign in its turn (src/raft/failover.ts). */
+const QUICK_REFUSALS_MAX = 16;
+const REDIALS_PER_ELECTION = 40;
+
+export class Absence {
+  readonly #redialMs: number;
+  readonly #onDisconnected: (refusals: number) => void;
+  /** The stream on which the peer sent its last handshake, while that is open. */
+  #incoming: object | null = null;
+  /** Whether the peer has accepted this member's own stream. */
+  #isAnswering = false;
+  #mayBeReplaced = false;
+  /** Attempts to connect that were refused in a row, all after the last connection was closed. */
+  #refusals = 0;
+
+  /** `onDisconnected` is called when no connection is left, and again after each attempt that fails. */
+  constructor(electionMs: number, onDisconnected: (refusals: number) => void) {
+    this.#redialMs = electionMs / REDIALS_PER_ELECTION;
+    this.#onDisconnected = onDisconnected;
+  }
+
+  /** How soon to connect again while refusals are being counted; null if there is no hurry. */
+  get redialMs(): number | null {
+    return this.#refusals > 0 && this.#refusals < QUICK_REFUSALS_MAX ? this.#redialMs : null;
+  }
+
+  onIncoming(stream: object, { protocolMax }: Handshake): void {
+    this.#incoming = stream;
+    this.#mayBeReplaced = protocolMax >= EARLY_ELECTION_PROTOCOL;
+    this.#refusals = 0;
+  }
+
+  onIncomingClosed(stream: object): void {
+    if (stream !== this.#incoming) return;
+    this.#incoming = null;
+    if (!this.#isAnswering) this.#onDisconnected(0);
+  }
+
+  onAnswer(): void {
+    this.#isAnswering = true;
+    this.#refusals = 0;
+  }
+
+  /** Called when this member's stream has ended, or could not be opened. */
+  onOutgoingClosed(isRefused: boolean): void {
+    this.#isAnswering = false;
+    if (this.#incoming !== null) return;
+    this.#refusals = isRefused && this.#mayBeReplaced ? this.#refusals + 1 : 0;
+    this.#onDisconnected(this.#refusals);
+  }
+}

@@ -1,0 +1,27 @@
+/**
+ * Replaces a leader whose process has died, without waiting for the election timeout. A closed connection proves nothing, since
+ * proxies and firewalls close those of a healthy leader too. So the caller keeps connecting, at short intervals, and reports how
+ * many attempts in a row were refused. That count is the clock of this file.
+ */
+import type { Core } from "./core.ts";
+import { campaignEarly, resendPreVotes } from "./election.ts";
+import { loseReads } from "./read-index.ts";
+import type { MemberId } from "./types.ts";
+
+/** After this many refusals, a follower answers candidates. The first one campaigns after one more, so that it is answered. */
+const REFUSALS_LEAST = 4;
+
+/** Called when no connection to or from `peer` is left, and again after each attempt to connect. */
+export function onDisconnected(core: Core, peer: MemberId, refusals: number): void {
+  const { role } = core;
+  if (role.kind === "preCandidate" && role.isEarly) resendPreVotes(core);
+  if (role.kind !== "follower" || role.leader !== peer) return;
+  loseReads(core); // their replies cannot arrive
+  role.contact = refusals < REFUSALS_LEAST ? "disconnected" : "dead";
+  if (refusals > REFUSALS_LEAST + rank(core, peer)) campaignEarly(core);
+}
+
+/** All followers notice the death at once. They campaign in the order of their ids, so that they do not split the vote. */
+function rank({ id, membership }: Core, leader: MemberId): number {
+  return membership.voters.filter((voter) => voter < id && voter !== leader).length;
+}

@@ -1,0 +1,75 @@
+/** Deliberate bugs in how a dead leader is replaced. */
+import type { Mutant } from "./mutants.ts";
+
+const UNSEATS = {
+  claim: "a flapping link does not unseat a healthy leader",
+  needs: ["failover"],
+} as const;
+const IS_SLOW = {
+  claim: "writes resume soon after the leader's process dies",
+  needs: ["failover"],
+} as const;
+
+export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
+  "a connection that is reset counts as refused": {
+    file: "node/peer/absence.ts",
+    find: "isRefused && this.#mayBeReplaced",
+    replace: "this.#mayBeReplaced",
+    ...UNSEATS,
+  },
+  "the first refusal proves that the leader is dead": {
+    file: "src/raft/failover.ts",
+    find: "const REFUSALS_LEAST = 4;",
+    replace: "const REFUSALS_LEAST = 0;",
+    ...UNSEATS,
+  },
+  "a leader seems dead although its own connection is open": {
+    file: "node/peer/absence.ts",
+    find: "if (this.#incoming !== null) return;",
+    replace: "",
+    ...UNSEATS,
+  },
+  "an early campaign skips the pre-vote": {
+    file: "src/raft/election.ts",
+    find: "startPreVote(core, true);",
+    replace: "startVote(core, false);",
+    ...UNSEATS,
+  },
+  "a follower ignores candidates although its leader is dead": {
+    file: "src/raft/failover.ts",
+    find: 'refusals < REFUSALS_LEAST ? "disconnected" : "dead";',
+    replace: '"disconnected";',
+    also: [{ file: "src/raft/failover.ts", find: "resendPreVotes(core);", replace: "return;" }],
+    ...IS_SLOW,
+  },
+  "all followers of a dead leader campaign at once": {
+    file: "src/raft/failover.ts",
+    find: "REFUSALS_LEAST + rank(core, peer)",
+    replace: "REFUSALS_LEAST",
+    also: [
+      { file: "src/raft/election.ts", find: "pre && givesWay(core, message)", replace: "false" },
+    ],
+    ...IS_SLOW,
+  },
+  "writes are forwarded to a leader whose connections are closed": {
+    file: "src/raft/core.ts",
+    find: ' && contact === "connected"',
+    replace: "",
+    claim: "requests wait for the next leader",
+    needs: ["failover"],
+  },
+  "a leader renews leases until it notices that it has no quorum": {
+    file: "node/consensus/lease-manager.ts",
+    find: "const CONFIRMED_ELECTIONS = 1 / 20;",
+    replace: "const CONFIRMED_ELECTIONS = Infinity;",
+    claim: "a lease lives as long as promised",
+    needs: ["failover"],
+  },
+  "a leader's confirmation outlasts an early election": {
+    file: "node/consensus/lease-manager.ts",
+    find: "const CONFIRMED_ELECTIONS = 1 / 20;",
+    replace: "const CONFIRMED_ELECTIONS = 1 / 2;",
+    claim: "a revoked lease is not renewed",
+    needs: ["failover"],
+  },
+};
