@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Cluster, type Product } from "../support/cluster.ts";
+import { Cluster } from "../support/cluster.ts";
 import type { Pki } from "../support/tls.ts";
 import { run, tool } from "../support/tools.ts";
 import { type Figures, type Side, SIDES } from "./figures.ts";
@@ -14,19 +14,17 @@ import type { Workload } from "./workloads.ts";
 
 export type Clusters = Readonly<Record<Side, Cluster>>;
 
-/** Workloads with one configuration of both sides. */
+/** A configuration of both sides. */
 export interface Setting {
+  readonly members: number;
   /** Prefix for the names of the workloads. */
-  readonly prefix: string;
-  readonly workloads: readonly Workload[];
+  readonly prefix?: string;
   readonly tls?: Pki;
+  /** Whether etcd serves HTTP on a separate port. Only then does it serve gRPC over TLS without Go's slower HTTP server. */
   readonly httpApart?: boolean;
-}
-
-/** The sizes of a comparison, and what it compares. */
-export interface Sizes {
-  readonly nodes: number;
-  readonly sides: Readonly<Record<Side, string>>;
+  /** A command that runs the member, whose own command is appended, under the same process ID. */
+  readonly wrapper?: readonly string[];
+  readonly quotaGiB?: number;
 }
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -34,18 +32,31 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const RESTARTS = 2;
 export const KUBERNETES = "kube-apiserver";
 
-/** `side` is a product, or the folder of a checkout. A build is preferred to its sources, since that is what users run. */
-function productOf(side: string): { readonly product: Product; readonly command?: string[] } {
-  if (side === "etcd") return { product: side };
+/** A build is preferred to its sources, since that is what users run. */
+function commandOf(side: string): string[] {
+  if (side === "etcd") return [tool("etcd")];
   const folder = side === "quorate" ? ROOT : resolve(side);
   const main = ["dist/bin/quorate.js", "node/main.ts"]
     .map((path) => join(folder, path))
     .find(existsSync);
   if (main === undefined) throw new Error(`${side} is neither etcd, quorate nor a checkout`);
-  return { product: "quorate", command: [process.execPath, main] };
+  return [process.execPath, main];
 }
 
-function targetOf(cluster: Cluster): Target {
+/** `side` is a product, or the folder of a checkout. */
+export function startCluster(side: string, setting: Setting): Promise<Cluster> {
+  const { members, tls, httpApart = false, wrapper = [], quotaGiB = 8 } = setting;
+  return Cluster.start({
+    product: side === "etcd" ? side : "quorate",
+    command: [...wrapper, ...commandOf(side)],
+    members,
+    flags: ["--log-level=error", `--quota-backend-bytes=${quotaGiB * 2 ** 30}`],
+    ...(tls === undefined ? {} : { tls }),
+    httpApart: httpApart && side === "etcd",
+  });
+}
+
+export function targetOf(cluster: Cluster): Target {
   return {
     endpoints: cluster.endpoints,
     pids: cluster.members.flatMap(({ pid }) => (pid === undefined ? [] : [pid])),
@@ -55,32 +66,21 @@ function targetOf(cluster: Cluster): Target {
 
 /** One comparison: both clusters, and where their figures go. */
 export class Comparison {
-  readonly #sizes: Sizes;
-  readonly #figures: Figures;
+  readonly figures: Figures;
 
-  constructor(sizes: Sizes, figures: Figures) {
-    this.#sizes = sizes;
-    this.#figures = figures;
+  constructor(figures: Figures) {
+    this.figures = figures;
   }
 
   /** Starts both clusters for `work`, and stops them. */
-  async with(
-    setting: Omit<Setting, "workloads">,
-    work: (clusters: Clusters) => Promise<void>,
-  ): Promise<void> {
+  async with(setting: Setting, work: (clusters: Clusters) => Promise<void>): Promise<void> {
     const started: Cluster[] = [];
     const start = async (side: Side): Promise<Cluster> => {
-      const { tls, httpApart = false, prefix } = setting;
       const began = performance.now();
-      const cluster = await Cluster.start({
-        ...productOf(this.#sizes.sides[side]),
-        members: this.#sizes.nodes,
-        flags: ["--log-level=error", "--quota-backend-bytes=8589934592"],
-        ...(tls === undefined ? {} : { tls }),
-        httpApart,
-      });
+      const cluster = await startCluster(this.figures.names[side], setting);
       started.push(cluster);
-      if (prefix === "") this.#figures.note("start with no data, s", side, secondsSince(began));
+      if (setting.prefix === undefined)
+        this.figures.note("start with no data, s", side, secondsSince(began));
       return cluster;
     };
     try {
@@ -93,7 +93,8 @@ export class Comparison {
   /** `echo` also runs each workload that it knows, which shows how fast any server could be at that moment. */
   async runWorkloads(
     clusters: Clusters,
-    { prefix, workloads }: Setting,
+    prefix: string,
+    workloads: readonly Workload[],
     rounds: number,
     echo: EchoServer | null = null,
   ): Promise<void> {
@@ -103,10 +104,10 @@ export class Comparison {
       for (let round = 0; round < rounds; round++) {
         for (const side of SIDES) {
           const measured = await measure(targetOf(clusters[side]), workload);
-          this.#figures.noteWorkload(name, side, measured);
+          this.figures.noteWorkload(name, side, measured);
         }
         if (echo !== null && workload.hasLimit)
-          this.#figures.noteLimit(name, await echo.perSecond(workload));
+          this.figures.noteLimit(name, await echo.perSecond(workload));
       }
       console.error(`measured: ${name}`);
     }
@@ -115,8 +116,8 @@ export class Comparison {
   async measureRest(clusters: Clusters, suffix: string): Promise<void> {
     for (const side of SIDES) {
       const { pids } = targetOf(clusters[side]);
-      this.#figures.note(`memory${suffix}, MiB`, side, memoryMiB(pids));
-      this.#figures.note(`disk${suffix}, MiB`, side, diskMiB(clusters[side].folder));
+      this.figures.note(`memory${suffix}, MiB`, side, memoryMiB(pids));
+      this.figures.note(`disk${suffix}, MiB`, side, diskMiB(clusters[side].folder));
     }
     for (let round = 0; round < RESTARTS; round++) {
       for (const side of SIDES) {
@@ -125,7 +126,7 @@ export class Comparison {
         const began = performance.now();
         for (const member of cluster.members) cluster.restart(member);
         await cluster.awaitHealthy(120_000);
-        this.#figures.note(`restart after SIGKILL${suffix}, s`, side, secondsSince(began));
+        this.figures.note(`restart after SIGKILL${suffix}, s`, side, secondsSince(began));
       }
     }
   }
@@ -135,7 +136,7 @@ export class Comparison {
       const cluster = clusters[side];
       const urls = cluster.members.map(({ clientUrl }) => clientUrl);
       for (const [name, cost] of await requestCosts(urls, targetOf(cluster).pids))
-        this.#figures.note(`${KUBERNETES}: ${name}, CPU µs of the store`, side, cost);
+        this.figures.note(`${KUBERNETES}: ${name}, CPU µs of the store`, side, cost);
     }
   }
 }

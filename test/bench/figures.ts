@@ -1,4 +1,5 @@
 /** Collects the figures of two products, and prints them as the Markdown tables of docs/performance.md. */
+import { type Bar, misses } from "./bars.ts";
 
 export type Side = "a" | "b";
 export const SIDES: readonly Side[] = ["a", "b"];
@@ -18,13 +19,17 @@ export interface Measured {
 }
 
 export class Figures {
+  /** Each is `etcd`, `quorate`, or the folder of a checkout. */
+  readonly names: Readonly<Record<Side, string>>;
   readonly #workloads = new Map<string, Map<string, Values>>();
   readonly #limits = new Map<string, number[]>();
   readonly #others = new Map<string, Values>();
-  readonly #names: Readonly<Record<Side, string>>;
+  readonly #bars: ReadonlyMap<string, Bar> | null;
 
-  constructor(names: Readonly<Record<Side, string>>) {
-    this.#names = names;
+  /** With `bars`, the tables show floors and goals. */
+  constructor(names: Readonly<Record<Side, string>>, bars: ReadonlyMap<string, Bar> | null = null) {
+    this.names = names;
+    this.#bars = bars;
   }
 
   noteWorkload(workload: string, side: Side, measured: Measured): void {
@@ -33,7 +38,7 @@ export class Figures {
     for (const [figure, value] of Object.entries(measured)) add(row, figure, side, value);
   }
 
-  /** Requests a second that the client and the transport allow, with a server that does nothing. */
+  /** A rate that no server could exceed with this client on this machine. */
   noteLimit(workload: string, perSecond: number): void {
     const values = this.#limits.get(workload) ?? [];
     this.#limits.set(workload, values);
@@ -44,34 +49,44 @@ export class Figures {
     add(this.#others, figure, side, value);
   }
 
-  /** The ratio of a to b in requests a second, or in another figure; null if it was not measured. */
-  ratioOf(name: string): number | null {
-    const values = this.#workloads.get(name)?.get(PER_SECOND) ?? this.#others.get(name);
-    return values === undefined ? null : ratio(values);
+  /** What a bar judges: for a workload, the ratio of a's rate to b's; otherwise a's own figure. NaN if it was not measured. */
+  figureOf(row: string): number {
+    const rate = this.#workloads.get(row)?.get(PER_SECOND);
+    return rate === undefined ? median(this.#others.get(row)?.a ?? []) : ratio(rate);
+  }
+
+  /** The rows that were measured and miss their floor. */
+  missedFloors(): string[] {
+    return [...this.#workloads.keys(), ...this.#others.keys()].filter((row) => {
+      const bar = this.#bars?.get(row) ?? {};
+      return misses(bar, this.figureOf(row), bar.floor);
+    });
   }
 
   tables(): string {
-    const { a, b } = this.#names;
-    const lines: string[] = [];
-    if (this.#workloads.size > 0) {
-      lines.push(
-        `| workload | ${a}, per s | ${b}, per s | ratio | limit | p99 ms: ${a} | ${b} | ratio | server CPU µs per request: ${a} | ${b} |`,
-        `| --- |${" ---: |".repeat(9)}`,
-      );
-    }
-    for (const [workload, row] of this.#workloads) {
-      const rate = row.get(PER_SECOND);
-      const [p99, cpu] = [row.get(P99_MS), row.get(CPU_US)];
-      const limits = this.#limits.get(workload);
-      const limit = ratio({ a: limits ?? [], b: rate?.b ?? [] });
-      const cells = [workload, ...sides(rate), ratio(rate), limit, ...sides(p99), ratio(p99)];
-      lines.push(toLine([...cells, ...sides(cpu)]));
-    }
-    if (this.#others.size > 0)
-      lines.push("", `| besides | ${a} | ${b} | ratio |`, `| --- |${" ---: |".repeat(3)}`);
-    for (const [figure, values] of this.#others)
-      lines.push(toLine([figure, ...sides(values), ratio(values)]));
-    return lines.join("\n");
+    const { a, b } = this.names;
+    const bars = this.#bars === null ? [] : ["floor", "goal"];
+    const rates = [...this.#workloads].map(([workload, row]) => {
+      const [rate, p99, cpu] = [row.get(PER_SECOND), row.get(P99_MS), row.get(CPU_US)];
+      const limit = ratio({ a: this.#limits.get(workload) ?? [], b: rate?.b ?? [] });
+      return [...this.#firstCells(workload, rate), limit, ...sides(p99), ...sides(cpu)];
+    });
+    const others = [...this.#others].map(([figure, values]) => this.#firstCells(figure, values));
+    const details = ["limit", `p99 ms: ${a}`, b, `CPU µs: ${a}`, b];
+    return [
+      toTable(["per second", a, b, "ratio", ...bars, ...details], rates),
+      toTable(["measurement", a, b, "ratio", ...bars], others),
+    ]
+      .filter((table) => table !== "")
+      .join("\n\n");
+  }
+
+  #firstCells(row: string, values: Values | undefined): Cell[] {
+    const cells = [row, ...sides(values), ratio(values)];
+    if (this.#bars === null) return cells;
+    const { floor = "", goal = "" } = this.#bars.get(row) ?? {};
+    const isMissed = this.missedFloors().includes(row);
+    return [...cells, isMissed ? `**${floor} MISSED**` : `${floor}`, `${goal}`];
   }
 
   toJSON(): object {
@@ -107,12 +122,20 @@ function sides(values: Values | undefined): number[] {
   return SIDES.map((side) => median(values?.[side] ?? []));
 }
 
-function toLine(cells: readonly (string | number)[]): string {
+type Cell = string | number;
+
+/** Empty without rows. */
+export function toTable(heads: readonly string[], rows: readonly (readonly Cell[])[]): string {
+  if (rows.length === 0) return "";
+  return [heads, heads.map((_, at) => (at === 0 ? "---" : "---:")), ...rows].map(toLine).join("\n");
+}
+
+export function toLine(cells: readonly Cell[]): string {
   return `| ${cells.map((cell) => (typeof cell === "string" ? cell : shorten(cell))).join(" | ")} |`;
 }
 
 function shorten(value: number): string {
   if (Number.isNaN(value)) return "";
-  if (value >= 1000) return Math.round(value).toLocaleString("en");
+  if (value >= 100) return Math.round(value).toLocaleString("en");
   return value.toPrecision(3);
 }

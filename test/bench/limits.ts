@@ -62,7 +62,7 @@ export class EchoServer {
     return 1 / (1 / rate + waits);
   }
 
-  async stop(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#running.child.kill("SIGINT");
     await this.#running.finished;
   }

@@ -1,133 +1,132 @@
 /**
- * Compares Quorate with etcd: etcd's own client runs the same workloads against both, in turn in each round. Prints the Markdown
- * tables of docs/performance.md. The limit is the rate of a server that does nothing, as a ratio to etcd's.
+ * Compares Quorate with etcd, and prints the Markdown tables of docs/performance.md, which explains the method.
  *
- *   npm run bench -- [--nodes 1|3] [--rounds 3] [--only REGEXP] [--json FILE] [--a quorate] [--b etcd]
+ *   npm run bench -- [TABLE…] [--rounds 3] [--keys 60000] [--json FILE] [--a quorate] [--b etcd]
+ *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
  *   npm run bench -- --check
  *
- * `--check` fails if a workload has become much slower (`check.ts`), and takes less than five minutes. `--b ../other` compares
+ * The tables are in `TABLES`; the default is all but `small`. The exit code is 1 if a floor is missed. `--b ../other` compares
  * with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
- *
- * Some workloads run again with mutual TLS, in two configurations. With a single client port, etcd serves gRPC through Go's HTTP
- * server; with HTTP on a separate port (--listen-client-http-urls) it does not. `--only '^TLS'` runs only these.
  */
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { cpus, tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Pki } from "../support/tls.ts";
-import { isChecked, tooSlow } from "./check.ts";
-import { Comparison, KUBERNETES, type Setting, type Sizes } from "./comparison.ts";
+import { BARS, KEYS, THREE_MEMBERS } from "./bars.ts";
+import { failures, measureChecked } from "./check.ts";
+import { Comparison, type Setting } from "./comparison.ts";
 import { Figures } from "./figures.ts";
 import { durableWriteSeconds, EchoServer } from "./limits.ts";
-import {
-  MILLION_PUTS,
-  MILLION_RANGES,
-  TLS_WORKLOADS,
-  WORKLOADS,
-  type Workload,
-} from "./workloads.ts";
+import { compareLoad } from "./load.ts";
+import { compareSmall, workloadsWithBars } from "./small-values.ts";
 
-interface Options extends Sizes {
-  readonly rounds: number;
-  readonly only: RegExp;
-  readonly json: string | null;
-  readonly check: boolean;
+interface Table {
+  readonly title: string;
+  readonly hasFloors?: true;
+  measure(figures: Figures): Promise<void>;
 }
 
-const MILLION = "a million keys";
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    rounds: { type: "string", default: "3" },
+    keys: { type: "string", default: `${KEYS}` },
+    nodes: { type: "string", default: "1" },
+    only: { type: "string", default: "" },
+    json: { type: "string" },
+    check: { type: "boolean", default: false },
+    a: { type: "string", default: "quorate" },
+    b: { type: "string", default: "etcd" },
+  },
+});
+const sides = { a: values.a, b: values.b };
+const rounds = Number(values.rounds);
+const folder = mkdtempSync(join(tmpdir(), "bench-"));
+process.on("exit", () => rmSync(folder, { recursive: true }));
+const secure = { tls: new Pki(folder), httpApart: true };
 
-function readOptions(): Options {
-  const { values } = parseArgs({
-    options: {
-      nodes: { type: "string", default: "1" },
-      rounds: { type: "string", default: "3" },
-      only: { type: "string", default: "" },
-      json: { type: "string" },
-      check: { type: "boolean", default: false },
-      a: { type: "string", default: "quorate" },
-      b: { type: "string", default: "etcd" },
-    },
-  });
-  return {
-    nodes: Number(values.nodes),
-    rounds: Number(values.rounds),
-    only: new RegExp(values.only),
-    json: values.json ?? null,
-    check: values.check,
-    sides: { a: values.a, b: values.b },
-  };
-}
-
-async function compareAll(options: Options, figures: Figures, tls: Pki): Promise<void> {
-  const { only, nodes, rounds } = options;
-  const comparison = new Comparison(options, figures);
-  const chosen = (prefix: string, all: readonly Workload[]): readonly Workload[] =>
-    all.filter(({ name }) => only.test(`${prefix}${name}`));
-  const plain: Setting = { prefix: "", workloads: chosen("", WORKLOADS) };
-  if (plain.workloads.length > 0) {
-    const echo = nodes === 1 ? await EchoServer.start() : null;
-    try {
-      await comparison.with(plain, async (clusters) => {
-        await comparison.runWorkloads(clusters, plain, rounds, echo);
-        await comparison.measureRest(clusters, "");
-      });
-    } finally {
-      await echo?.stop();
-    }
-  }
-  const million: Setting = { prefix: "", workloads: chosen("", MILLION_RANGES) };
-  if (million.workloads.length > 0) {
-    await comparison.with({ prefix: MILLION }, async (clusters) => {
-      await comparison.runWorkloads(clusters, { prefix: "", workloads: [MILLION_PUTS] }, 1);
-      await comparison.runWorkloads(clusters, million, rounds);
-      await comparison.measureRest(clusters, ` with ${MILLION}`);
-    });
-  }
-  if (only.test(KUBERNETES))
-    await comparison.with({ prefix: KUBERNETES }, (clusters) =>
-      comparison.measureKubernetes(clusters),
-    );
-  for (const setting of [
-    { prefix: "TLS, ", tls },
-    { prefix: "TLS, HTTP apart, ", tls, httpApart: true },
-  ]) {
-    const workloads = chosen(setting.prefix, TLS_WORKLOADS);
-    if (workloads.length > 0)
-      await comparison.with(setting, (clusters) =>
-        comparison.runWorkloads(clusters, { ...setting, workloads }, rounds),
+const DISK_DELAY_MS = 2;
+const TABLES: Readonly<Record<string, Table>> = {
+  plain: {
+    title: `One member without TLS, ${values.keys} keys`,
+    hasFloors: true,
+    async measure(figures) {
+      await load(figures, { members: 1 });
+      const comparison = new Comparison(figures);
+      const workloads = workloadsWithBars(THREE_MEMBERS);
+      await using echo = await EchoServer.start();
+      await comparison.with({ members: 3, prefix: THREE_MEMBERS }, (clusters) =>
+        comparison.runWorkloads(clusters, THREE_MEMBERS, workloads, rounds, echo),
       );
+    },
+  },
+  one: {
+    title: `One member with mutual TLS, ${values.keys} keys`,
+    hasFloors: true,
+    measure: (figures) => load(figures, { members: 1, ...secure }),
+  },
+  three: {
+    title: `Three members with mutual TLS, ${values.keys} keys`,
+    measure: (figures) => load(figures, { members: 3, ...secure }),
+  },
+  slow: {
+    title: `Three members with mutual TLS, ${values.keys} keys, ${DISK_DELAY_MS} ms added to each durable write`,
+    measure: (figures) => load(figures, { members: 3, ...secure, wrapper: buildSlowDisk() }),
+  },
+  small: {
+    title: `Small values, ${values.nodes} member(s)`,
+    measure(figures) {
+      const options = { members: Number(values.nodes), rounds, only: new RegExp(values.only) };
+      return compareSmall(figures, options, secure.tls);
+    },
+  },
+};
+
+function load(figures: Figures, setting: Setting): Promise<void> {
+  return compareLoad(figures, setting, rounds, [`--keys=${values.keys}`]);
+}
+
+function buildSlowDisk(): string[] {
+  const program = join(folder, "slow-disk");
+  execFileSync("cc", ["-O2", "-o", program, join(import.meta.dirname, "slow-disk.c")]);
+  return [program, `${DISK_DELAY_MS * 1000}`];
+}
+
+/** Returns the complaints. */
+async function printTables(names: readonly string[]): Promise<string[]> {
+  const missed: string[] = [];
+  const all: Record<string, Figures> = {};
+  for (const name of names) {
+    const table = TABLES[name];
+    if (table === undefined)
+      return [`no table ${name}: there are ${Object.keys(TABLES).join(", ")}`];
+    console.error(`== ${table.title}`);
+    const figures = new Figures(sides, table.hasFloors ? BARS : null);
+    await table.measure(figures);
+    console.log(`\n${table.title}, ${rounds} round(s)\n\n${figures.tables()}\n`);
+    missed.push(...figures.missedFloors().map((row) => `floor missed in ${name}: ${row}`));
+    all[name] = figures;
+    if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(all, null, 1));
   }
+  return missed;
 }
 
-/** Measures what is too slow once more, since another process may have disturbed it. Returns whether all is well. */
-async function checkAll(options: Options, figures: Figures): Promise<boolean> {
-  const comparison = new Comparison(options, figures);
-  let due = WORKLOADS.filter(({ name }) => isChecked(name));
-  await comparison.with({ prefix: "" }, async (clusters) => {
-    for (let tries = 0; tries < 2 && due.length > 0; tries++) {
-      await comparison.runWorkloads(clusters, { prefix: "", workloads: due }, options.rounds);
-      const slow = tooSlow(figures);
-      due = due.filter(({ name }) => slow.has(name));
-    }
-  });
-  for (const message of tooSlow(figures).values()) console.error(`too slow: ${message}`);
-  return due.length === 0;
+/** Returns the complaints. */
+async function check(): Promise<string[]> {
+  const figures = new Figures(sides);
+  await measureChecked(figures);
+  console.log(`\n${figures.tables()}\n`);
+  return [...failures(figures).values()];
 }
 
-const options = readOptions();
-const figures = new Figures(options.sides);
-const folder = mkdtempSync(join(tmpdir(), "bench-tls-"));
-try {
-  if (!options.check) await compareAll(options, figures, new Pki(folder));
-  else if (!(await checkAll(options, figures))) process.exitCode = 1;
-} finally {
-  rmSync(folder, { recursive: true });
-}
-const { nodes, rounds } = options;
 const disk = (durableWriteSeconds() * 1000).toFixed(2);
 console.log(
-  `${nodes} member(s), ${rounds} round(s), ${cpus().length} cores for servers and client, ${disk} ms for a durable write\n`,
+  `${availableParallelism()} cores for servers and client, ${disk} ms for a durable write`,
 );
-console.log(figures.tables());
-if (options.json !== null) writeFileSync(options.json, JSON.stringify(figures, null, 1));
+const names =
+  positionals.length > 0 ? positionals : Object.keys(TABLES).filter((name) => name !== "small");
+const complaints = await (values.check ? check() : printTables(names));
+for (const complaint of complaints) console.error(complaint);
+if (complaints.length > 0) process.exitCode = 1;

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { BARS, MEMORY_ROW } from "../../bench/bars.ts";
+import { failures } from "../../bench/check.ts";
+import { Figures } from "../../bench/figures.ts";
+
+/** One round for each ratio of `create`, whose floor is 1.5. The memory's floor is 200. */
+function figuresOf(ratios: readonly number[], memoryMiB: number): Figures {
+  const figures = new Figures({ a: "quorate", b: "etcd" }, BARS);
+  for (const [round, ratio] of ratios.entries()) {
+    const etcd = 1000 * 10 ** round;
+    figures.noteWorkload("create", "a", { "per s": etcd * ratio });
+    figures.noteWorkload("create", "b", { "per s": etcd });
+  }
+  figures.note(MEMORY_ROW, "a", memoryMiB);
+  figures.note(MEMORY_ROW, "b", 75);
+  return figures;
+}
+
+describe("the benchmark's verdict", () => {
+  it("a rate is judged by the median of its rounds' ratios, and a cost by Quorate's own figure", () => {
+    assert.deepEqual(figuresOf([1.5, 0.5, 1.6], 200).missedFloors(), []);
+    const slow = figuresOf([1.4, 3, 1.49], 201);
+    assert.deepEqual(slow.missedFloors(), ["create", MEMORY_ROW]);
+    assert.match(slow.tables(), /^\| create \|.*\| 1\.49 \| \*\*1\.5 MISSED\*\* \|/m);
+  });
+
+  it("the check allows a margin, and fails the rows that were not measured", () => {
+    const failed = (figures: Figures): string[] => [...failures(figures).keys()];
+    const unmeasured = [...BARS.keys()].filter((row) => row !== "create" && row !== MEMORY_ROW);
+    assert.deepEqual(failed(figuresOf([1.01], 299)), unmeasured);
+    assert.deepEqual(failed(figuresOf([0.99], 301)), [...BARS.keys()]);
+  });
+});
