@@ -1,5 +1,6 @@
 /** Collects the evidence that a peer's process has died: its connections are closed, and nothing listens at its address. */
 import type { Handshake } from "../../src/api/gen/peer.ts";
+import { RETRY_FIRST_MS } from "./dialer.ts";
 
 /** A leader with an older protocol renews leases without a quorum, and relies on not being replaced early. */
 const EARLY_ELECTION_PROTOCOL = 4;
@@ -24,11 +25,6 @@ export class Absence {
     this.#onDisconnected = onDisconnected;
   }
 
-  /** How soon to connect again while refusals are being counted; null if there is no hurry. */
-  get redialMs(): number | null {
-    return this.#refusals > 0 && this.#refusals < QUICK_REFUSALS_MAX ? this.#redialMs : null;
-  }
-
   onIncoming(stream: object, { protocolMax }: Handshake): void {
     this.#incoming = stream;
     this.#mayBeReplaced = protocolMax >= EARLY_ELECTION_PROTOCOL;
@@ -46,11 +42,15 @@ export class Absence {
     this.#refusals = 0;
   }
 
-  /** Called when this member's stream has ended, or could not be opened. */
-  onOutgoingClosed(isRefused: boolean): void {
+  /** Called when this member's stream has ended, or could not be opened. Returns how soon to try again; null for no hurry. */
+  onOutgoingClosed(isRefused: boolean): number | null {
+    const wasAnswering = this.#isAnswering;
     this.#isAnswering = false;
-    if (this.#incoming !== null) return;
-    this.#refusals = isRefused && this.#mayBeReplaced ? this.#refusals + 1 : 0;
-    this.#onDisconnected(this.#refusals);
+    if (this.#incoming === null) {
+      this.#refusals = isRefused && this.#mayBeReplaced ? this.#refusals + 1 : 0;
+      this.#onDisconnected(this.#refusals);
+    }
+    if (wasAnswering) return Math.min(this.#redialMs, RETRY_FIRST_MS);
+    return this.#refusals > 0 && this.#refusals < QUICK_REFUSALS_MAX ? this.#redialMs : null;
   }
 }

@@ -324,8 +324,7 @@ export class Link {
     if (!this.#down) this.#logger.warn({ peer: this.peer, reason }, "peer is unreachable");
     this.#down = true;
     this.#reportLoss();
-    this.#absence.onOutgoingClosed(wasRefused);
-    const { redialMs } = this.#absence;
+    const redialMs = this.#absence.onOutgoingClosed(wasRefused);
     this.#retry = setTimeout(() => this.#open(again), redialMs ?? this.#retryMs);
     this.#retry.unref();
     if (redialMs === null) this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);

@@ -1,4 +1,4 @@
-/** The leader is killed repeatedly under load: no acknowledged write is lost, and writes succeed again within seconds. */
+/** The leader is killed repeatedly under load: no acknowledged write is lost, and no election timeout has to pass. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Cluster, Member } from "../support/cluster.ts";
@@ -16,6 +16,8 @@ import { Writer } from "./support/writer.ts";
 
 const ROUNDS = Number(process.env["FAILOVER_ROUNDS"] ?? 20);
 const PUTS_PER_SECOND = 500;
+/** No election that waits for the timeout is this fast, since the last heartbeat is at most 100 ms old and ticks are as long. */
+const ELECTION_MS_LEAST = 800;
 
 /** Kills the leader. Returns the milliseconds until the next put is acknowledged. */
 async function killLeader(
@@ -26,8 +28,8 @@ async function killLeader(
   const client = new FailoverClient(endpoints.filter((endpoint) => endpoint !== leader.endpoint));
   try {
     await client.call("KV/Range", { key: Buffer.from("warm") });
-    await leader.stop("SIGKILL");
     const killed = performance.now();
+    await leader.stop("SIGKILL");
     await client.call(
       "KV/Put",
       { key: Buffer.from("first"), value: Buffer.from("x") },
@@ -66,6 +68,10 @@ describe("failover", () => {
       await watcher.caughtUp(acknowledged);
       watcher.assertNoGapNoRepeat(acknowledged);
       assert.equal(new Set(await hashes(endpoints)).size, 1, "all members hold the same");
+      assert.ok(
+        percentile(gaps, 0.5) < ELECTION_MS_LEAST,
+        `median of ${gaps.map(Math.round).join(", ")} ms`,
+      );
       assert.ok(percentile(gaps, 0.95) <= 2500, `p95 of ${gaps.map(Math.round).join(", ")} ms`);
       assert.ok(Math.max(...gaps) <= 5000, `max of ${gaps.map(Math.round).join(", ")} ms`);
     });

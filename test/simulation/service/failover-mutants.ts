@@ -25,8 +25,8 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a leader seems dead although its own connection is open": {
     file: "node/peer/absence.ts",
-    find: "if (this.#incoming !== null) return;",
-    replace: "",
+    find: "if (this.#incoming === null) {",
+    replace: "if (true) {",
     ...UNSEATS,
   },
   "an early campaign skips the pre-vote": {
@@ -35,11 +35,10 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     replace: "startVote(core, false);",
     ...UNSEATS,
   },
-  "a follower ignores candidates although its leader is dead": {
-    file: "src/raft/failover.ts",
-    find: 'refusals < REFUSALS_LEAST ? "disconnected" : "dead";',
-    replace: '"disconnected";',
-    also: [{ file: "src/raft/failover.ts", find: "resendPreVotes(core);", replace: "return;" }],
+  "a link backs off while it counts refusals": {
+    file: "node/peer/link.ts",
+    find: "redialMs ?? this.#retryMs",
+    replace: "(this.#retryMs *= 1.5)",
     ...IS_SLOW,
   },
   "all followers of a dead leader campaign at once": {

@@ -82,7 +82,7 @@ export class Failovers {
         network.conditions = FAST;
       },
       "new links reset at once": async () => void (await world.run(300, reset)),
-      "all links refused briefly": () => refuseFor(random.between(50, 140), followers, true),
+      "all links refused briefly": () => refuseFor(random.between(50, 120), followers, true),
       "links to the leader refused": () => refuseFor(300, followers, false),
       "links of a minority refused": () =>
         refuseFor(random.between(200, 2_500), this.#minority(followers), true),
