@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Backend } from "../../src/backend/backend.ts";
-import { LevelBackend, lockDirectory } from "../../src/backend/level.ts";
+import { lockDirectory } from "../../src/backend/level.ts";
+import { openStore } from "../../src/backend/open-store.ts";
 import { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import { NO_MEMBER, type HardState, type Index, type Term } from "../../src/raft/types.ts";
@@ -248,7 +249,7 @@ async function openLogAndStore(
   const openMachine = machineOpener(options, requestIds, dataDir.space);
   if (dataDir.hasMember) await lastRun.checkStore(dataDir.storePath(), logger);
   const storeBegan = performance.now();
-  const backend = await LevelBackend.open(dataDir.storePath(), config);
+  const backend = await openStore(dataDir.storePath(), { ...config, separates: true });
   const storeMs = msSince(storeBegan);
   const indexBegan = performance.now();
   const checkpoint = await openCheckpoint(dataDir.storePath());
@@ -292,7 +293,9 @@ export async function createMember(
   await using undo = new AsyncDisposableStack();
   const requestIds = new RequestIds(identity.memberId, Date.now());
   const openMachine = machineOpener(options, requestIds);
-  const machine = await openMachine(await LevelBackend.open(dataDir.storePath(), options.config));
+  const machine = await openMachine(
+    await openStore(dataDir.storePath(), { ...options.config, separates: true }),
+  );
   undo.defer(ignoreErrors(() => machine.close()));
   const { wal, recovery } = await openWal(options, dataDir, identity);
   undo.defer(ignoreErrors(() => wal.close()));
@@ -353,7 +356,10 @@ export async function openStateMachine(
   const openMachine = machineOpener(options, new RequestIds(memberId, Date.now()));
   const checkpoint = await openCheckpoint(path);
   try {
-    return await openMachine(await LevelBackend.open(path, options.config), checkpoint);
+    return await openMachine(
+      await openStore(path, { ...options.config, separates: true }),
+      checkpoint,
+    );
   } finally {
     await checkpoint?.close();
   }

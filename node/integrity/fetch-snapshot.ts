@@ -5,7 +5,7 @@ import { encodeRebuildRequest, rebuildRequest } from "../../src/api/gen/peer.ts"
 import type { SnapshotHeader } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { Backend } from "../../src/backend/backend.ts";
-import { LevelBackend } from "../../src/backend/level.ts";
+import { openStore } from "../../src/backend/open-store.ts";
 import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -101,7 +101,7 @@ class FetchTarget implements SnapshotTarget {
 
   async open(): Promise<{ readonly backend: Backend; readonly path: string }> {
     const path = this.#parts.dataDir.createIncomingStore();
-    return { path, backend: await LevelBackend.open(path) };
+    return { path, backend: await openStore(path) };
   }
 
   async complete(_header: SnapshotHeader, path: string, backend: Backend): Promise<void> {

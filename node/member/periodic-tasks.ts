@@ -95,7 +95,8 @@ export class PeriodicTasks {
     const { dataDir, logger, space } = this.#context;
     await space.sample();
     await space.maybeReclaim(dataDir.space).catch((error: unknown) => {
-      const reason = QuorateError.from(error).message;
+      const { code, message: reason } = QuorateError.from(error);
+      if (code === "corruption") throw error;
       logger.warn({ reason }, "cannot return the unused space of the store");
     });
   }

@@ -5,7 +5,8 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { snapshotHeader } from "../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../src/api/gen/peer.ts";
 import type { Backend } from "../../src/backend/backend.ts";
-import { LevelBackend, type LevelOptions } from "../../src/backend/level.ts";
+import type { LevelOptions } from "../../src/backend/level.ts";
+import { openStore } from "../../src/backend/open-store.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -143,7 +144,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#received = this.#context.stats.received.begin(from, performance.now());
     try {
       const path = this.#context.dataDir.createIncomingStore();
-      return { path, backend: await LevelBackend.open(path, this.#context.config) };
+      return { path, backend: await openStore(path, { ...this.#context.config, separates: true }) };
     } catch (error) {
       // The disk may be full. The leader tries again.
       this.#ended(false, 0);

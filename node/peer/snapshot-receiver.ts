@@ -1,6 +1,8 @@
 /** Writes a snapshot from a peer into a new store, which the member installs once it is complete and on disk. */
 import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { checkRecord } from "../../src/backend/record.ts";
+import { isLarge } from "../../src/backend/values/summary.ts";
 import { equalBytes, copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -154,6 +156,9 @@ export class SnapshotReceiver {
     this.#hash.update(chunk.data);
     this.#offset += chunk.data.length;
     const rows: BackendOperation[] = this.#unpacker.add(chunk.data);
+    // Opening the store does not read its value files, so this is the only check of what the peer's disk has returned.
+    for (const row of rows)
+      if (row.type === "put" && isLarge(row.key, row.value)) checkRecord(row.key, row.value);
     if (rows.length > 0) await store.backend.commit(rows);
     if (this.#offset - this.#acknowledged >= ACKNOWLEDGE_BYTES) this.#acknowledge(false);
   }

@@ -17,6 +17,7 @@ interface Sample {
 export class StoreSpace {
   readonly #machine: () => StateMachine;
   #sample: Sample = { fileBytes: 1, committedBytes: 0 };
+  #isTidying = false;
   #compacting: Promise<void> | null = null;
   /** Records that compactions of the history had removed when the store was last rewritten. */
   #removedBefore = 0;
@@ -50,9 +51,15 @@ export class StoreSpace {
 
   /**
    * Returns the space of removed records if it is more than the others take, so that the work stays in proportion to the writes.
-   * LevelDB alone would keep it until enough new data follow.
+   * Value files come first, each on its own. LevelDB would keep its share until enough new data follow.
    */
   async maybeReclaim(disk: DiskSpace): Promise<void> {
+    if (this.#isTidying) return;
+    this.#isTidying = true;
+    await this.#machine()
+      .backend.tidy()
+      .finally(() => (this.#isTidying = false));
+    await this.sample();
     const { buffer, store } = this.#machine();
     if (this.#compacting !== null || store.counts.compactedRecords === this.#removedBefore) return;
     const unused = this.#sample.fileBytes - buffer.liveBytes;

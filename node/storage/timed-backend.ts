@@ -6,12 +6,14 @@ import type {
   PackedFields,
   PackedKeys,
   RecordVisitor,
+  Values,
 } from "../../src/backend/backend.ts";
 import type { Bucket } from "../../src/backend/buckets.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 import type { DiskSpace } from "./disk-space.ts";
 
 export class TimedBackend implements Backend {
+  readonly values: Values;
   readonly #inner: Backend;
   readonly #stats: MemberStats;
   readonly #space: DiskSpace | null;
@@ -22,6 +24,7 @@ export class TimedBackend implements Backend {
   constructor(inner: Backend, stats: MemberStats, space: DiskSpace | null) {
     this.#space = space;
     this.#inner = inner;
+    this.values = inner.values;
     this.#stats = stats;
   }
 
@@ -47,6 +50,7 @@ export class TimedBackend implements Backend {
     return {
       iterate: (from, end, options) => view.iterate(from, end, options),
       getMany: (keys) => view.getMany(keys),
+      readMany: (reads) => view.readMany(reads),
       close: () =>
         view.close().finally(() => {
           this.#views.delete(view);
@@ -79,6 +83,13 @@ export class TimedBackend implements Backend {
       this.#stats.defragmenting--;
     }
     this.#stats.defragmentations.observe((performance.now() - before) / 1000);
+  }
+
+  async tidy(): Promise<void> {
+    // Only a conversion rewrites LevelDB's tables.
+    await this.#inner.tidy(async () =>
+      this.values.isConverted ? this.#space?.roomFor("commit") : this.#mayRewrite(),
+    );
   }
 
   /** An open view keeps the deleted records, and the old files beside the new ones: the store would double instead of shrink. */

@@ -1,9 +1,10 @@
 /**
- * The interface of the ordered key-value store below the replicated state. `level.ts` implements it on disk and
- * `test/support/memory-backend.ts` in memory; `test/unit/src/backend/contract.ts` tests both.
+ * The interface of the ordered key-value store below the replicated state. `open-store.ts` opens one on disk, and
+ * `test/support/memory-backend.ts` is one in memory; `test/unit/src/backend/contract.ts` tests both.
  */
 
 import type { Bucket } from "./buckets.ts";
+import type { Summary } from "./values/summary.ts";
 
 /** Called for each record. `key` and `value` are valid only until it returns. */
 export type RecordVisitor = (key: Uint8Array, value: Uint8Array) => void;
@@ -35,7 +36,48 @@ export interface PackedFields {
   readonly ends: Uint32Array;
 }
 
-export interface Backend {
+/** A payload to read: the revision of its put, and its place in a buffer. */
+export interface ValueRead {
+  readonly main: number;
+  readonly sub: number;
+  readonly into: Uint8Array;
+  readonly at: number;
+}
+
+/** The large records, which store format 2 keeps in value files. Reads throw "corruption" if a record is damaged. */
+export interface Values {
+  /** Whether large records go to value files. It may be changed at any time: `Backend.tidy` converts the stored ones. */
+  separates: boolean;
+  /** Whether a value file may exist. If this and `separates` are false, the store is durably in format 1. */
+  readonly isUsed: boolean;
+  /** Whether all stored records are where `separates` wants them. */
+  readonly isConverted: boolean;
+  /** Whether the page cache has answered the last reads. If not, `readInto` would make the event loop wait for the disk. */
+  readonly isFast: boolean;
+  /** Size of the payload of a committed put if that is in a value file, else -1. Needs no disk. */
+  sizeOf(main: number, sub: number): number;
+  /** Reads a payload whose size `sizeOf` has returned, and that was not deleted since. Blocks the event loop. */
+  readInto(main: number, sub: number, into: Uint8Array, at: number): void;
+  /** Like `readInto` for each, but blocks for a few milliseconds at most. When it settles, no buffer is written any more. */
+  readMany(reads: readonly ValueRead[]): Promise<void>;
+}
+
+export interface Backend extends Store<BackendView> {
+  readonly values: Values;
+  /**
+   * Frees the space of deleted records in value files where that is worth it, and converts records as `values.separates` says.
+   * `pause` is awaited before each step. On the way back to format 1, it must wait until no earlier view is open.
+   */
+  tidy(pause?: () => Promise<void>): Promise<void>;
+}
+
+/** The engine below a `Backend`, which knows nothing of value files. */
+export interface Records extends Store<RecordsView> {
+  /** Whether the engine may flush on its own once it has this batch, and before the next `flush`. */
+  mayFlushAfter(operations: readonly BackendOperation[]): boolean;
+}
+
+interface Store<View> {
   /** Blocks the event loop: only for applying entries, and for keys that are read rarely. Undefined if absent. */
   getSync(key: Uint8Array): Uint8Array | undefined;
   /** The values in the order of `keys`, undefined where absent. One call into the store for all of them. */
@@ -52,7 +94,7 @@ export interface Backend {
    */
   getFields(keys: PackedKeys, tag: number): Promise<readonly PackedFields[]>;
   /** A snapshot of everything committed so far. Must be closed. */
-  view(): BackendView;
+  view(): View;
   /**
    * Writes a batch atomically, without syncing it: a crash may lose the newest batches, but never one before another that
    * survives. The caller waits for the promise before the next commit. After a rejected commit the process must end.
@@ -67,7 +109,8 @@ export interface Backend {
   compact(from: Uint8Array, end: Uint8Array | null, pause?: () => Promise<void>): Promise<void>;
   /**
    * Visits the records of `bucket` in key order, starting at the record key `from`. Only for start-up: nothing may be written
-   * until it resolves. Rejects with "corruption" if a file is damaged, and with what `visit` throws.
+   * until it resolves. Records in value files appear as summaries. Rejects with "corruption" if a file is damaged, and with what
+   * `visit` throws.
    */
   scan(bucket: Bucket, visit: RecordVisitor, from?: Uint8Array): Promise<void>;
   /**
@@ -85,9 +128,16 @@ export interface IterateOptions {
   readonly reverse?: boolean;
   /** Size of one read, each of which waits for a turn of the event loop. */
   readonly readBytes?: number;
+  /** Returns the summaries of records in value files (`values/summary.ts`) instead of reading them. */
+  readonly summaries?: boolean;
 }
 
-export interface BackendView {
+export interface BackendView extends RecordsView {
+  /** Like `Values.readMany`, for records of which this view has returned summaries. */
+  readMany(reads: readonly ValueRead[]): Promise<void>;
+}
+
+export interface RecordsView {
   /** Rows of [from, end) in key order or its reverse; without an upper bound if `end` is null. Must always be closed. */
   iterate(from: Uint8Array, end: Uint8Array | null, options?: IterateOptions): BackendIterator;
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
@@ -108,10 +158,10 @@ export interface BucketWriter {
    */
   put(bucket: Bucket, key: Uint8Array, payload: Uint8Array): void;
   /**
-   * The key may be absent. A caller that knows the stored `payload` passes it, which saves a synchronous read; the record must
-   * exist then.
+   * The key may be absent. A caller that knows the stored payload or its summary passes it, which saves a synchronous read; the
+   * record must exist then.
    */
-  delete(bucket: Bucket, key: Uint8Array, payload?: Uint8Array): void;
+  delete(bucket: Bucket, key: Uint8Array, known?: Uint8Array | Summary): void;
 }
 
 export interface BucketReader {

@@ -14,6 +14,7 @@ import { FlushPolicy } from "./flush-policy.ts";
 import {
   CRC_BYTES,
   crcOf,
+  crcOfKey,
   hashRecordKey,
   checkedPayload,
   toRecordKey,
@@ -21,6 +22,7 @@ import {
   type BucketTotals,
 } from "./record.ts";
 import { encodeState, readState, STATE_KEY, type StoreState, totalsOf } from "./state.ts";
+import type { Summary } from "./values/summary.ts";
 
 /** A snapshot of the store at the end of a log entry. `view` must be closed. */
 export interface SealedView extends StoreState {
@@ -182,17 +184,19 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#unsealed = true;
   }
 
-  delete(bucket: Bucket, key: Uint8Array, payload?: Uint8Array): void {
+  delete(bucket: Bucket, key: Uint8Array, known?: Uint8Array | Summary): void {
     const recordKey = toRecordKey(bucket, key);
     const keyHash = hashRecordKey(recordKey);
     const totals = totalsOf(this.#totals, bucket);
-    if (payload === undefined) {
+    if (known === undefined) {
       const stored = this.#stored(recordKey);
       if (stored === undefined || stored === null) return;
       this.#uncount(totals, recordKey, keyHash, stored);
     } else {
-      const crc = crc32(payload, crc32(recordKey));
-      totals.apply(-1, keyHash, crc, recordKey.length + payload.length + CRC_BYTES);
+      const isPayload = known instanceof Uint8Array;
+      const crc = isPayload ? crc32(known, crcOfKey(recordKey)) : known.crc;
+      const size = isPayload ? known.length : known.size;
+      totals.apply(-1, keyHash, crc, recordKey.length + size + CRC_BYTES);
     }
     this.#filling.delete(recordKey);
     this.#pendingBytes += recordKey.length;

@@ -1,5 +1,5 @@
 /**
- * The store on disk: LevelDB through classic-level, which no other file imports.
+ * The engine of the store on disk: LevelDB through classic-level, which no other file imports.
  *
  * LevelDB holds a copy of the applied state that can be rebuilt from the WAL. LevelDB's own log is not reliable enough: a crash
  * loses its last pages, and a reader skips a damaged block but keeps later batches. So these logs are deleted before every open.
@@ -14,15 +14,15 @@ import { ClassicLevel } from "classic-level";
 import { assert } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
 import {
-  type Backend,
   type BackendIterator,
   type BackendOperation,
   type BackendRow,
-  type BackendView,
   type IterateOptions,
   keyAt,
   type PackedFields,
   type PackedKeys,
+  type Records,
+  type RecordsView,
   type RecordVisitor,
 } from "./backend.ts";
 import { Bucket } from "./buckets.ts";
@@ -34,6 +34,7 @@ import { scanTables } from "./level/scan.ts";
 import { verifyFiles } from "./level/verify.ts";
 import { requiredPayload } from "./record.ts";
 import { scanView } from "./scan.ts";
+import { DRAFT, VALUE_FILE } from "./values/files.ts";
 
 type Level = ClassicLevel<Uint8Array, Uint8Array>;
 type Snapshot = ReturnType<Level["snapshot"]>;
@@ -79,6 +80,15 @@ const SPLIT_BYTES = 9;
 /** Above every sub revision. */
 const NO_SUB_REVISION: Uint8Array = new Uint8Array(8).fill(0xff);
 
+/**
+ * An upper bound of what an operation adds to a memtable beyond its key and value, and of the memory for each byte of all that:
+ * LevelDB's arena may leave a quarter of each block unused (util/arena.cc).
+ */
+const MEMTABLE_ENTRY_BYTES = 128;
+const MEMTABLE_WASTE = 1.5;
+/** The rest is left for the deletes of this file, which are not counted. */
+const MEMTABLE_SHARE_SAFE = 0.9;
+
 /** Default size of LevelDB's cache of blocks. */
 export const CACHE_BYTES: number = 32 * 1024 * 1024;
 
@@ -98,7 +108,7 @@ const OPTIONS = {
   maxOpenFiles: 1000,
 } as const;
 
-export class LevelBackend implements Backend {
+export class LevelBackend implements Records {
   readonly #level: Level;
   readonly #directory: string;
   readonly #batch: NativeBatch;
@@ -111,6 +121,9 @@ export class LevelBackend implements Backend {
   #writesEnded = 0;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
   #written = false;
+  /** Upper bounds of the memory that all batches have taken in memtables, and those up to the last flush. */
+  #memtableBytes = 0;
+  #flushedBytes = 0;
 
   /**
    * Opens the store in `directory`, with the state of its last table, or creates it. Throws QuorateError "corruption" if its
@@ -190,8 +203,14 @@ export class LevelBackend implements Backend {
     }
   }
 
-  view(): BackendView {
+  view(): RecordsView {
     return new LevelView(this.#level, this.#level.snapshot());
+  }
+
+  /** LevelDB writes a memtable to a table when the next write finds it full (`MakeRoomForWrite` in db/db_impl.cc). */
+  mayFlushAfter(operations: readonly BackendOperation[]): boolean {
+    const bytes = this.#memtableBytes - this.#flushedBytes + memtableBytesOf(operations);
+    return bytes >= OPTIONS.writeBufferSize * MEMTABLE_SHARE_SAFE;
   }
 
   async commit(operations: readonly BackendOperation[]): Promise<void> {
@@ -207,11 +226,14 @@ export class LevelBackend implements Backend {
       this.#counted(batch._write({ sync: false })),
     );
     batch._clear();
+    this.#memtableBytes += memtableBytesOf(operations);
     this.#committing = false;
   }
 
   async flush(): Promise<void> {
+    const bytes = this.#memtableBytes;
     await withStorageErrors("flush the store", async () => this.#flusher.flush());
+    this.#flushedBytes = Math.max(this.#flushedBytes, bytes);
   }
 
   async #attemptFlush(): Promise<boolean> {
@@ -299,7 +321,8 @@ export class LevelBackend implements Backend {
 
   async fileBytes(): Promise<number> {
     const names = await withStorageErrors("list the store", async () => readdir(this.#directory));
-    const sizes = await Promise.all(names.map(async (name) => sizeOf(join(this.#directory, name))));
+    const own = names.filter((name) => !VALUE_FILE.test(name) && !name.endsWith(DRAFT));
+    const sizes = await Promise.all(own.map(async (name) => sizeOf(join(this.#directory, name))));
     return sizes.reduce((sum, size) => sum + size, 0);
   }
 
@@ -338,6 +361,15 @@ export async function lockDirectory(directory: string): Promise<{ close(): Promi
   });
 }
 
+function memtableBytesOf(operations: readonly BackendOperation[]): number {
+  let bytes = 0;
+  for (const operation of operations) {
+    const valueBytes = operation.type === "put" ? operation.value.length : 0;
+    bytes += MEMTABLE_ENTRY_BYTES + operation.key.length + valueBytes;
+  }
+  return bytes * MEMTABLE_WASTE;
+}
+
 function fill(
   batch: NativeBatch,
   operations: readonly BackendOperation[],
@@ -352,7 +384,7 @@ function fill(
   }
 }
 
-class LevelView implements BackendView {
+class LevelView implements RecordsView {
   readonly #level: Level;
   readonly #snapshot: Snapshot;
 
@@ -428,10 +460,10 @@ function leadingNumber(key: Uint8Array): bigint {
   return BigInt(`0x${head.toString("hex")}`);
 }
 
-/** Throws if there are tables but no CURRENT file: LevelDB would create an empty store. */
+/** Throws if there are tables or value files but no CURRENT file: LevelDB would create an empty store. */
 async function hasStore(directory: string): Promise<boolean> {
   const names = await readdir(directory);
-  if (!names.includes("CURRENT") && names.some((name) => /\.(ldb|sst)$/.test(name))) {
+  if (!names.includes("CURRENT") && names.some((name) => /\.(ldb|sst|values)$/.test(name))) {
     throw new QuorateError(
       "corruption",
       `The store in ${directory} has tables, but no CURRENT file`,

@@ -91,7 +91,7 @@ export function checkedPayloadIn(
   return checkedPayload(keys.subarray(keyFrom, keyEnd), bytes.subarray(from, end));
 }
 
-function crcOfKey(recordKey: Uint8Array): number {
+export function crcOfKey(recordKey: Uint8Array): number {
   const { length } = recordKey;
   if (length > LOOP_BYTES_MAX) return crc32(recordKey);
   return shortCrc(recordKey, 0, length);

@@ -1,5 +1,5 @@
 /** Reads whole buckets at start-up. */
-import type { Backend, BackendView, RecordVisitor } from "./backend.ts";
+import type { Backend, RecordsView, RecordVisitor } from "./backend.ts";
 import { Bucket } from "./buckets.ts";
 import { BucketTotals, corruption } from "./record.ts";
 import { STATE_KEY } from "./state.ts";
@@ -46,7 +46,7 @@ const SCAN_ROWS = 16_384;
 
 /** Visits the records of `bucket`, starting at the record key `from`, and closes `view`. */
 export async function scanView(
-  view: BackendView,
+  view: RecordsView,
   bucket: Bucket,
   from: Uint8Array,
   visit: RecordVisitor,

@@ -3,17 +3,19 @@ import { Bucket } from "./buckets.ts";
 import type { SealedView } from "./buffer.ts";
 import { checkRecord, corruption } from "./record.ts";
 import { emptyTotals, STATE_KEY, totalsOf, BUCKETS } from "./state.ts";
+import { countRow } from "./values/summary.ts";
 
 /** About 2 ms of work. */
 const ROWS_A_SLICE = 512;
 
 /**
  * Yields the size of each slice after it was checked, so that the caller sets the speed. The caller also closes the view. Throws
- * QuorateError "corruption" if a record is damaged or missing, or if a deleted one has come back.
+ * QuorateError "corruption" if a record is damaged or missing, or if a deleted one has come back. `Backend.verify` reads the
+ * content of value files.
  */
 export async function* verifyRecords(sealed: SealedView): AsyncGenerator<number, void> {
   const counted = emptyTotals();
-  const rows = sealed.view.iterate(new Uint8Array(0), null);
+  const rows = sealed.view.iterate(new Uint8Array(0), null, { summaries: true });
   try {
     for (;;) {
       const slice = await rows.next(ROWS_A_SLICE);
@@ -22,7 +24,7 @@ export async function* verifyRecords(sealed: SealedView): AsyncGenerator<number,
       for (const [recordKey, value] of slice) {
         bytes += recordKey.length + value.length;
         if (isState(recordKey)) checkRecord(recordKey, value);
-        else totalsAt(counted, recordKey).countStored(recordKey, value);
+        else countRow(totalsAt(counted, recordKey), recordKey, value);
       }
       yield bytes;
     }

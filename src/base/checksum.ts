@@ -1,51 +1,50 @@
-/**
- * CRC-32C (Castagnoli, reflected polynomial 0x82F63B78), as HashKV needs it. Processes eight bytes a step with eight tables. zlib
- * only has the other CRC-32.
- */
-const POLYNOMIAL = 0x82f63b78;
-const TABLES = 8;
+/** CRC-32C (Castagnoli), as HashKV needs it. zlib only has the other CRC-32. */
+import { buildShiftTables, shift, shiftOnce, TABLE } from "./crc-shift.ts";
 
-/** `tables[k * 256 + b]`: contribution of byte `b` when `k` more bytes follow it in the step. */
-const tables: Int32Array = buildTables();
-
-function buildTables(): Int32Array {
-  const built = new Int32Array(TABLES * 256);
-  for (let byte = 0; byte < 256; byte++) {
-    let crc = byte;
-    for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
-    built[byte] = crc;
-  }
-  for (let at = 256; at < built.length; at++) {
-    const before = built[at - 256] as number;
-    built[at] = (before >>> 8) ^ (built[before & 0xff] as number);
-  }
-  return built;
-}
+const tables: Int32Array = buildShiftTables(0x82f63b78);
+/** Offsets of the tables for shifts by 4 and by 16 bytes. */
+const FOUR_BYTES = 2 * TABLE;
+const SIXTEEN_BYTES = 4 * TABLE;
+/** Below this length, creating a view of the words costs more than it saves. */
+const WORDS_BYTES_MIN = 128;
 
 /** The CRC-32C of `bytes` as an unsigned integer. `crc` is the result for the bytes before, 0 at the start. */
 export function crc32c(bytes: Uint8Array, crc = 0): number {
-  let state = ~crc;
   const { length } = bytes;
-  const steps = length - (length % 8);
+  let state = ~crc;
   let at = 0;
-  for (; at < steps; at += 8) {
-    state ^=
-      (bytes[at] as number) |
-      ((bytes[at + 1] as number) << 8) |
-      ((bytes[at + 2] as number) << 16) |
-      ((bytes[at + 3] as number) << 24);
-    state =
-      (tables[1792 + (state & 0xff)] as number) ^
-      (tables[1536 + ((state >>> 8) & 0xff)] as number) ^
-      (tables[1280 + ((state >>> 16) & 0xff)] as number) ^
-      (tables[1024 + (state >>> 24)] as number) ^
-      (tables[768 + (bytes[at + 4] as number)] as number) ^
-      (tables[512 + (bytes[at + 5] as number)] as number) ^
-      (tables[256 + (bytes[at + 6] as number)] as number) ^
-      (tables[bytes[at + 7] as number] as number);
+  if (length >= WORDS_BYTES_MIN) {
+    at = length & ~15;
+    state = addBlocks(new DataView(bytes.buffer, bytes.byteOffset, at), state);
+  }
+  for (; at + 4 <= length; at += 4) {
+    const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+    const high = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);
+    state = shiftOnce(tables, FOUR_BYTES, state ^ (low | (high << 16)));
   }
   for (; at < length; at++) {
     state = (state >>> 8) ^ (tables[(state ^ (bytes[at] as number)) & 0xff] as number);
   }
   return ~state >>> 0;
+}
+
+/** The CRC-32C of two parts, from that of each and the size of the second. */
+export function joinCrc32c(first: number, second: number, secondBytes: number): number {
+  return (shift(tables, first, secondBytes) ^ second) >>> 0;
+}
+
+/** Each word of a 16-byte block has its own running sum, so that the processor need not wait for one lookup before the next. */
+function addBlocks(words: DataView, state: number): number {
+  const last = words.byteLength - 16;
+  let [a, b, c, d] = [state, 0, 0, 0];
+  for (let at = 0; at < last; at += 16) {
+    a = shiftOnce(tables, SIXTEEN_BYTES, a ^ words.getInt32(at, true));
+    b = shiftOnce(tables, SIXTEEN_BYTES, b ^ words.getInt32(at + 4, true));
+    c = shiftOnce(tables, SIXTEEN_BYTES, c ^ words.getInt32(at + 8, true));
+    d = shiftOnce(tables, SIXTEEN_BYTES, d ^ words.getInt32(at + 12, true));
+  }
+  let sum = shiftOnce(tables, FOUR_BYTES, a ^ words.getInt32(last, true));
+  sum = shiftOnce(tables, FOUR_BYTES, sum ^ b ^ words.getInt32(last + 4, true));
+  sum = shiftOnce(tables, FOUR_BYTES, sum ^ c ^ words.getInt32(last + 8, true));
+  return shiftOnce(tables, FOUR_BYTES, sum ^ d ^ words.getInt32(last + 12, true));
 }

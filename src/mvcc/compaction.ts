@@ -11,6 +11,7 @@ import type { BackendIterator, BackendRow } from "../backend/backend.ts";
 import type { BucketReader } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { checkedPayload } from "../backend/record.ts";
+import { summaryOf } from "../backend/values/summary.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Key } from "../base/bytes.ts";
@@ -186,7 +187,10 @@ export class Compactor {
     if (core.closed) return false;
     const hasher = new HistoryHasher(job.before, main, any ? keeps : null);
     const view = core.backend.view();
-    const rows = view.iterate(recordKeyOf(0), recordKeyOf(main + 1), { readBytes: SLICE_BYTES });
+    const rows = view.iterate(recordKeyOf(0), recordKeyOf(main + 1), {
+      readBytes: SLICE_BYTES,
+      summaries: true,
+    });
     try {
       if (!(await this.#removeRows(rows, main, hasher))) return false;
     } finally {
@@ -224,12 +228,13 @@ export class Compactor {
 
   #removeRow([recordKey, value]: BackendRow, main: number, hasher: HistoryHasher): void {
     const core = this.#core;
-    const payload = checkedPayload(recordKey, value);
+    const summary = summaryOf(recordKey, value);
+    const payload = summary?.head ?? checkedPayload(recordKey, value);
     const revisionKey = recordKey.subarray(1);
-    hasher.add(revisionKey, payload);
+    hasher.add(revisionKey, payload, summary);
     const at = readRevisionKey(revisionKey);
     if (core.index.isRetained(keyOf(payload), main, at.main, at.sub)) return;
-    core.buffer.delete(Bucket.keys, revisionKey, payload);
+    core.buffer.delete(Bucket.keys, revisionKey, summary ?? payload);
     core.counts.compactedRecords++;
   }
 

@@ -9,9 +9,10 @@
  * remove and newer ones keep.
  */
 import { checkedPayload } from "../backend/record.ts";
+import type { Summary } from "../backend/values/summary.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { type Key, successor } from "../base/bytes.ts";
-import { crc32c } from "../base/checksum.ts";
+import { crc32c, joinCrc32c } from "../base/checksum.ts";
 import type { Core } from "./core.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { SLICE_MS } from "./scheduler.ts";
@@ -57,8 +58,8 @@ export class HistoryHasher {
     this.#keeps = keeps;
   }
 
-  /** `revisionKey` is the stored key, with 16 or 17 bytes. */
-  add(revisionKey: Uint8Array, payload: Uint8Array): void {
+  /** `revisionKey` is the stored key, with 16 or 17 bytes. With a `summary`, `payload` is its head. */
+  add(revisionKey: Uint8Array, payload: Uint8Array, summary: Summary | null = null): void {
     const { main, sub, tombstone } = readRevisionKey(revisionKey);
     if (main > this.#revision) return;
     if (main <= this.#compactRevision) {
@@ -70,7 +71,10 @@ export class HistoryHasher {
     key[8] = 0x5f;
     key.set(revisionKey.subarray(8), 9);
     this.#crc = crc32c(tombstone ? key : key.subarray(0, REVISION_KEY_BYTES + 1), this.#crc);
-    this.#crc = crc32c(payload, this.#crc);
+    this.#crc =
+      summary === null
+        ? crc32c(payload, this.#crc)
+        : joinCrc32c(this.#crc, summary.crc32c, summary.size);
   }
 
   finish(): HistoryHash {

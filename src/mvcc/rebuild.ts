@@ -2,6 +2,7 @@
 import type { Backend } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { BucketTotals, corruption, CRC_BYTES, toRecordKey } from "../backend/record.ts";
+import { countRow } from "../backend/values/summary.ts";
 import type { Key } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
 import { RecordReader } from "./record.ts";
@@ -65,9 +66,10 @@ export class IndexBuilder {
     this.leases = leases;
   }
 
-  /** `recordKey` and `value` are not kept. */
-  add(recordKey: Uint8Array, value: Uint8Array): void {
-    this.totals.countStored(recordKey, value);
+  /** `recordKey` and `stored` are not kept. */
+  add(recordKey: Uint8Array, stored: Uint8Array): void {
+    const summary = countRow(this.totals, recordKey, stored);
+    const value = summary?.head ?? stored;
     const tombstone = recordKey.length === REVISION_KEY_BYTES + 2;
     if (!tombstone && recordKey.length !== REVISION_KEY_BYTES + 1) {
       throw corruption(recordKey, "its key is not a revision");
@@ -75,7 +77,7 @@ export class IndexBuilder {
     this.main = readU64(recordKey, 1);
     this.sub = readU64(recordKey, 9);
     const reader = this.#reader;
-    reader.read(value, value.length - CRC_BYTES);
+    reader.read(value, summary === null ? value.length - CRC_BYTES : value.length);
     const key = reader.key(value);
     const at = this.#keys.push(key) - 1;
     this.#mains[at] = this.main;

@@ -38,10 +38,31 @@ export class StoredRecords {
     this.#onDamage = onDamage;
   }
 
+  /** The record of a put if it is pending, or in a value file that needs no waiting for the disk. Throws "corruption". */
+  now(main: number, sub: number): Uint8Array | undefined {
+    const pending = this.#pending.record(main, sub);
+    if (pending !== undefined || !this.#backend.values.isFast) return pending;
+    try {
+      return this.#readValue(main, sub);
+    } catch (error) {
+      this.#onDamage(error);
+      throw error;
+    }
+  }
+
+  #readValue(main: number, sub: number): Uint8Array | undefined {
+    const { values } = this.#backend;
+    const size = values.sizeOf(main, sub);
+    if (size < 0) return undefined;
+    const record = Buffer.allocUnsafe(size);
+    values.readInto(main, sub, record, 0);
+    return record;
+  }
+
   /** May block the event loop, so only for applying entries. Throws "corruption" if the record is absent. */
   loadSync(main: number, sub: number): Uint8Array {
-    const pending = this.#pending.record(main, sub);
-    if (pending !== undefined) return pending;
+    const record = this.#pending.record(main, sub) ?? this.#readValue(main, sub);
+    if (record !== undefined) return record;
     const recordKey = toRecordKey(Bucket.keys, toRevisionKey(main as Revision, sub, false));
     return requiredPayload(recordKey, this.#backend.getSync(recordKey));
   }
@@ -51,7 +72,8 @@ export class StoredRecords {
    * compacted. Rejects with "corruption" if one is absent or damaged.
    */
   async load(mains: readonly number[], subs: readonly number[]): Promise<Uint8Array[]> {
-    if (mains.length > KEYS_PER_READ) return await this.#loadLong(mains, subs);
+    if (mains.length > KEYS_PER_READ || this.#hasValue(mains, subs))
+      return await this.#loadLong(mains, subs);
     const recordKeys: Uint8Array[] = [];
     const slab = Buffer.allocUnsafe(mains.length * KEY_BYTES);
     for (let at = 0; at < mains.length; at++) {
@@ -79,6 +101,11 @@ export class StoredRecords {
       this.#onDamage(error);
       throw error;
     }
+  }
+
+  #hasValue(mains: readonly number[], subs: readonly number[]): boolean {
+    const { values } = this.#backend;
+    return mains.some((main, at) => values.sizeOf(main, subs[at] as number) >= 0);
   }
 
   /** Reads the records of a long range in the order of revisions, which is their order in the store. */

@@ -131,6 +131,14 @@ export class TreeIndex {
     this.#cacheAt(this.#leaf, this.#slot, record);
   }
 
+  /** In place of `cacheLast`, for a record that is not to be cached. */
+  uncacheLast(): void {
+    const entry = this.#leaf.cachedAt(this.#slot);
+    if (entry === null) return;
+    this.cache.remove(entry);
+    this.#leaf.setCached(this.#slot, null);
+  }
+
   /** Caches a record that was read from the store, if it is still the newest one of its key. */
   cacheRead(key: Key, main: number, sub: number, record: Uint8Array): void {
     if (!this.#seek(key)) return;

@@ -2,6 +2,7 @@
 import { assert } from "../base/assert.ts";
 import { type Key, successor } from "../base/bytes.ts";
 import { Bucket } from "../backend/buckets.ts";
+import { LARGE_VALUE_BYTES } from "../backend/values/summary.ts";
 import type { Change } from "./change.ts";
 import type { Core } from "./core.ts";
 import { SUB_MAX } from "./key-index.ts";
@@ -84,7 +85,10 @@ export class WriteTxn {
     const record = core.buffer.beginPut(Bucket.keys, putKey, recordSize(fields, value));
     writeRecord(record, fields, value);
     core.buffer.finishPut();
-    core.index.cacheLast(record);
+    // The page cache is the cache of the value files.
+    if (value.length < LARGE_VALUE_BYTES || !core.backend.values.separates)
+      core.index.cacheLast(record);
+    else core.index.uncacheLast();
     this.#changed(
       new StoredChange({ key, main, sub }, record, previous, this.#core.buffer.appliedIndex),
     );

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { Backend } from "../../src/backend/backend.ts";
 import { BackendBuffer } from "../../src/backend/buffer.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
-import { LevelBackend } from "../../src/backend/level.ts";
+import { openStore } from "../../src/backend/open-store.ts";
 import { MemoryBackend } from "../support/memory-backend.ts";
 
 const RECORDS = 400_000;
@@ -89,7 +89,7 @@ function report(what: string, figures: Readonly<Record<string, number>>): void {
 const directory = mkdtempSync(join(tmpdir(), "quorate-bench-"));
 try {
   await writes("memory", new MemoryBackend());
-  const level = await LevelBackend.open(directory);
+  const level = await openStore(directory);
   const buffer = await writes("level", level);
   const from = performance.now();
   await buffer.flush();

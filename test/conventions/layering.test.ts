@@ -10,6 +10,7 @@ const BACKEND_INTERFACE = [
   "src/backend/buffer.ts",
   "src/backend/record.ts",
   "src/backend/scan.ts",
+  "src/backend/values/summary.ts",
 ];
 
 /** Watchers read the store. Nothing in the store imports them. */
@@ -41,6 +42,8 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
     "node:path",
   ],
   "src/backend/level/": ["src/base/", "node:fs/promises", "node:path", "node:zlib"],
+  "src/backend/value-backend.ts": ["src/base/", "node:fs/promises"],
+  "src/backend/values/": ["src/base/", "src/process/sync-directory.ts", "node:*"],
   "src/bbolt/": ["src/base/"],
   "src/mvcc/": ["src/base/", ...BACKEND_INTERFACE],
   [WATCH]: ["src/base/", ...BACKEND_INTERFACE],

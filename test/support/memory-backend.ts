@@ -26,6 +26,14 @@ export interface MemoryBackendOptions {
 }
 
 export class MemoryBackend implements Backend {
+  /** It has no value files. Tests put a `ValueBackend` above it for those. */
+  readonly values = {
+    separates: false,
+    isUsed: false,
+    isConverted: true,
+    isFast: true,
+    sizeOf: () => -1,
+  };
   readonly #disk: (work: "commit" | "flush") => Promise<void>;
   #table: Table;
   /** The state that survives any crash. */
@@ -115,6 +123,13 @@ export class MemoryBackend implements Backend {
     if (!this.#open) return await never();
     for (const batch of this.#unflushed.splice(0, batches)) this.#flushed.apply(batch);
   }
+
+  /** A crash may keep any number of batches. */
+  mayFlushAfter(): boolean {
+    return true;
+  }
+
+  async tidy(): Promise<void> {}
 
   async compact(): Promise<void> {
     this.#assertOpen();

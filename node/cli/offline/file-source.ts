@@ -1,7 +1,7 @@
 /** A snapshot file as the data of a new member. */
 import { encodeStoredMember } from "../../../src/api/gen/command.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
-import { LevelBackend } from "../../../src/backend/level.ts";
+import { openStore } from "../../../src/backend/open-store.ts";
 import { toRecordKey } from "../../../src/backend/record.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
 import { BOOTSTRAP_INDEX, BOOTSTRAP_TERM } from "../../boot/open-member.ts";
@@ -63,7 +63,7 @@ export class FileSource implements MemberSource {
   }
 
   async fill(path: string, members: readonly Member[], bump: number): Promise<void> {
-    const backend = await LevelBackend.open(path);
+    const backend = await openStore(path);
     try {
       const store = new StoreWriter(backend);
       await copyRecords(this.#file, store, this.#io, (reading) => this.#prepare(reading, bump));

@@ -4,7 +4,7 @@ import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
 import type { Continuation } from "../../../src/archive/chain.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
-import { LevelBackend } from "../../../src/backend/level.ts";
+import { openStore } from "../../../src/backend/open-store.ts";
 import { toRecordKey } from "../../../src/backend/record.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
@@ -91,7 +91,7 @@ export class LogSource implements MemberSource {
   /** Writes the snapshot as the member had it, so that the log after it has the same effects as there. */
   async #writeBase(path: string): Promise<void> {
     const { file, facts } = this.#base;
-    const backend = await LevelBackend.open(path);
+    const backend = await openStore(path);
     try {
       const store = new StoreWriter(backend);
       await copyRecords(file, store, this.#options.io);

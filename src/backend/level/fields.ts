@@ -6,7 +6,7 @@ import { crc32 } from "node:zlib";
 
 import { copyBytes } from "../../base/bytes.ts";
 import type { PackedFields, PackedKeys } from "../backend.ts";
-import { SHIFT_BYTES_MAX, shiftCrc, shortCrc } from "../crc.ts";
+import { shiftCrc, shortCrc } from "../crc.ts";
 import { crcAt, CRC_BYTES } from "../record.ts";
 import { type BlockHandle, BlockReader } from "./block.ts";
 import type { LiveTable } from "./manifest.ts";
@@ -51,7 +51,7 @@ export function packFields(
       if (order > 0) continue;
       const { valueFrom, valueEnd } = reader;
       const length = valueEnd - valueFrom - CRC_BYTES;
-      const isFound = order === 0 && !reader.deleted && length >= 0 && length <= SHIFT_BYTES_MAX;
+      const isFound = order === 0 && !reader.deleted && length >= 0;
       if (!isFound || to + HEAD_BYTES_MAX > valueFrom) return null;
       const head = to;
       bytes[to++] = tag;

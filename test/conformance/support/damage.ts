@@ -11,7 +11,7 @@ import {
 import { join } from "node:path";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { BackendBuffer } from "../../../src/backend/buffer.ts";
-import { LevelBackend } from "../../../src/backend/level.ts";
+import { openStore } from "../../../src/backend/open-store.ts";
 import { checkedPayload } from "../../../src/backend/record.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import { keyOf } from "../../../src/mvcc/record.ts";
@@ -113,7 +113,7 @@ export function isStillDamaged({ path, offset }: Place, value: number): boolean 
  * that of the peers.
  */
 export async function divert(dataDir: string, key: string): Promise<void> {
-  const backend = await LevelBackend.open(storeOf(dataDir));
+  const backend = await openStore(storeOf(dataDir));
   const buffer = BackendBuffer.open(backend);
   const view = backend.view();
   const rows = view.iterate(Uint8Array.of(Bucket.keys), Uint8Array.of(Bucket.keys + 1));

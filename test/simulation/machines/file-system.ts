@@ -229,6 +229,12 @@ function build(machine: Machine) {
         ),
       };
     }
+    writev(parts: readonly Uint8Array[], position: number): Promise<{ bytesWritten: number }> {
+      return this.write(Buffer.concat(parts), undefined, undefined, position);
+    }
+    truncate(size: number): Promise<void> {
+      return later(() => machine.disk.truncate(fileAt(this.fd, "ftruncate"), size));
+    }
     writeFile(data: string | Uint8Array): Promise<void> {
       return later(() => sync.writeFileSync(this.fd, data));
     }
@@ -292,6 +298,7 @@ const FLAGS: Readonly<Record<string, number>> = {
   "r+": O_RDWR,
   w: O_WRONLY | O_CREAT | O_TRUNC,
   wx: O_WRONLY | O_CREAT | O_TRUNC | O_EXCL,
+  "wx+": O_RDWR | O_CREAT | O_TRUNC | O_EXCL,
   a: O_WRONLY | O_CREAT | O_APPEND,
 };
 

@@ -7,14 +7,14 @@ import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberStats } from "../../../../node/metrics/stats.ts";
 import { TimedBackend } from "../../../../node/storage/timed-backend.ts";
-import { LevelBackend } from "../../../../src/backend/level.ts";
+import { openStore } from "../../../../src/backend/open-store.ts";
 
 const MIB = 1024 * 1024;
 const ALL = [new Uint8Array(0), null] as const;
 const KEYS = Array.from({ length: 12 }, (_, at) => Uint8Array.of(1, at));
 
 async function filled(path: string): Promise<TimedBackend> {
-  const backend = new TimedBackend(await LevelBackend.open(path), new MemberStats(), null);
+  const backend = new TimedBackend(await openStore(path), new MemberStats(), null);
   for (const key of KEYS) await backend.commit([{ type: "put", key, value: Buffer.alloc(MIB) }]);
   return backend;
 }

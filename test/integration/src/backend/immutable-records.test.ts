@@ -7,7 +7,7 @@ import { after, describe, it } from "node:test";
 
 import type { Backend, PackedKeys } from "../../../../src/backend/backend.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
-import { LevelBackend } from "../../../../src/backend/level.ts";
+import { openStore } from "../../../../src/backend/open-store.ts";
 import { TableLookup } from "../../../../src/backend/level/lookup.ts";
 import { ManifestReader, readRuns } from "../../../../src/backend/level/manifest.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
@@ -60,7 +60,7 @@ const WANTED: Readonly<Record<string, readonly number[]>> = {
 
 for (const [name, open] of Object.entries({
   memory: (): Promise<Backend> => Promise.resolve(new MemoryBackend()),
-  level: (): Promise<Backend> => LevelBackend.open(join(root, "contract")),
+  level: (): Promise<Backend> => openStore(join(root, "contract")),
 })) {
   describe(`getImmutable of the ${name} backend`, () => {
     it("returns the payloads in the order of the keys, wherever they are stored", async () => {
@@ -99,7 +99,7 @@ describe("getFields of the level backend", () => {
   };
 
   it("returns adjacent records of tables, equal to those of `getImmutable`", async () => {
-    const backend = await LevelBackend.open(join(root, "fields"));
+    const backend = await openStore(join(root, "fields"));
     await fill(backend, 0, FLUSHED);
     await backend.flush();
     await fill(backend, FLUSHED, RECORDS);
@@ -126,7 +126,7 @@ describe("getFields of the level backend", () => {
 
   it("leaves out records with a flipped bit, wherever it is", async () => {
     const directory = join(root, "damaged-fields");
-    const backend = await LevelBackend.open(directory);
+    const backend = await openStore(directory);
     await fill(backend, 0, 1000);
     await backend.flush();
     const path = join(
@@ -159,7 +159,7 @@ describe("getFields of the level backend", () => {
 describe("TableLookup", () => {
   it("finds adjacent records of tables while LevelDB replaces them", async () => {
     const directory = join(root, "lookup");
-    const backend = await LevelBackend.open(directory);
+    const backend = await openStore(directory);
     await fill(backend, 0, RECORDS);
     await backend.flush();
     const lookup = new TableLookup(directory);
@@ -186,7 +186,7 @@ describe("TableLookup", () => {
 
   it("finds new tables by reading what was appended to the manifest", async () => {
     const directory = join(root, "manifest");
-    const backend = await LevelBackend.open(directory);
+    const backend = await openStore(directory);
     const manifest = new ManifestReader(directory);
     const before = await manifest.read();
     for (let from = 0; from < RECORDS; from += 2000) {
@@ -203,7 +203,7 @@ describe("TableLookup", () => {
 
   it("reports the record that contains a flipped bit", async () => {
     const directory = join(root, "damaged");
-    const backend = await LevelBackend.open(directory);
+    const backend = await openStore(directory);
     await fill(backend, 0, 1000);
     await backend.flush();
     const table = readdirSync(directory).find((file) => file.endsWith(".ldb")) ?? "";

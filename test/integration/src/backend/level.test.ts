@@ -8,7 +8,7 @@ import { after, describe, it } from "node:test";
 
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
-import { LevelBackend } from "../../../../src/backend/level.ts";
+import { openStore } from "../../../../src/backend/open-store.ts";
 import { BucketTotals } from "../../../../src/backend/record.ts";
 import { del, describeContract, put, scan } from "../../../unit/src/backend/contract.ts";
 import { entryOf, keyOf } from "../../../unit/src/backend/crash-child.ts";
@@ -52,7 +52,7 @@ async function crashed(directory: string, entries: number): Promise<number> {
 
 /** Asserts that the store contains exactly the entries up to its applied index, and returns that index. */
 async function assertPrefix(directory: string): Promise<number> {
-  const backend = await LevelBackend.open(directory);
+  const backend = await openStore(directory);
   const buffer = BackendBuffer.open(backend);
   const { view, appliedIndex, totals } = await buffer.sealedView();
   const rows = view.iterate(Uint8Array.of(Bucket.keys), Uint8Array.of(Bucket.keys + 1));
@@ -93,23 +93,23 @@ function copyStore(from: string): string {
 }
 
 describe("LevelBackend", () => {
-  describeContract(async () => await LevelBackend.open(fresh()));
+  describeContract(async () => await openStore(fresh()));
 
   it("a reopened store has the flushed state", async () => {
     const directory = fresh();
-    const backend = await LevelBackend.open(directory);
+    const backend = await openStore(directory);
     await backend.commit([put("a", "1")]);
     await backend.flush();
     await backend.commit([put("b", "2")]);
     await backend.close();
-    const again = await LevelBackend.open(directory);
+    const again = await openStore(directory);
     assert.deepEqual(await scan(again), ["a=1"]);
     await again.close();
   });
 
   it("a compaction works in slices, frees the space of deleted records, and loses no others", async () => {
     const directory = fresh();
-    const backend = await LevelBackend.open(directory, { sliceBytes: 512 * 1024 });
+    const backend = await openStore(directory, { sliceBytes: 512 * 1024 });
     const value = "v".repeat(1000);
     const keys = Array.from({ length: 4000 }, (_, at) => {
       const key = Buffer.alloc(9, Bucket.keys);
@@ -130,7 +130,7 @@ describe("LevelBackend", () => {
   });
 
   it("a compaction frees deleted records that LevelDB has kept in its last level for a view", async () => {
-    const backend = await LevelBackend.open(fresh(), { sliceBytes: 512 * 1024 });
+    const backend = await openStore(fresh(), { sliceBytes: 512 * 1024 });
     const keys = Array.from({ length: 200 }, (_, at) => String.fromCharCode(Bucket.keys, 0, at));
     await backend.commit(keys.map((key) => put(key, "v".repeat(10_000))));
     const view = backend.view();
@@ -146,19 +146,19 @@ describe("LevelBackend", () => {
 
   it("a store cannot be opened twice", async () => {
     const directory = fresh();
-    const backend = await LevelBackend.open(directory);
-    await assert.rejects(LevelBackend.open(directory), { code: "storage" });
+    const backend = await openStore(directory);
+    await assert.rejects(openStore(directory), { code: "storage" });
     await backend.close();
   });
 
   it("tables without a CURRENT file are an error, not an empty store", async () => {
     const directory = fresh();
-    const backend = await LevelBackend.open(directory);
+    const backend = await openStore(directory);
     await backend.commit([put("a", "1")]);
     await backend.flush();
     await backend.close();
     rmSync(join(directory, "CURRENT"));
-    await assert.rejects(LevelBackend.open(directory), { code: "corruption" });
+    await assert.rejects(openStore(directory), { code: "corruption" });
   });
 
   it("after kill -9 the store has exactly the entries up to one at or above the durable index (backend-5)", async () => {

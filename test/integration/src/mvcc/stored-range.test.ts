@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { decodeRangeResponse } from "../../../../src/api/gen/kv.ts";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
-import { LevelBackend } from "../../../../src/backend/level.ts";
+import { openStore } from "../../../../src/backend/open-store.ts";
 import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
 import { RowFields } from "../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../src/mvcc/store.ts";
@@ -22,7 +22,7 @@ const keyOf = (place: number): string => `k${String(place).padStart(5, "0")}`;
 const valueOf = (place: number, edit: number): string =>
   `${place}/${edit} `.repeat(20 + (place % 50));
 
-let backend: LevelBackend;
+let backend: Awaited<ReturnType<typeof openStore>>;
 let buffer: BackendBuffer;
 let store: Store;
 let index = 0;
@@ -58,7 +58,7 @@ async function read(set: Partial<RangeQuery> = {}): Promise<string[]> {
 }
 
 before(async () => {
-  backend = await LevelBackend.open(directory);
+  backend = await openStore(directory);
   buffer = BackendBuffer.open(backend);
   store = await Store.open({
     backend,

@@ -6,7 +6,7 @@ import { writeSync } from "node:fs";
 
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
-import { LevelBackend } from "../../../../src/backend/level.ts";
+import { openStore } from "../../../../src/backend/open-store.ts";
 
 const ENTRIES_A_TURN = 100;
 const FLUSH_ENTRIES = 4_000;
@@ -23,7 +23,7 @@ export function entryOf(index: number): Buffer {
 }
 
 async function main(directory: string): Promise<void> {
-  const buffer = BackendBuffer.open(await LevelBackend.open(directory));
+  const buffer = BackendBuffer.open(await openStore(directory));
   buffer.onCommitted((committed) => writeSync(1, `${committed} ${buffer.durableIndex}\n`));
   let flushing = false;
   for (let index = 1; ; index++) {

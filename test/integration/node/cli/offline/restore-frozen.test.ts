@@ -10,7 +10,7 @@ import { AlarmAction, AlarmType } from "../../../../../src/api/gen/maintenance.t
 import { UNKNOWN_HASH } from "../../../../../src/archive/segment.ts";
 import { SegmentBuilder } from "../../../../../src/archive/segment-builder.ts";
 import { segmentName } from "../../../../../src/archive/segment-names.ts";
-import { LevelBackend } from "../../../../../src/backend/level.ts";
+import { openStore } from "../../../../../src/backend/open-store.ts";
 import { command } from "../../../../unit/node/cli/command-io.ts";
 import { databaseOf, scratch, withDigest } from "../../../../unit/node/cli/offline/fixture.ts";
 import { entryData, MachineFixture, text } from "../../../../unit/src/state-machine/fixture.ts";
@@ -43,7 +43,7 @@ describe("a restore of a frozen cluster", () => {
       `--data-dir=${dataDir}`,
     ]);
     assert.equal(code, 0, stderr);
-    const backend = await LevelBackend.open(new DataDir(dataDir, null).storePath());
+    const backend = await openStore(new DataDir(dataDir, null).storePath());
     const fixture = await MachineFixture.open({ backend });
     try {
       assert.deepEqual(await fixture.live(), ["k=precious"]);

@@ -1,0 +1,258 @@
+/** The store of a member: LevelDB for small records, and value files for large ones. DESIGN.md explains how they work together. */
+import { readdir } from "node:fs/promises";
+
+import { QuorateError } from "../base/errors.ts";
+import {
+  type Backend,
+  type BackendOperation,
+  type BackendView,
+  keyAt,
+  type PackedFields,
+  type PackedKeys,
+  type Records,
+  type RecordVisitor,
+  type ValueRead,
+  type Values,
+} from "./backend.ts";
+import type { Bucket } from "./buckets.ts";
+import { withStorageErrors } from "./level/errors.ts";
+import { CRC_BYTES, requiredPayload } from "./record.ts";
+import { positionOf } from "./values/file-index.ts";
+import { FILE_BYTES, placeOf, type ValueFiles } from "./values/files.ts";
+import { ValueReader } from "./values/reader.ts";
+import { newestRevision, recoverFiles } from "./values/recover.ts";
+import type { Parts } from "./values/rewrite.ts";
+import { isPutKey, summaryOf } from "./values/summary.ts";
+import { TaskQueue } from "./values/task-queue.ts";
+import { type Effort, SEPARATED, Tidier } from "./values/tidy.ts";
+import { ValueView } from "./values/view.ts";
+import { ValueWriter } from "./values/writer.ts";
+
+export interface ValueOptions {
+  /** See `Values.separates`. False by default. */
+  readonly separates?: boolean;
+  readonly valueFileBytes?: number;
+}
+
+export class ValueBackend implements Backend, Values {
+  readonly values: Values = this;
+  readonly #records: Records;
+  readonly #files: ValueFiles;
+  readonly #writer: ValueWriter;
+  readonly #reader: ValueReader;
+  readonly #tidier: Tidier;
+  readonly #tidying = new TaskQueue();
+  readonly #closed = new AbortController();
+
+  /** Takes over `records`, which were just opened in `directory`, and closes them if it throws. */
+  static async open(
+    directory: string,
+    records: Records,
+    { separates = false, valueFileBytes = FILE_BYTES }: ValueOptions = {},
+  ): Promise<ValueBackend> {
+    try {
+      return await withStorageErrors(`open the value files in ${directory}`, async () => {
+        const isMarked = (await readdir(directory)).includes(SEPARATED);
+        const isEmpty = (await newestRevision(records)).main < 0;
+        const files = await recoverFiles(directory, records, valueFileBytes);
+        const writer = new ValueWriter(files, records, separates);
+        const parts = { files, records, writer, reader: new ValueReader(files, records) };
+        return new ValueBackend(parts, new Tidier(parts, { isMarked, isEmpty }));
+      });
+    } catch (error) {
+      await records.close();
+      throw error;
+    }
+  }
+
+  private constructor({ files, records, reader, writer }: Parts, tidier: Tidier) {
+    this.#records = records;
+    this.#files = files;
+    this.#writer = writer;
+    this.#reader = reader;
+    this.#tidier = tidier;
+  }
+
+  get separates(): boolean {
+    return this.#writer.separates;
+  }
+
+  set separates(separates: boolean) {
+    this.#writer.separates = separates;
+  }
+
+  get isUsed(): boolean {
+    return this.#files.isUsed || this.#tidier.isWorking;
+  }
+
+  get isConverted(): boolean {
+    return this.#tidier.isConverted;
+  }
+
+  get isFast(): boolean {
+    return this.#reader.isFast;
+  }
+
+  sizeOf(main: number, sub: number): number {
+    return this.#reader.sizeOf(main, sub);
+  }
+
+  readInto(main: number, sub: number, into: Uint8Array, at: number): void {
+    this.#reader.readInto(main, sub, into, at);
+  }
+
+  readMany(reads: readonly ValueRead[]): Promise<void> {
+    return this.#reader.readMany(reads);
+  }
+
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    const stored = this.#records.getSync(key);
+    const summary = stored === undefined ? null : summaryOf(key, stored);
+    if (summary === null) return stored;
+    const { file, at } = placeOf(this.#files.all, key, summary);
+    const { main, sub } = file.index.positionAt(at);
+    const value = Buffer.allocUnsafe(summary.size + CRC_BYTES);
+    this.readInto(main, sub, value, 0);
+    value.writeUInt32LE(summary.crc, summary.size);
+    return value;
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    const values = await this.#records.getMany(keys);
+    const isWhole = values.every(
+      (value, at) => value === undefined || summaryOf(keys[at] as Uint8Array, value) === null,
+    );
+    if (isWhole) return values;
+    // The files may have changed since LevelDB read the summaries.
+    const view = this.view();
+    try {
+      const again = await view.getMany(keys.filter(isPutKey));
+      let next = 0;
+      return keys.map((key, at) => (isPutKey(key) ? again[next++] : values[at]));
+    } finally {
+      await view.close();
+    }
+  }
+
+  async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
+    const found = Array.from<Uint8Array | undefined>({ length: keys.count });
+    const reads: ValueRead[] = [];
+    for (let at = 0; at < keys.count && this.isUsed; at++) {
+      const position = positionOf(keyAt(keys, at));
+      const size = this.sizeOf(position.main, position.sub);
+      if (size >= 0)
+        reads.push({ ...position, into: (found[at] = Buffer.allocUnsafe(size)), at: 0 });
+    }
+    if (reads.length === 0) return await this.#getWhole(keys);
+    const rest = [...found.keys()].filter((at) => found[at] === undefined);
+    const bytes = Buffer.concat(rest.map((at) => keyAt(keys, at)));
+    const [whole] = await Promise.all([
+      rest.length === 0 ? [] : this.#getWhole({ ...keys, bytes, count: rest.length }),
+      this.readMany(reads),
+    ]);
+    for (const [at, payload] of whole.entries()) found[rest[at] as number] = payload;
+    return found as Uint8Array[];
+  }
+
+  /** Reads records that were in no value file. During and after a conversion, LevelDB's tables may have summaries of them. */
+  async #getWhole(keys: PackedKeys): Promise<readonly Uint8Array[]> {
+    try {
+      return await this.#records.getImmutable(keys);
+    } catch (error) {
+      if (!(error instanceof QuorateError && error.code === "corruption")) throw error;
+      const all = Array.from({ length: keys.count }, (_, at) => keyAt(keys, at));
+      const values = await this.getMany(all);
+      return all.map((key, at) => requiredPayload(key, values[at]));
+    }
+  }
+
+  getFields(keys: PackedKeys, tag: number): Promise<readonly PackedFields[]> {
+    return this.#records.getFields(keys, tag);
+  }
+
+  view(): BackendView {
+    return new ValueView(this.#records.view(), this.#files.all, this.#reader);
+  }
+
+  commit(operations: readonly BackendOperation[]): Promise<void> {
+    return this.#writer.commit(operations);
+  }
+
+  async flush(): Promise<void> {
+    await this.#writer.flushing(async () => this.#records.flush());
+  }
+
+  async tidy(pause?: () => Promise<void>): Promise<void> {
+    await this.#tidy("routine", pause);
+  }
+
+  async compact(
+    from: Uint8Array,
+    end: Uint8Array | null,
+    pause?: () => Promise<void>,
+  ): Promise<void> {
+    await this.#tidy("thorough", pause);
+    await this.#writer.flushing(async () => this.#records.compact(from, end, pause));
+  }
+
+  async #tidy(effort: Effort, pause: () => Promise<void> = async () => {}): Promise<void> {
+    const { signal } = this.#closed;
+    // `close` waits for the current step, but must not wait for the caller.
+    const pauseUnlessClosed = async (): Promise<void> => {
+      signal.throwIfAborted();
+      const { promise: closed, resolve } = Promise.withResolvers<unknown>();
+      signal.addEventListener("abort", resolve);
+      await Promise.race([pause(), closed]).finally(() =>
+        signal.removeEventListener("abort", resolve),
+      );
+      signal.throwIfAborted();
+    };
+    try {
+      await this.#tidying.run(async () => {
+        signal.throwIfAborted();
+        await withStorageErrors("rewrite a value file", async () =>
+          this.#tidier.run(effort, pauseUnlessClosed),
+        );
+      });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  }
+
+  async scan(bucket: Bucket, visit: RecordVisitor, from?: Uint8Array): Promise<void> {
+    const checking: RecordVisitor = (key, value) => {
+      const summary = summaryOf(key, value);
+      if (summary !== null) placeOf(this.#files.all, key, summary);
+      visit(key, value);
+    };
+    await this.#records.scan(bucket, checking, from);
+  }
+
+  async *verify(pause: () => Promise<void>): AsyncGenerator<number, void> {
+    yield* this.#records.verify(pause);
+    for (const file of this.#files.all) {
+      if (this.#closed.signal.aborted || !this.#files.all.includes(file)) continue;
+      await using _ = file.hold();
+      yield* file.verify();
+    }
+  }
+
+  /** Leaves out the second copy of records that are being converted, which must not exhaust the quota. */
+  async fileBytes(): Promise<number> {
+    const inLevel = (await this.#records.fileBytes()) - this.#tidier.duplicateBytes;
+    return Math.max(0, inLevel) + this.#files.bytes;
+  }
+
+  async close(): Promise<void> {
+    if (this.#closed.signal.aborted) return;
+    this.#closed.abort();
+    await this.#tidying.run(async () => {});
+    await this.#writer.between(async () => {
+      try {
+        await this.#records.close();
+      } finally {
+        await this.#files.close();
+      }
+    });
+  }
+}

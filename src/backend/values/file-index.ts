@@ -1,0 +1,206 @@
+/**
+ * The format of a value file, and the index of its records.
+ *
+ * ```
+ * file    = (header | record value)* | index, once the file is sealed
+ * header  = main (8) | sub (4) | size of the payload (4) | CRC of these (4)
+ * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | number of records (4) | CRC of all this (4) | "QVF1"
+ * ```
+ * Numbers are little-endian, and revisions ascend. Only a file without a valid index needs the headers. A change needs a new version
+ * of the store's format.
+ */
+import { crc32 } from "node:zlib";
+
+import { Bucket } from "../buckets.ts";
+import { shortCrc } from "../crc.ts";
+import { CRC_BYTES, crcAt } from "../record.ts";
+import { PUT_KEY_BYTES } from "./summary.ts";
+
+export const HEADER_BYTES = 20;
+export const TRAILER_BYTES = 12;
+const ENTRY_BYTES = 20;
+const MAGIC = Buffer.from("QVF1", "latin1").readUInt32LE();
+const U32 = 0x1_0000_0000;
+const CAPACITY_START = 64;
+
+/** The revision of a put. */
+export interface Position {
+  readonly main: number;
+  readonly sub: number;
+}
+
+export function positionOf(recordKey: Uint8Array): Position {
+  const main = bigEndian(recordKey, 1) * U32 + bigEndian(recordKey, 5);
+  return { main, sub: bigEndian(recordKey, 9) * U32 + bigEndian(recordKey, 13) };
+}
+
+export function recordKeyAt(
+  main: number,
+  sub: number,
+  key: Buffer = Buffer.allocUnsafe(PUT_KEY_BYTES),
+): Buffer {
+  key[0] = Bucket.keys;
+  key.writeUInt32BE(Math.floor(main / U32), 1);
+  key.writeUInt32BE(main >>> 0, 5);
+  key.writeUInt32BE(0, 9);
+  key.writeUInt32BE(sub, 13);
+  return key;
+}
+
+function bigEndian(bytes: Uint8Array, at: number): number {
+  const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16);
+  return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0;
+}
+
+/** Headers and index entries begin alike. */
+function writeEntry(bytes: Buffer, at: number, main: number, sub: number, size: number): void {
+  bytes.writeUInt32LE(main >>> 0, at);
+  bytes.writeUInt32LE(Math.floor(main / U32), at + 4);
+  bytes.writeUInt32LE(sub, at + 8);
+  bytes.writeUInt32LE(size, at + 12);
+}
+
+function readEntry(bytes: Uint8Array, at: number): Position & { readonly size: number } {
+  const main = crcAt(bytes, at) + crcAt(bytes, at + 4) * U32;
+  return { main, sub: crcAt(bytes, at + 8), size: crcAt(bytes, at + 12) };
+}
+
+export function encodeHeader({ main, sub }: Position, size: number): Buffer {
+  const header = Buffer.allocUnsafe(HEADER_BYTES);
+  writeEntry(header, 0, main, sub, size);
+  header.writeUInt32LE(shortCrc(header, 0, HEADER_BYTES - CRC_BYTES), HEADER_BYTES - CRC_BYTES);
+  return header;
+}
+
+/** The size of the index that ends with `trailer`; 0 if these bytes are no trailer. */
+export function indexBytesOf(trailer: Uint8Array): number {
+  return crcAt(trailer, 8) === MAGIC ? crcAt(trailer, 0) * ENTRY_BYTES + TRAILER_BYTES : 0;
+}
+
+/** The records of one file, in parallel arrays: 20 bytes of memory for each. */
+export class FileIndex {
+  count = 0;
+  mains: Float64Array = new Float64Array(CAPACITY_START);
+  subs: Uint32Array = new Uint32Array(CAPACITY_START);
+  crcs: Uint32Array = new Uint32Array(CAPACITY_START);
+  /** The offset after each record. */
+  #ends: Uint32Array = new Uint32Array(CAPACITY_START);
+
+  /** Null if the index is damaged. */
+  static decode(bytes: Uint8Array): FileIndex | null {
+    const end = bytes.length - TRAILER_BYTES;
+    if (crc32(bytes.subarray(0, end + 4)) !== crcAt(bytes, end + 4)) return null;
+    const index = new FileIndex();
+    index.resize(end / ENTRY_BYTES);
+    for (let at = 0; at < end; at += ENTRY_BYTES) {
+      const entry = readEntry(bytes, at);
+      index.push(entry, entry.size, crcAt(bytes, at + 16));
+    }
+    return index;
+  }
+
+  /** Follows the headers in the content of a file, up to the first record that is incomplete or has a damaged header. */
+  static ofHeaders(bytes: Uint8Array): FileIndex {
+    const index = new FileIndex();
+    for (let at = 0; at + HEADER_BYTES <= bytes.length; at = index.bytes) {
+      const headerEnd = at + HEADER_BYTES - CRC_BYTES;
+      if (shortCrc(bytes, at, headerEnd) !== crcAt(bytes, headerEnd)) break;
+      const entry = readEntry(bytes, at);
+      const payloadEnd = at + HEADER_BYTES + entry.size;
+      if (payloadEnd + CRC_BYTES > bytes.length) break;
+      index.push(entry, entry.size, crcAt(bytes, payloadEnd));
+    }
+    return index;
+  }
+
+  /** Size of all records with their headers. */
+  get bytes(): number {
+    return this.offsetOf(this.count);
+  }
+
+  /** The offset of the header of the record number `at`. */
+  offsetOf(at: number): number {
+    return at === 0 ? 0 : (this.#ends[at - 1] as number);
+  }
+
+  /** Size of the payload. */
+  sizeOf(at: number): number {
+    return this.bytesOf(at) - HEADER_BYTES - CRC_BYTES;
+  }
+
+  /** What the record takes in the file. */
+  bytesOf(at: number): number {
+    return (this.#ends[at] as number) - this.offsetOf(at);
+  }
+
+  positionAt(at: number): Position {
+    return { main: this.mains[at] as number, sub: this.subs[at] as number };
+  }
+
+  keyAt(at: number, into?: Buffer): Buffer {
+    return recordKeyAt(this.mains[at] as number, this.subs[at] as number, into);
+  }
+
+  /** Negative if the record number `at` comes before the revision, positive if after it. */
+  compare(at: number, main: number, sub: number): number {
+    return (this.mains[at] as number) - main || (this.subs[at] as number) - sub;
+  }
+
+  /** The number of records at or before a revision. */
+  countUpTo(main: number, sub: number): number {
+    let [low, high] = [0, this.count];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.compare(middle, main, sub) <= 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** The number of the record at a revision; -1 if there is none. */
+  find(main: number, sub: number): number {
+    const at = this.countUpTo(main, sub) - 1;
+    return at >= 0 && this.compare(at, main, sub) === 0 ? at : -1;
+  }
+
+  push({ main, sub }: Position, size: number, crc: number): void {
+    const at = this.count;
+    if (at === this.mains.length) this.resize(2 * at + 1);
+    this.mains[at] = main;
+    this.subs[at] = sub;
+    this.crcs[at] = crc;
+    this.#ends[at] = this.bytes + HEADER_BYTES + size + CRC_BYTES;
+    this.count++;
+  }
+
+  /** Keeps memory for `capacity` records, and forgets those beyond it. */
+  resize(capacity: number): void {
+    const count = Math.min(this.count, capacity);
+    const moved = <T extends Float64Array | Uint32Array>(from: T, to: T): T => {
+      to.set(from.subarray(0, count));
+      return to;
+    };
+    this.mains = moved(this.mains, new Float64Array(capacity));
+    this.subs = moved(this.subs, new Uint32Array(capacity));
+    this.crcs = moved(this.crcs, new Uint32Array(capacity));
+    this.#ends = moved(this.#ends, new Uint32Array(capacity));
+    this.count = count;
+  }
+
+  get encodedBytes(): number {
+    return this.count * ENTRY_BYTES + TRAILER_BYTES;
+  }
+
+  encode(): Buffer {
+    const bytes = Buffer.allocUnsafe(this.encodedBytes);
+    let to = 0;
+    for (let at = 0; at < this.count; at++, to += ENTRY_BYTES) {
+      writeEntry(bytes, to, this.mains[at] as number, this.subs[at] as number, this.sizeOf(at));
+      bytes.writeUInt32LE(this.crcs[at] as number, to + 16);
+    }
+    bytes.writeUInt32LE(this.count, to);
+    bytes.writeUInt32LE(crc32(bytes.subarray(0, to + 4)), to + 4);
+    bytes.writeUInt32LE(MAGIC, to + 8);
+    return bytes;
+  }
+}

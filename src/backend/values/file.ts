@@ -1,0 +1,220 @@
+/** One value file. Only the process that creates it appends to it. */
+import { readSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+import { crc32 } from "node:zlib";
+
+import { equalBytes } from "../../base/bytes.ts";
+import { QuorateError } from "../../base/errors.ts";
+import type { BackendRow } from "../backend.ts";
+import { CRC_BYTES, corruption, crcOf, crcOfKey } from "../record.ts";
+import {
+  encodeHeader,
+  FileIndex,
+  HEADER_BYTES,
+  indexBytesOf,
+  positionOf,
+  TRAILER_BYTES,
+} from "./file-index.ts";
+import { PUT_KEY_BYTES } from "./summary.ts";
+
+/** Size of one read of many records: less than a millisecond of work. */
+export const CHUNK_BYTES: number = 512 * 1024;
+
+const scratchKey = Buffer.alloc(PUT_KEY_BYTES);
+
+export class ValueFile {
+  path: string;
+  readonly index: FileIndex;
+  /** Whether the file ends with its index. */
+  isSealed: boolean;
+  /** Size of the records that are known to be deleted. */
+  deadBytes = 0;
+  /** Whether `deadBytes` has all of them. It is not stored, so it must be counted again after a start. */
+  isCounted = false;
+  readonly #handle: FileHandle;
+  /** The store, and each view that may need the file. */
+  #holders = 1;
+
+  static async create(path: string): Promise<ValueFile> {
+    return new ValueFile(path, await open(path, "wx+", 0o600), new FileIndex(), false);
+  }
+
+  /** Opens a file of an earlier process, which may have ended at any byte. */
+  static async open(path: string): Promise<ValueFile> {
+    const handle = await open(path, "r+");
+    try {
+      const { size } = await handle.stat();
+      const sealed = await readIndex(handle, size);
+      const index = sealed ?? FileIndex.ofHeaders(await readAt(handle, 0, size));
+      return new ValueFile(path, handle, index, sealed !== null);
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
+  }
+
+  private constructor(path: string, handle: FileHandle, index: FileIndex, isSealed: boolean) {
+    this.path = path;
+    this.#handle = handle;
+    this.index = index;
+    this.isSealed = isSealed;
+  }
+
+  get bytes(): number {
+    return this.index.bytes + (this.isSealed ? this.index.encodedBytes : 0);
+  }
+
+  get liveBytes(): number {
+    return this.index.bytes - this.deadBytes;
+  }
+
+  /** Writes whole records with ascending revisions, without a sync. They can be read when this resolves. */
+  async append(rows: readonly BackendRow[]): Promise<void> {
+    const positions = rows.map(([recordKey]) => positionOf(recordKey));
+    const parts: Uint8Array[] = [];
+    for (const [at, position] of positions.entries()) {
+      const [, value] = rows[at] as BackendRow;
+      parts.push(encodeHeader(position, value.length - CRC_BYTES), value);
+    }
+    await this.#write(parts);
+    for (const [at, position] of positions.entries()) {
+      const [, value] = rows[at] as BackendRow;
+      this.index.push(position, value.length - CRC_BYTES, crcOf(value));
+    }
+  }
+
+  async seal(): Promise<void> {
+    await this.#write([this.index.encode()]);
+    this.index.resize(this.index.count);
+    this.isSealed = true;
+  }
+
+  async sync(): Promise<void> {
+    await this.#handle.datasync();
+  }
+
+  /** Whether the file has bytes that its index does not describe. */
+  async hasRest(): Promise<boolean> {
+    return (await this.#handle.stat()).size > this.bytes;
+  }
+
+  /** Durably removes everything after the first `count` records. */
+  async cut(count: number): Promise<void> {
+    this.index.resize(count);
+    this.isSealed = false;
+    await this.#handle.truncate(this.index.bytes);
+    await this.sync();
+  }
+
+  /** Reads the payload of the record number `at` into `payload`, which has its size. Throws "corruption". */
+  readSync(at: number, payload: Uint8Array): void {
+    const from = this.index.offsetOf(at) + HEADER_BYTES;
+    let done = 0;
+    for (let more = -1; more !== 0 && done < payload.length; done += more) {
+      more = readSync(this.#handle.fd, payload, done, payload.length - done, from + done);
+    }
+    this.#check(at, done === payload.length ? payload : null);
+  }
+
+  /** Like `readSync`, in the thread pool. */
+  async read(at: number, payload: Uint8Array): Promise<void> {
+    await using _ = this.hold();
+    const done = await readInto(this.#handle, this.index.offsetOf(at) + HEADER_BYTES, payload);
+    this.#check(at, done === payload.length ? payload : null);
+  }
+
+  /** The values of the records with these ascending numbers, from one read. Like any stored value, they are not checked yet. */
+  async readValues(numbers: readonly number[]): Promise<Uint8Array[]> {
+    const { index } = this;
+    const origin = index.offsetOf(numbers[0] as number);
+    const bytes = await this.#readRecords(numbers[0] as number, (numbers.at(-1) as number) + 1);
+    return numbers.map((at) =>
+      bytes.subarray(index.offsetOf(at) + HEADER_BYTES - origin, index.offsetOf(at + 1) - origin),
+    );
+  }
+
+  /** Compares every byte of the file with its checksum or with the index in memory. Yields the size of each part. */
+  async *verify(): AsyncGenerator<number, void> {
+    const { index, isSealed } = this;
+    const { count } = index;
+    for (let from = 0, end = 0; from < count; from = end) {
+      const origin = index.offsetOf(from);
+      while (end < count && index.offsetOf(end) - origin < CHUNK_BYTES) end++;
+      const bytes = await this.#readRecords(from, end);
+      for (let at = from; at < end; at++) {
+        const record = bytes.subarray(index.offsetOf(at) - origin, index.offsetOf(at + 1) - origin);
+        const header = encodeHeader(index.positionAt(at), index.sizeOf(at));
+        const isFramed =
+          equalBytes(record.subarray(0, HEADER_BYTES), header) && crcOf(record) === index.crcs[at];
+        this.#check(at, isFramed ? record.subarray(HEADER_BYTES, -CRC_BYTES) : null);
+      }
+      yield bytes.length;
+    }
+    if (!isSealed) return;
+    const stored = await readAt(this.#handle, index.bytes, index.encodedBytes);
+    if (!equalBytes(stored, index.encode())) throw this.#damaged("its index has changed");
+  }
+
+  /** Keeps the file open, even if it is deleted, until the result is disposed. */
+  hold(): AsyncDisposable {
+    this.#holders++;
+    return { [Symbol.asyncDispose]: async () => this.release() };
+  }
+
+  async release(): Promise<void> {
+    if (--this.#holders === 0) await this.#handle.close();
+  }
+
+  async #readRecords(from: number, end: number): Promise<Buffer> {
+    await using _ = this.hold();
+    const origin = this.index.offsetOf(from);
+    const size = this.index.offsetOf(end) - origin;
+    const bytes = await readAt(this.#handle, origin, size);
+    if (bytes.length < size) throw this.#damaged("it is shorter than its records");
+    return bytes;
+  }
+
+  #check(at: number, payload: Uint8Array | null): void {
+    const recordKey = this.index.keyAt(at, scratchKey);
+    if (payload !== null && crc32(payload, crcOfKey(recordKey)) === this.index.crcs[at]) return;
+    throw corruption(recordKey, `${this.path} is damaged at offset ${this.index.offsetOf(at)}`);
+  }
+
+  #damaged(how: string): QuorateError {
+    return new QuorateError("corruption", `${this.path} is damaged: ${how}`);
+  }
+
+  async #write(parts: readonly Uint8Array[]): Promise<void> {
+    const offset = this.index.bytes;
+    const size = parts.reduce((sum, { length }) => sum + length, 0);
+    let { bytesWritten: done } = await this.#handle.writev(parts, offset);
+    // A short write hides its cause, which the next one reports.
+    while (done < size) {
+      const all = Buffer.concat(parts);
+      done += (await this.#handle.write(all, done, size - done, offset + done)).bytesWritten;
+    }
+  }
+}
+
+/** Null unless the file ends with a valid index of everything before it. */
+async function readIndex(handle: FileHandle, size: number): Promise<FileIndex | null> {
+  if (size < TRAILER_BYTES) return null;
+  const bytes = indexBytesOf(await readAt(handle, size - TRAILER_BYTES, TRAILER_BYTES));
+  if (bytes === 0 || bytes > size) return null;
+  const index = FileIndex.decode(await readAt(handle, size - bytes, bytes));
+  return index?.bytes === size - bytes ? index : null;
+}
+
+/** Shorter than `size` at the end of the file. */
+async function readAt(handle: FileHandle, offset: number, size: number): Promise<Buffer> {
+  const bytes = Buffer.allocUnsafe(size);
+  return bytes.subarray(0, await readInto(handle, offset, bytes));
+}
+
+async function readInto(handle: FileHandle, offset: number, into: Uint8Array): Promise<number> {
+  let done = 0;
+  for (let more = -1; more !== 0 && done < into.length; done += more) {
+    more = (await handle.read(into, done, into.length - done, offset + done)).bytesRead;
+  }
+  return done;
+}

@@ -1,0 +1,204 @@
+/** The value files of a store, in the order of their revisions. No two of them overlap, so a revision is enough to find a record. */
+import { rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { syncDirectory } from "../../process/sync-directory.ts";
+import type { BackendRow } from "../backend.ts";
+import { storageError } from "../level/errors.ts";
+import { corruption } from "../record.ts";
+import { type Position, positionOf } from "./file-index.ts";
+import { ValueFile } from "./file.ts";
+import { TaskQueue } from "./task-queue.ts";
+import type { Summary } from "./summary.ts";
+
+/** A file is sealed when it has reached this size. A rewrite needs as much free space. */
+export const FILE_BYTES: number = 16 * 1024 * 1024;
+export const VALUE_FILE = /^(\d+)\.values$/;
+/** The ending of a rewritten file until it is complete. */
+export const DRAFT = ".draft";
+
+/** A record in a file. */
+export interface Place {
+  readonly file: ValueFile;
+  readonly at: number;
+}
+
+/** The last of `files` that begins at or before a revision. */
+export function fileUpTo(
+  files: readonly ValueFile[],
+  main: number,
+  sub: number,
+): ValueFile | undefined {
+  let [low, high] = [0, files.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((files[middle] as ValueFile).index.compare(0, main, sub) <= 0) low = middle + 1;
+    else high = middle;
+  }
+  return low === 0 ? undefined : files[low - 1];
+}
+
+export function findIn(files: readonly ValueFile[], main: number, sub: number): Place | null {
+  const file = fileUpTo(files, main, sub);
+  const at = file?.index.find(main, sub) ?? -1;
+  return file === undefined || at < 0 ? null : { file, at };
+}
+
+/** The record that a summary stands for. Throws "corruption" if no file has it. */
+export function placeOf(
+  files: readonly ValueFile[],
+  recordKey: Uint8Array,
+  summary: Summary,
+): Place {
+  const { main, sub } = positionOf(recordKey);
+  const place = findIn(files, main, sub);
+  if (place !== null && place.file.index.crcs[place.at] === summary.crc) return place;
+  throw corruption(recordKey, "its value is missing from the value files");
+}
+
+export function byRevision(a: ValueFile, b: ValueFile): number {
+  const { main, sub } = b.index.positionAt(0);
+  return a.index.compare(0, main, sub);
+}
+
+export class ValueFiles {
+  readonly directory: string;
+  readonly fileBytes: number;
+  /** Replaced instead of changed, since views keep it. None of the files is empty. */
+  all: readonly ValueFile[];
+  /** The file to which new records go. */
+  active: ValueFile | null = null;
+  /** The file in which a record was deleted last. */
+  shrinking: ValueFile | null = null;
+  #nextNumber: number;
+  readonly #unsynced = new Set<ValueFile>();
+  #isCreating = false;
+  #hasNewName = false;
+  readonly #syncs = new TaskQueue();
+  /** After a failed write or sync, the content of a file is unknown, and a second sync would not report that. */
+  #failure: Error | null = null;
+  /** Files that have left `all`, but are not durably deleted. */
+  #leaving: readonly string[] = [];
+
+  constructor(directory: string, all: readonly ValueFile[], nextNumber: number, fileBytes: number) {
+    this.directory = directory;
+    this.all = all;
+    this.#nextNumber = nextNumber;
+    this.fileBytes = fileBytes;
+  }
+
+  get bytes(): number {
+    return this.all.reduce((sum, file) => sum + file.bytes, 0);
+  }
+
+  /** Whether the directory may have a value file after a crash. */
+  get isUsed(): boolean {
+    return this.all.length > 0 || this.#isCreating || this.#leaving.length > 0;
+  }
+
+  /** The newest revision in any file. */
+  get last(): Position | null {
+    const index = this.all.at(-1)?.index;
+    return index === undefined ? null : index.positionAt(index.count - 1);
+  }
+
+  /** Adds records that are newer than `last`, without a sync. Calls must not overlap, nor with `sealActive`. */
+  async append(rows: readonly BackendRow[]): Promise<void> {
+    await this.#orFail("write a value file", async () => {
+      this.#isCreating = this.active === null;
+      const file = (this.active ??= await ValueFile.create(this.#nextPath()));
+      await file.append(rows);
+      this.#unsynced.add(file);
+      if (!this.#isCreating) return;
+      this.#isCreating = false;
+      file.isCounted = true;
+      this.#hasNewName = true;
+      this.all = [...this.all, file];
+    });
+    if ((this.active?.bytes ?? 0) >= this.fileBytes) await this.sealActive();
+  }
+
+  async sealActive(): Promise<void> {
+    const file = this.active;
+    if (file === null) return;
+    await this.#orFail("write a value file", async () => file.seal());
+    this.#unsynced.add(file);
+    this.active = null;
+  }
+
+  /** Makes all records durable whose `append` has resolved. */
+  async sync(): Promise<void> {
+    await this.#syncs.run(async () =>
+      this.#orFail("sync a value file", async () => {
+        const [files, hasNewName] = [[...this.#unsynced], this.#hasNewName];
+        this.#unsynced.clear();
+        this.#hasNewName = false;
+        await Promise.all(files.map(async (file) => file.sync()));
+        if (hasNewName) await syncDirectory(this.directory);
+      }),
+    );
+  }
+
+  onDeleted(recordKey: Uint8Array): void {
+    const { main, sub } = positionOf(recordKey);
+    const place = findIn(this.all, main, sub);
+    if (place === null) return;
+    place.file.deadBytes += place.file.index.bytesOf(place.at);
+    this.shrinking = place.file;
+  }
+
+  /** A file for `replace`, which a start deletes. */
+  async createDraft(): Promise<ValueFile> {
+    return await ValueFile.create(`${this.#nextPath()}${DRAFT}`);
+  }
+
+  /**
+   * Puts a sealed and synced draft in the place of `old`, or nothing. It must have all of their records to which LevelDB can still
+   * refer, even after a crash. A start that finds both keeps the newer file.
+   */
+  async replace(old: readonly ValueFile[], draft: ValueFile | null): Promise<void> {
+    if (draft !== null) {
+      await this.#orFail("replace a value file", async () => {
+        const path = draft.path.slice(0, -DRAFT.length);
+        await rename(draft.path, path);
+        draft.path = path;
+        await syncDirectory(this.directory);
+      });
+    }
+    const kept = this.all.filter((file) => !old.includes(file));
+    this.all = draft === null ? kept : [...kept, draft].toSorted(byRevision);
+    this.#leaving = [...this.#leaving, ...old.map(({ path }) => path)];
+    await this.#syncs.run(async () => {
+      for (const file of old) this.#unsynced.delete(file);
+      await Promise.all(old.map(async (file) => file.release()));
+    });
+    await this.deleteReplaced();
+  }
+
+  /** Can be repeated after an error. */
+  async deleteReplaced(): Promise<void> {
+    if (this.#leaving.length === 0) return;
+    for (const path of this.#leaving) await rm(path, { force: true });
+    await this.#orFail("sync the store's directory", async () => syncDirectory(this.directory));
+    this.#leaving = [];
+  }
+
+  /** Views keep their files open until they are closed themselves. */
+  async close(): Promise<void> {
+    const files = new Set(this.active === null ? this.all : [...this.all, this.active]);
+    await this.#syncs.run(async () => Promise.all([...files].map(async (file) => file.release())));
+  }
+
+  #nextPath(): string {
+    return join(this.directory, `${String(this.#nextNumber++).padStart(6, "0")}.values`);
+  }
+
+  async #orFail(action: string, work: () => Promise<void>): Promise<void> {
+    if (this.#failure !== null) throw this.#failure;
+    try {
+      await work();
+    } catch (error) {
+      throw (this.#failure ??= storageError(action, error));
+    }
+  }
+}

@@ -1,0 +1,94 @@
+/** Opens the value files of a store, and makes them match the state that LevelDB has kept. */
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+
+import { QuorateError } from "../../base/errors.ts";
+import { syncDirectory } from "../../process/sync-directory.ts";
+import type { Records } from "../backend.ts";
+import { Bucket } from "../buckets.ts";
+import { type Position, positionOf, recordKeyAt } from "./file-index.ts";
+import { ValueFile } from "./file.ts";
+import { byRevision, DRAFT, findIn, VALUE_FILE, ValueFiles } from "./files.ts";
+import { summaryOf } from "./summary.ts";
+
+/** Nothing may be written to `records` meanwhile. Throws "corruption" if a file is damaged before a record that is needed. */
+export async function recoverFiles(
+  directory: string,
+  records: Records,
+  fileBytes: number,
+): Promise<ValueFiles> {
+  const names = await readdir(directory);
+  const numbered = names
+    .filter((name) => VALUE_FILE.test(name))
+    .toSorted((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
+  const opened: ValueFile[] = [];
+  let kept: ValueFile[] = [];
+  try {
+    for (const name of numbered) opened.push(await ValueFile.open(join(directory, name)));
+    const newest = await newestRevision(records);
+    const needed = (file: ValueFile): number => file.index.countUpTo(newest.main, newest.sub);
+    const chosen = withoutReplaced(opened.filter((file) => needed(file) > 0));
+    for (const file of opened) {
+      if (needed(file) === file.index.count && (await file.hasRest()))
+        await checkRest(file, chosen, records);
+    }
+    // The log writes later revisions again. Their first copies may never have been synced.
+    for (const file of chosen) {
+      if (needed(file) < file.index.count || (await file.hasRest())) await file.cut(needed(file));
+    }
+    const unused = [
+      ...opened.filter((file) => !chosen.includes(file)).map(({ path }) => path),
+      ...names.filter((name) => name.endsWith(DRAFT)).map((name) => join(directory, name)),
+    ];
+    for (const path of unused) await rm(path, { force: true });
+    if (unused.length > 0) await syncDirectory(directory);
+    kept = chosen;
+  } finally {
+    for (const file of opened) if (!kept.includes(file)) await file.release();
+  }
+  return new ValueFiles(directory, kept, Number.parseInt(numbered[0] ?? "0", 10) + 1, fileBytes);
+}
+
+/** Of the newest record; before all revisions if there is none. */
+export async function newestRevision(records: Records): Promise<Position> {
+  const view = records.view();
+  const [from, end] = [Uint8Array.of(Bucket.keys), Uint8Array.of(Bucket.keys + 1)];
+  const rows = view.iterate(from, end, { reverse: true });
+  try {
+    const [row] = await rows.next(1);
+    return row === undefined ? { main: -1, sub: 0 } : positionOf(row[0]);
+  } finally {
+    await rows.close();
+    await view.close();
+  }
+}
+
+/** Orders files by revision. They come newest first: one that overlaps a newer one was replaced by it just before a crash. */
+function withoutReplaced(files: readonly ValueFile[]): ValueFile[] {
+  const endsBefore = ({ index }: ValueFile, other: ValueFile): boolean =>
+    index.compare(index.count - 1, other.index.mains[0] ?? 0, other.index.subs[0] ?? 0) < 0;
+  const kept: ValueFile[] = [];
+  for (const file of files) {
+    if (kept.every((newer) => endsBefore(file, newer) || endsBefore(newer, file))) kept.push(file);
+  }
+  return kept.toSorted(byRevision);
+}
+
+/** Unreadable bytes at the end of a file are an interrupted write, unless a later summary lacks its record. */
+async function checkRest(
+  { index, path }: ValueFile,
+  files: readonly ValueFile[],
+  records: Records,
+): Promise<void> {
+  const from = index.count === 0 ? recordKeyAt(0, 0) : index.keyAt(index.count - 1);
+  const visit = (recordKey: Uint8Array, value: Uint8Array): void => {
+    if (summaryOf(recordKey, value) === null) return;
+    const { main, sub } = positionOf(recordKey);
+    if (findIn(files, main, sub) !== null) return;
+    throw new QuorateError(
+      "corruption",
+      `${path} is damaged at offset ${index.bytes}, and the value of revision ${main} is missing`,
+    );
+  };
+  await records.scan(Bucket.keys, visit, from);
+}

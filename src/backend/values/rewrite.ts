@@ -1,0 +1,157 @@
+/** Moves records between value files and LevelDB, while both are in use. Each function can be interrupted at any point. */
+import { rm } from "node:fs/promises";
+
+import { EMPTY } from "../../base/bytes.ts";
+import type { BackendRow, Records } from "../backend.ts";
+import { Bucket } from "../buckets.ts";
+import { checkRecord } from "../record.ts";
+import { CHUNK_BYTES, type ValueFile } from "./file.ts";
+import type { ValueFiles } from "./files.ts";
+import type { ValueReader } from "./reader.ts";
+import { isLarge, summarize, summaryOf } from "./summary.ts";
+import { ValueView } from "./view.ts";
+import type { ValueWriter } from "./writer.ts";
+
+/** Rows that are read or converted in one turn of the event loop. */
+const SLICE_ROWS = 1_000;
+
+export interface Parts {
+  readonly files: ValueFiles;
+  readonly records: Records;
+  readonly reader: ValueReader;
+  readonly writer: ValueWriter;
+}
+
+/** Record keys [from, end). */
+export interface KeyRange {
+  readonly from: Uint8Array;
+  readonly end: Uint8Array;
+}
+
+export const KEYS: KeyRange = {
+  from: Uint8Array.of(Bucket.keys),
+  end: Uint8Array.of(Bucket.keys + 1),
+};
+
+export function keyAfter(recordKey: Uint8Array): Uint8Array {
+  return Buffer.concat([recordKey, Uint8Array.of(0)]);
+}
+
+/** The range of neighboring files. */
+export function rangeOf(files: readonly ValueFile[]): KeyRange {
+  const [first, last] = [(files[0] as ValueFile).index, (files.at(-1) as ValueFile).index];
+  return { from: first.keyAt(0), end: keyAfter(last.keyAt(last.count - 1)) };
+}
+
+/** The rows of a range as they are now. */
+export async function* slicesOf(
+  { files, records, reader, writer }: Parts,
+  { from, end }: KeyRange,
+  summaries: boolean,
+): AsyncGenerator<readonly BackendRow[], void> {
+  // During a commit, a file may have records whose summaries are still to come.
+  const view = await writer.between(() => new ValueView(records.view(), files.all, reader));
+  const rows = view.iterate(from, end, { summaries });
+  try {
+    for (;;) {
+      const slice = await rows.next(SLICE_ROWS, CHUNK_BYTES);
+      if (slice.length === 0) return;
+      yield slice;
+    }
+  } finally {
+    await rows.close();
+    await view.close();
+  }
+}
+
+/** Counts the deleted records of a file. */
+export async function countDead({ records, writer }: Parts, file: ValueFile): Promise<void> {
+  const { index } = file;
+  const { view, count, before } = await writer.between(() => ({
+    view: records.view(),
+    count: index.count,
+    before: file.deadBytes,
+  }));
+  try {
+    let deadBytes = 0;
+    for (let from = 0; from < count; from += SLICE_ROWS) {
+      const length = Math.min(SLICE_ROWS, count - from);
+      const keys = Array.from({ length }, (_, at) => index.keyAt(from + at));
+      for (const [at, value] of (await view.getMany(keys)).entries()) {
+        const isLive = summaryOf(keys[at] as Uint8Array, value ?? EMPTY) !== null;
+        if (!isLive) deadBytes += index.bytesOf(from + at);
+      }
+    }
+    file.deadBytes += deadBytes - before;
+    file.isCounted = true;
+  } finally {
+    await view.close();
+  }
+}
+
+/**
+ * Writes all large records of `range` to one new file, which replaces `old`, the files in that range. Then LevelDB gets summaries
+ * for the records that it held whole. Returns the size of those.
+ */
+export async function rewrite(
+  parts: Parts,
+  range: KeyRange,
+  old: readonly ValueFile[],
+): Promise<number> {
+  const { files, records, writer } = parts;
+  const summaries: BackendRow[] = [];
+  let convertedBytes = 0;
+  let draft: ValueFile | null = null;
+  try {
+    for await (const slice of slicesOf(parts, range, false)) {
+      const large = checkedLarge(slice);
+      if (large.length === 0) continue;
+      await (draft ??= await files.createDraft()).append(large);
+      const stored = await records.getMany(large.map(([key]) => key));
+      for (const [at, [key, value]] of large.entries()) {
+        if (!isLarge(key, stored[at] ?? EMPTY)) continue;
+        summaries.push([Uint8Array.from(key), summarize(key, value)]);
+        convertedBytes += value.length;
+      }
+    }
+    await draft?.seal();
+    await draft?.sync();
+    // A crash must not bring back a summary whose record was left out.
+    if (old.length > 0) await writer.flushing(async () => records.flush());
+  } catch (error) {
+    await draft?.release();
+    if (draft !== null) await rm(draft.path, { force: true });
+    throw error;
+  }
+  await files.replace(old, draft);
+  for (let from = 0; from < summaries.length; from += SLICE_ROWS) {
+    await writer.convert(summaries.slice(from, from + SLICE_ROWS));
+  }
+  return convertedBytes;
+}
+
+/** Writes the records of a file to LevelDB, and deletes the file. */
+export async function dissolve(
+  parts: Parts,
+  file: ValueFile,
+  pause: () => Promise<void>,
+): Promise<void> {
+  const { files, records, writer } = parts;
+  writer.wholeRecords++;
+  for await (const slice of slicesOf(parts, rangeOf([file]), false)) {
+    const large = checkedLarge(slice);
+    if (large.length > 0) await writer.convert(large);
+  }
+  // Earlier releases read any table that has a revision (`level/lookup.ts`), so no overwritten summary may be left at the end.
+  const isLast = files.all.length === 1;
+  await writer.flushing(async () =>
+    isLast ? records.compact(KEYS.from, KEYS.end, pause) : records.flush(),
+  );
+  await files.replace([file], null);
+}
+
+/** All rows are checked first: a damaged record may not look large any more, and would be left behind. */
+function checkedLarge(rows: readonly BackendRow[]): BackendRow[] {
+  for (const [key, value] of rows) checkRecord(key, value);
+  return rows.filter(([key, value]) => isLarge(key, value));
+}

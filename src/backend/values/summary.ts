@@ -1,0 +1,115 @@
+/**
+ * What LevelDB holds in place of a record that is in a value file. It is enough to build the index, to keep the totals, and to
+ * compact the history.
+ *
+ * ```
+ * summary = 00 | size of the payload (4) | its record CRC (4) | its CRC-32C (4) | KeyValue without the value | inverted CRC (4)
+ * ```
+ * Numbers are little-endian. The last CRC is that of any other record, with all bits inverted: code that does not expect a summary
+ * finds a damaged record, and never returns it to a client. A change needs a new version of the store's format.
+ */
+import { crc32 } from "node:zlib";
+
+import { crc32c } from "../../base/checksum.ts";
+import { Bucket } from "../buckets.ts";
+import { type BucketTotals, CRC_BYTES, crcAt, crcOf, crcOfKey, hashRecordKey } from "../record.ts";
+
+/** Smaller values stay in LevelDB, where a summary would save little. */
+export const LARGE_VALUE_BYTES = 1024;
+/** Bucket, main revision, and sub revision. The key of a tombstone is longer. */
+export const PUT_KEY_BYTES = 17;
+
+const HEAD_AT = 13;
+const TAG_KEY = 0x0a;
+const TAG_VALUE = 0x2a;
+
+export interface Summary {
+  /** The encoded KeyValue without its value. */
+  readonly head: Uint8Array;
+  /** Size of the whole payload. */
+  readonly size: number;
+  /** The CRC of the whole record. */
+  readonly crc: number;
+  /** The CRC-32C of the whole payload, for the hash that a compaction computes. */
+  readonly crc32c: number;
+}
+
+export function isPutKey(recordKey: Uint8Array): boolean {
+  return recordKey[0] === Bucket.keys && recordKey.length === PUT_KEY_BYTES;
+}
+
+/** Whether this is a whole record that belongs into a value file. */
+export function isLarge(recordKey: Uint8Array, value: Uint8Array): boolean {
+  return value.length > LARGE_VALUE_BYTES && isPutKey(recordKey) && largeField(value) !== null;
+}
+
+/** The summary of a record for which `isLarge` holds. */
+export function summarize(recordKey: Uint8Array, value: Uint8Array): Buffer {
+  const payload = value.subarray(0, value.length - CRC_BYTES);
+  const { from, end } = largeField(value) as Span;
+  const summaryEnd = HEAD_AT + payload.length - (end - from);
+  const summary = Buffer.allocUnsafe(summaryEnd + CRC_BYTES);
+  summary[0] = 0;
+  summary.writeUInt32LE(payload.length, 1);
+  summary.writeUInt32LE(crcOf(value), 5);
+  summary.writeUInt32LE(crc32c(payload), 9);
+  summary.set(value.subarray(0, from), HEAD_AT);
+  if (end < payload.length) summary.set(payload.subarray(end), HEAD_AT + from);
+  summary.writeUInt32LE(invertedCrc(recordKey, summary), summaryEnd);
+  return summary;
+}
+
+/** Null for a whole record, and for a damaged summary, which then fails the check of a whole record. */
+export function summaryOf(recordKey: Uint8Array, value: Uint8Array): Summary | null {
+  if (value[0] !== 0 || value.length < HEAD_AT + CRC_BYTES || !isPutKey(recordKey)) return null;
+  if (invertedCrc(recordKey, value) !== crcOf(value)) return null;
+  return {
+    head: value.subarray(HEAD_AT, value.length - CRC_BYTES),
+    size: crcAt(value, 1),
+    crc: crcAt(value, 5),
+    crc32c: crcAt(value, 9),
+  };
+}
+
+/** Checks a stored row and adds it to `totals`, which count a summary as its whole record. Returns the summary, if it is one. */
+export function countRow(
+  totals: BucketTotals,
+  recordKey: Uint8Array,
+  value: Uint8Array,
+): Summary | null {
+  const summary = summaryOf(recordKey, value);
+  if (summary === null) totals.countStored(recordKey, value);
+  else {
+    const size = recordKey.length + summary.size + CRC_BYTES;
+    totals.apply(1, hashRecordKey(recordKey), summary.crc, size);
+  }
+  return summary;
+}
+
+function invertedCrc(recordKey: Uint8Array, summary: Uint8Array): number {
+  return ~crc32(summary.subarray(0, summary.length - CRC_BYTES), crcOfKey(recordKey)) >>> 0;
+}
+
+interface Span {
+  readonly from: number;
+  readonly end: number;
+}
+
+/** The field of a large value in a stored KeyValue, with its tag; null if there is none. The other fields before it are numbers. */
+function largeField(value: Uint8Array): Span | null {
+  const limit = value.length - CRC_BYTES;
+  if (value[0] !== TAG_KEY) return null;
+  for (let at = 0; at < limit;) {
+    const from = at;
+    const tag = value[at++];
+    let number = 0;
+    for (let scale = 1, byte = 0x80; byte >= 0x80 && at < limit; scale *= 0x80) {
+      byte = value[at++] as number;
+      number += (byte & 0x7f) * scale;
+    }
+    if (tag === TAG_KEY) at += number;
+    if (tag !== TAG_VALUE) continue;
+    return number >= LARGE_VALUE_BYTES && at + number <= limit ? { from, end: at + number } : null;
+  }
+  return null;
+}

@@ -1,0 +1,128 @@
+/** A snapshot of the store: that of LevelDB, and the value files of the same moment. */
+import type {
+  BackendIterator,
+  BackendRow,
+  BackendView,
+  IterateOptions,
+  RecordsView,
+  ValueRead,
+} from "../backend.ts";
+import { withStorageErrors } from "../level/errors.ts";
+import { CHUNK_BYTES, type ValueFile } from "./file.ts";
+import { type Place, placeOf } from "./files.ts";
+import type { ValueReader } from "./reader.ts";
+import { summaryOf } from "./summary.ts";
+
+const BYTES_DEFAULT = 256 * 1024;
+/** Two records with less between them are read together. */
+const GAP_BYTES_MAX = 32 * 1024;
+
+export class ValueView implements BackendView {
+  readonly #view: RecordsView;
+  readonly #reader: ValueReader;
+  readonly #files: readonly ValueFile[];
+  #holds: readonly AsyncDisposable[];
+
+  constructor(view: RecordsView, files: readonly ValueFile[], reader: ValueReader) {
+    this.#reader = reader;
+    this.#view = view;
+    this.#files = files;
+    this.#holds = files.map((file) => file.hold());
+  }
+
+  iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
+    return new ValueIterator(this.#view.iterate(from, end, options), this.#files, options);
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    const values = await this.#view.getMany(keys);
+    const places = values.map((value, at) =>
+      value === undefined ? null : placeOfRow(this.#files, [keys[at] as Uint8Array, value]),
+    );
+    const whole = await readPlaces(places);
+    return values.map((value, at) => whole[at] ?? value);
+  }
+
+  readMany(reads: readonly ValueRead[]): Promise<void> {
+    return this.#reader.readMany(reads, this.#files);
+  }
+
+  async close(): Promise<void> {
+    const holds = this.#holds;
+    this.#holds = [];
+    await Promise.all([this.#view.close(), ...holds.map((hold) => hold[Symbol.asyncDispose]())]);
+  }
+}
+
+class ValueIterator implements BackendIterator {
+  readonly #rows: BackendIterator;
+  readonly #files: readonly ValueFile[];
+  readonly #options: IterateOptions;
+  /** A few summaries stand for many bytes, so LevelDB may return more rows than one call takes. */
+  #ahead: readonly BackendRow[] = [];
+  #taken = 0;
+
+  constructor(rows: BackendIterator, files: readonly ValueFile[], options: IterateOptions) {
+    this.#rows = rows;
+    this.#files = files;
+    this.#options = options;
+  }
+
+  async next(rowsMax: number, bytesMax: number = BYTES_DEFAULT): Promise<readonly BackendRow[]> {
+    if (this.#taken === this.#ahead.length) {
+      this.#ahead = await this.#rows.next(rowsMax, bytesMax);
+      this.#taken = 0;
+    }
+    const resolves = this.#options.summaries !== true;
+    const from = this.#taken;
+    const end = Math.min(this.#ahead.length, from + rowsMax);
+    const places: (Place | null)[] = [];
+    for (let bytes = 0; this.#taken < end && bytes < bytesMax;) {
+      const place = placeOfRow(this.#files, this.#ahead[this.#taken++] as BackendRow);
+      places.push(place);
+      if (resolves && place !== null) bytes += place.file.index.sizeOf(place.at);
+    }
+    const rows = this.#ahead.slice(from, this.#taken);
+    if (!resolves || places.every((place) => place === null)) return rows;
+    const whole = await readPlaces(places);
+    return rows.map(([key, value], at) => [key, whole[at] ?? value]);
+  }
+
+  async close(): Promise<void> {
+    await this.#rows.close();
+  }
+}
+
+function placeOfRow(files: readonly ValueFile[], [recordKey, value]: BackendRow): Place | null {
+  const summary = summaryOf(recordKey, value);
+  return summary === null ? null : placeOf(files, recordKey, summary);
+}
+
+/** The values at the same positions as their places. Records that follow each other in a file share a read. */
+async function readPlaces(
+  places: readonly (Place | null)[],
+): Promise<readonly (Uint8Array | undefined)[]> {
+  const runs: { file: ValueFile; numbers: number[]; slots: number[] }[] = [];
+  for (const [slot, place] of places.entries()) {
+    if (place === null) continue;
+    const run = runs.at(-1);
+    if (run?.file === place.file && continues(run.numbers, place)) {
+      run.numbers.push(place.at);
+      run.slots.push(slot);
+    } else runs.push({ file: place.file, numbers: [place.at], slots: [slot] });
+  }
+  const values = Array.from<Uint8Array | undefined>({ length: places.length });
+  const reads = runs.map(async ({ file, numbers, slots }) => {
+    for (const [at, value] of (await file.readValues(numbers)).entries()) {
+      values[slots[at] as number] = value;
+    }
+  });
+  await withStorageErrors("read a value file", async () => Promise.all(reads));
+  return values;
+}
+
+function continues(numbers: readonly number[], { file: { index }, at }: Place): boolean {
+  const gap = index.offsetOf(at) - index.offsetOf((numbers.at(-1) as number) + 1);
+  const span = index.offsetOf(at) - index.offsetOf(numbers[0] as number);
+  return gap >= 0 && gap <= GAP_BYTES_MAX && span < CHUNK_BYTES;
+}

@@ -1,0 +1,89 @@
+/** Writes to LevelDB and to the value files in such an order that no crash leaves a summary without its record (backend-8). */
+import type { BackendOperation, BackendRow, Records } from "../backend.ts";
+import { type Position, positionOf } from "./file-index.ts";
+import type { ValueFiles } from "./files.ts";
+import { isLarge, isPutKey, summarize } from "./summary.ts";
+import { TaskQueue } from "./task-queue.ts";
+
+export class ValueWriter {
+  separates: boolean;
+  /** How many large records were written to LevelDB since the store was opened. */
+  wholeRecords = 0;
+  readonly #files: ValueFiles;
+  readonly #records: Records;
+  readonly #queue = new TaskQueue();
+  #flushes = 0;
+
+  constructor(files: ValueFiles, records: Records, separates: boolean) {
+    this.#files = files;
+    this.#records = records;
+    this.separates = separates;
+  }
+
+  async commit(operations: readonly BackendOperation[]): Promise<void> {
+    await this.#queue.run(async () => {
+      const wholeBefore = this.wholeRecords;
+      const large: BackendRow[] = [];
+      const stored = this.#separate(operations, large);
+      if (large.length > 0) await this.#files.append(large);
+      // The file of a conversion must not lie within a file that still grows.
+      if (this.wholeRecords > wholeBefore) await this.#files.sealActive();
+      await this.#write(stored);
+      if (this.#files.all.length === 0) return;
+      for (const { type, key } of operations) {
+        if (type === "del" && isPutKey(key)) this.#files.onDeleted(key);
+      }
+    });
+  }
+
+  /** Runs `task` between two commits. */
+  async between<T>(task: () => T | Promise<T>): Promise<T> {
+    return await this.#queue.run(task);
+  }
+
+  /** Replaces whole records with their summaries or the reverse, unless they were deleted meanwhile. */
+  async convert(rows: readonly BackendRow[]): Promise<void> {
+    await this.#queue.run(async () => {
+      const found = await this.#records.getMany(rows.map(([key]) => key));
+      const left = rows.filter((_, at) => found[at] !== undefined);
+      await this.#write(left.map(([key, value]) => ({ type: "put", key, value })));
+    });
+  }
+
+  /** Runs work of LevelDB that makes its batches durable. */
+  async flushing(work: () => Promise<void>): Promise<void> {
+    this.#flushes++;
+    try {
+      await this.#files.sync();
+      await work();
+    } finally {
+      this.#flushes--;
+    }
+  }
+
+  /** Moves large records to `large`, and returns the operations with their summaries. */
+  #separate(operations: readonly BackendOperation[], large: BackendRow[]): BackendOperation[] {
+    let { last } = this.#files;
+    return operations.map((operation) => {
+      if (operation.type === "del" || !isLarge(operation.key, operation.value)) return operation;
+      const { key, value } = operation;
+      const position = positionOf(key);
+      if (!this.separates || !isAfter(position, last)) {
+        this.wholeRecords++;
+        return operation;
+      }
+      last = position;
+      large.push([key, value]);
+      return { type: "put", key, value: summarize(key, value) };
+    });
+  }
+
+  async #write(operations: readonly BackendOperation[]): Promise<void> {
+    if (this.#flushes > 0 || this.#records.mayFlushAfter(operations)) await this.#files.sync();
+    await this.#records.commit(operations);
+  }
+}
+
+function isAfter({ main, sub }: Position, last: Position | null): boolean {
+  return last === null || (main - last.main || sub - last.sub) > 0;
+}

@@ -1,0 +1,45 @@
+/**
+ * Combines the CRCs of two parts without their bytes: `crc(a | b)` is `shift(crc(a), b.length) ^ crc(b)`, for any reflected
+ * polynomial of 32 bits.
+ */
+/** The tables cover shifts by fewer than 2^24 bytes in one step. */
+const POWERS = 24;
+const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
+export const TABLE: number = 4 * 256;
+
+/** At `power * TABLE + position * 256 + byte` is a CRC with `byte` at `position` and zeros elsewhere, shifted by 2^power bytes. */
+export function buildShiftTables(polynomial: number): Int32Array {
+  const built = new Int32Array(POWERS * TABLE);
+  for (let at = 0; at < TABLE; at++) {
+    let crc = (at & 0xff) << (8 * (at >> 8));
+    for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
+    built[at] = crc;
+  }
+  for (let at = TABLE; at < built.length; at++) {
+    const power = at - (at % TABLE) - TABLE;
+    built[at] = shiftOnce(built, power, built[at - TABLE] as number);
+  }
+  return built;
+}
+
+/** Shifts by the power of two whose table begins at the offset `table`. */
+export function shiftOnce(tables: Int32Array, table: number, crc: number): number {
+  return (
+    (tables[table + (crc & 0xff)] as number) ^
+    (tables[table + 256 + ((crc >>> 8) & 0xff)] as number) ^
+    (tables[table + 512 + ((crc >>> 16) & 0xff)] as number) ^
+    (tables[table + 768 + (crc >>> 24)] as number)
+  );
+}
+
+/** What `crc` contributes to the CRC after `bytes` further bytes. The result is a signed integer. */
+export function shift(tables: Int32Array, crc: number, bytes: number): number {
+  if (bytes > SHIFT_BYTES_MAX) {
+    return shift(tables, shift(tables, crc, SHIFT_BYTES_MAX), bytes - SHIFT_BYTES_MAX);
+  }
+  let result = crc;
+  for (let rest = bytes, table = 0; rest > 0; rest >>>= 1, table += TABLE) {
+    if ((rest & 1) === 1) result = shiftOnce(tables, table, result);
+  }
+  return result;
+}
