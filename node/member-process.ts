@@ -3,6 +3,7 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { AssertionError } from "../src/base/assert.ts";
 import { QuorateError } from "../src/base/errors.ts";
+import { ensurePromptExit } from "../src/process/prompt-exit.ts";
 import { loadConfig, type Config } from "./config/config.ts";
 import { explainDisk } from "./storage/disk-error.ts";
 import { onEndSignal } from "./runtime/end-signals.ts";
@@ -55,6 +56,7 @@ function createLogDirectories(outputs: readonly string[]): void {
 }
 
 async function run(config: Config, logger: MemberLogger): Promise<void> {
+  ensurePromptExit();
   let running: Running | null = null;
   let stopping = false;
   const fatal = (error: unknown): never => {

@@ -2,6 +2,9 @@
  * Entry point: `quorate-operator FLAGS` runs the operator, and `quorate-operator transfer …` runs in the Jobs of backups.
  * `quorate-operator archive …` is `quorate archive …`; the pods of archives use this name.
  */
+import { ensurePromptExit } from "../src/process/prompt-exit.ts";
+
+ensurePromptExit();
 const [command, ...rest] = process.argv.slice(2);
 if (command === "transfer" || command === "archive") {
   const { runAsProcess } = await import("../src/backup/program.ts");

@@ -1,6 +1,7 @@
 /** Runs the process as a command instead of a member. */
 import type { Writable } from "node:stream";
 import { QuorateError } from "../../src/base/errors.ts";
+import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { type CommandIo, ENDED_BY_SIGNAL } from "./base/command-io.ts";
 import { runCommand } from "./commands.ts";
 import { endBySignal, type EndSignal, onEndSignal } from "../runtime/end-signals.ts";
@@ -13,6 +14,7 @@ const EXIT_FAILURE = 1;
 const SAME_SIGNAL_MS = 1_000;
 
 export async function main(args: readonly string[]): Promise<void> {
+  ensurePromptExit();
   // Deprecation warnings come from libraries. A user can do nothing about them.
   process.noDeprecation = true;
   const abort = new AbortController();

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { withoutScheme } from "../../src/base/urls.ts";
 import { parseFlags } from "../../src/process/flag-parser.ts";
 import { boolean, choice, flagHelp, integer, map, text } from "../../src/process/flag.ts";
+import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { onEndSignal } from "../runtime/end-signals.ts";
 import { greetingText } from "../cli/base/greeting.ts";
 import { type DevPki, openDevPki } from "./pki.ts";
@@ -139,6 +140,7 @@ async function main(): Promise<void> {
     process.stdout.write(`npm start -- [FLAGS]\n\n${flagHelp(FLAGS, NAME_COLUMNS)}`);
     return;
   }
+  ensurePromptExit();
   let options: StartOptions;
   try {
     options = readOptions(process.argv.slice(2));

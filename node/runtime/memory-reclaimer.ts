@@ -7,7 +7,7 @@
  * memory must be at stake.
  */
 import { performance } from "node:perf_hooks";
-import { collectGarbage } from "./collect-garbage.ts";
+import { collectGarbage } from "../../src/process/collect-garbage.ts";
 
 /** What the reclaimer measures and does in the process. */
 export interface ProcessMemory {

@@ -4,7 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
-import { collectGarbage } from "../runtime/collect-garbage.ts";
+import { collectGarbage } from "../../src/process/collect-garbage.ts";
 
 /** Slots of the `Int32Array` that the event loop and the thread share. */
 export const REQUEST = 0;

@@ -4,6 +4,7 @@ import { constants } from "node:os";
 import { QuorateError } from "../../src/base/errors.ts";
 import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
+import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { systemTime } from "../../src/process/time.ts";
 import { helpText, readArguments } from "./arguments.ts";
 import { type ApiConnection, connectApi } from "./connect.ts";
@@ -22,6 +23,7 @@ else if (own.includes("--version")) process.stdout.write(`kubectl-quorate ${QUOR
 else await main();
 
 async function main(): Promise<void> {
+  ensurePromptExit();
   const stop = new AbortController();
   process.once("SIGINT", () => stop.abort());
   process.once("SIGTERM", () => stop.abort());

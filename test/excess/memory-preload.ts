@@ -4,7 +4,7 @@
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { isMainThread } from "node:worker_threads";
-import { collectGarbage } from "../../node/runtime/collect-garbage.ts";
+import { collectGarbage } from "../../src/process/collect-garbage.ts";
 
 const flag = "--data-dir=";
 const dataDir = process.argv.find((word) => word.startsWith(flag))?.slice(flag.length);

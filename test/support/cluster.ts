@@ -119,7 +119,10 @@ export class Member {
     const child = this.#child;
     if (child === null) return;
     child.kill(signal);
-    const timer = setTimeout(() => child.kill("SIGKILL"), 20_000);
+    const timer = setTimeout(() => {
+      console.error(`${this.name} is killed: still running 20 s after ${signal}`);
+      child.kill("SIGKILL");
+    }, 20_000);
     await this.#exited;
     clearTimeout(timer);
   }

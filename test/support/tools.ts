@@ -18,8 +18,12 @@ export interface Finished {
   /** Null if a signal ended the program. */
   readonly code: number | null;
   readonly stdout: string;
+  /** With a last line that says so if the program crashed or its time ran out. */
   readonly stderr: string;
 }
+
+/** Signals that ask a program to end. It may answer by ending with the same signal. */
+const END_SIGNALS: readonly string[] = ["SIGINT", "SIGTERM", "SIGHUP"];
 
 export interface RunOptions {
   readonly stdin?: string;
@@ -46,12 +50,19 @@ export class Running {
     // A program may end without reading its input.
     this.child.stdin?.on("error", () => {});
     if (options.stdin !== undefined) this.child.stdin?.end(options.stdin);
-    const timer = setTimeout(() => this.child.kill("SIGKILL"), options.timeoutMs ?? 30_000);
+    const { timeoutMs = 30_000 } = options;
+    let note = "";
+    const timer = setTimeout(() => {
+      if (this.child.kill("SIGKILL")) note = `\n[killed: still running after ${timeoutMs} ms]\n`;
+    }, timeoutMs);
     this.finished = new Promise((resolve, reject) => {
       this.child.on("error", reject);
-      this.child.on("close", (code) => {
+      this.child.on("close", (code, signal) => {
         clearTimeout(timer);
-        resolve({ code, stdout: this.stdout, stderr: this.stderr });
+        const isAsked =
+          signal === "SIGKILL" ? this.child.killed : END_SIGNALS.includes(signal ?? "");
+        if (signal !== null && !isAsked) note = `\n[ended by ${signal} before its time ran out]\n`;
+        resolve({ code, stdout: this.stdout, stderr: this.stderr + note });
       });
     });
   }

@@ -1,7 +1,7 @@
 /** The estimate of the index, against what V8 has allocated for it. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { collectGarbage } from "../../../../node/runtime/collect-garbage.ts";
+import { collectGarbage } from "../../../../src/process/collect-garbage.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
 import { estimateIndexBytes } from "../../../../src/mvcc/index-size.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";

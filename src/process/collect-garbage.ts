@@ -14,6 +14,14 @@ export function collectGarbage(): void {
   collect({ type: "major", execution: "sync", flavor: "last-resort" });
 }
 
+/** Collects once, and lets the heap grow halfway to its maximum before an allocation has to wait for a collection again. */
+export function postponeCollections(): void {
+  collect ??= exposeCollector();
+  setFlagsFromString("--heap-growing-percent=100000");
+  collect();
+  setFlagsFromString("--heap-growing-percent=0");
+}
+
 function exposeCollector(): NodeJS.GCFunction {
   setFlagsFromString("--expose-gc");
   try {
