@@ -16,7 +16,8 @@ import { deferred, type Deferred } from "../base/deferred.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
-import { anySlot, HistoryHasher, type RecentHashes, recordKeyOf } from "./hash.ts";
+import { anySlot, hashPartOf, HistoryHasher, type RecentHashes, recordKeyOf } from "./hash.ts";
+import { KeptRuns, type Step } from "./kept-runs.ts";
 import { keyOf } from "./record.ts";
 import { readRevisionKey, type Revision, toRevisionKey } from "./revision.ts";
 import { OPEN_END } from "./tree-node.ts";
@@ -25,6 +26,8 @@ const SCHEDULED: Uint8Array = Buffer.from("scheduledCompactRev", "latin1");
 const FINISHED: Uint8Array = Buffer.from("finishedCompactRev", "latin1");
 /** Keys of the index visited in one slice: a few milliseconds of work. */
 const INDEX_SLOTS = 2_048;
+/** Runs that are taken over in one slice. */
+const SLICE_RUNS = 4_096;
 /** Bytes of records in one slice, also a few milliseconds. With fewer, one turn of writes could add more than a slice removes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
 
@@ -66,6 +69,17 @@ interface Job {
   readonly done: Deferred<void>;
 }
 
+/** The state of the job that is removing records. */
+interface Pass {
+  readonly main: number;
+  /** If a compaction keeps nothing at all, etcd excludes nothing from its hash. */
+  readonly keepsAny: boolean;
+  readonly hasher: HistoryHasher;
+  readonly kept: KeptRuns;
+  /** Records read since the last pause. */
+  read: number;
+}
+
 export function readProgress(reader: BucketReader): CompactionProgress {
   return { scheduled: readRevision(reader, SCHEDULED), finished: readRevision(reader, FINISHED) };
 }
@@ -89,6 +103,8 @@ export class Compactor {
   readonly #onFatal: (error: unknown) => void;
   readonly #jobs: Job[] = [];
   #running: Promise<void> = Promise.resolve();
+  /** Empty after a start, so the first compaction reads all records. */
+  #kept = new KeptRuns(0);
   #finished: number;
   #scheduled: number;
 
@@ -144,7 +160,8 @@ export class Compactor {
   #enqueue(main: number, before: number, gapless: boolean): Promise<void> {
     const waiting = this.#jobs.length > 1 ? this.#jobs.at(-1) : undefined;
     if (waiting?.gapless === false) {
-      // Each job reads all records, so a queue of them would grow for good. This one has no hash to lose.
+      // A job may take longer than the writes that it compacts, so a queue of them could grow for good.
+      // This one has no hash to lose.
       waiting.main = main;
       return waiting.done.promise;
     }
@@ -181,22 +198,19 @@ export class Compactor {
     await core.pins.waitForPinsBelow(main);
     await core.buffer.drain();
     if (core.closed) return false;
-    const keeps = (payload: Uint8Array, at: number, sub: number) =>
-      core.index.isRetained(keyOf(payload), main, at, sub);
-    const any = await anySlot(core, (leaf, slot) => leaf.isRetainedAt(slot, main));
-    if (core.closed) return false;
-    const hasher = new HistoryHasher(job.before, main, any ? keeps : null);
-    const view = core.backend.view();
-    const rows = view.iterate(recordKeyOf(0), recordKeyOf(main + 1), {
-      readBytes: SLICE_BYTES,
-      summaries: true,
-    });
-    try {
-      if (!(await this.#removeRows(rows, main, hasher))) return false;
-    } finally {
-      await rows.close();
-      await view.close();
+    const keepsAny = await anySlot(core, (leaf, slot) => leaf.isRetainedAt(slot, main));
+    const previous = this.#kept;
+    if (!previous.isEmpty) {
+      await anySlot(core, (leaf, slot) => {
+        previous.touch(leaf, slot, main);
+        return false;
+      });
     }
+    if (core.closed) return false;
+    const hasher = new HistoryHasher(job.before, main, null);
+    const pass: Pass = { main, keepsAny, hasher, kept: new KeptRuns(main), read: 0 };
+    if (!(await this.#removeAll(pass, previous.steps(main)))) return false;
+    this.#kept = pass.kept;
     await this.#waitForWrite();
     if (core.closed) return false;
     core.buffer.put(Bucket.meta, FINISHED, encodeRevision(main));
@@ -207,34 +221,62 @@ export class Compactor {
     return true;
   }
 
-  async #removeRows(rows: BackendIterator, main: number, hasher: HistoryHasher): Promise<boolean> {
+  async #removeAll(pass: Pass, steps: Iterable<Step>): Promise<boolean> {
+    const core = this.#core;
+    const view = core.backend.view();
+    try {
+      let runs = 0;
+      for (const step of steps) {
+        if ("end" in step) {
+          const options = { readBytes: SLICE_BYTES, summaries: true };
+          const rows = view.iterate(recordKeyOf(step.from), recordKeyOf(step.end), options);
+          if (!(await this.#removeRows(rows, pass).finally(async () => rows.close()))) return false;
+        } else {
+          pass.hasher.addPart(step);
+          pass.kept.add(step);
+          if (++runs % SLICE_RUNS === 0) await core.scheduler.turn();
+        }
+        if (core.closed) return false;
+      }
+      return true;
+    } finally {
+      await view.close();
+    }
+  }
+
+  async #removeRows(rows: BackendIterator, pass: Pass): Promise<boolean> {
     const core = this.#core;
     const { rowsMax, pauseMs } = this.#slices;
-    for (let read = 0; ;) {
-      const batch = await rows.next(rowsMax - read, SLICE_BYTES);
+    for (;;) {
+      const batch = await rows.next(rowsMax - pass.read, SLICE_BYTES);
       await this.#waitForWrite();
       if (core.closed) return false;
       if (batch.length === 0) return true;
       const began = core.scheduler.now();
-      for (const row of batch) this.#removeRow(row, main, hasher);
+      for (const row of batch) this.#removeRow(row, pass);
       this.#seal();
       this.#observer?.onRows(core.scheduler.now() - began);
-      read = (read + batch.length) % rowsMax;
+      pass.read = (pass.read + batch.length) % rowsMax;
       // A compaction for which the next one waits is too slow already.
-      if (read === 0 && this.#jobs.length === 1) await core.scheduler.sleep(pauseMs);
+      if (pass.read === 0 && this.#jobs.length === 1) await core.scheduler.sleep(pauseMs);
       else await core.scheduler.turn();
     }
   }
 
-  #removeRow([recordKey, value]: BackendRow, main: number, hasher: HistoryHasher): void {
+  #removeRow([recordKey, value]: BackendRow, { main, keepsAny, hasher, kept }: Pass): void {
     const core = this.#core;
     const summary = summaryOf(recordKey, value);
-    const payload = summary?.head ?? checkedPayload(recordKey, value);
+    const head = summary?.head ?? checkedPayload(recordKey, value);
     const revisionKey = recordKey.subarray(1);
-    hasher.add(revisionKey, payload, summary);
     const at = readRevisionKey(revisionKey);
-    if (core.index.isRetained(keyOf(payload), main, at.main, at.sub)) return;
-    core.buffer.delete(Bucket.keys, revisionKey, summary ?? payload);
+    const isRetained = core.index.isRetained(keyOf(head), main, at.main, at.sub);
+    const part = hashPartOf(revisionKey, summary ?? head);
+    if (hasher.includes(at, () => isRetained || !keepsAny)) hasher.addPart(part);
+    if (isRetained) {
+      kept.add({ from: at.main, records: 1, crc: part.crc, bytes: part.bytes });
+      return;
+    }
+    core.buffer.delete(Bucket.keys, revisionKey, summary ?? head);
     core.counts.compactedRecords++;
   }
 

@@ -43,13 +43,38 @@ const SLICE_SLOTS = 8_192;
 /** Whether the hash includes a record at or below the compact revision. */
 export type Keeps = (payload: Uint8Array, main: number, sub: number) => boolean;
 
+/** The CRC-32C and the size of what one or more consecutive records add to a hash. */
+export interface HashPart {
+  readonly crc: number;
+  readonly bytes: number;
+}
+
+const tombstoneKey = Buffer.alloc(REVISION_KEY_BYTES + 2, "_");
+const putKey = tombstoneKey.subarray(0, REVISION_KEY_BYTES + 1);
+
+/** Valid until the next call. */
+function etcdKeyOf(revisionKey: Uint8Array): Uint8Array {
+  for (let at = 0; at < revisionKey.length; at++)
+    tombstoneKey[at < 8 ? at : at + 1] = revisionKey[at] as number;
+  return revisionKey.length === REVISION_KEY_BYTES ? putKey : tombstoneKey;
+}
+
+export function hashPartOf(revisionKey: Uint8Array, record: Uint8Array | Summary): HashPart {
+  const key = etcdKeyOf(revisionKey);
+  if (record instanceof Uint8Array)
+    return { crc: crc32c(record, crc32c(key)), bytes: key.length + record.length };
+  return {
+    crc: joinCrc32c(crc32c(key), record.crc32c, record.size),
+    bytes: key.length + record.size,
+  };
+}
+
 /** Computes the hash of records that are added in order. */
 export class HistoryHasher {
   readonly #compactRevision: number;
   readonly #revision: number;
   /** Null if the compaction keeps nothing at all. Then etcd excludes nothing. */
   readonly #keeps: Keeps | null;
-  readonly #key = Buffer.alloc(REVISION_KEY_BYTES + 2);
   #crc = crc32c(Buffer.from("key", "latin1"));
 
   constructor(compactRevision: number, revision: number, keeps: Keeps | null) {
@@ -58,23 +83,24 @@ export class HistoryHasher {
     this.#keeps = keeps;
   }
 
-  /** `revisionKey` is the stored key, with 16 or 17 bytes. With a `summary`, `payload` is its head. */
-  add(revisionKey: Uint8Array, payload: Uint8Array, summary: Summary | null = null): void {
-    const { main, sub, tombstone } = readRevisionKey(revisionKey);
-    if (main > this.#revision) return;
-    if (main <= this.#compactRevision) {
-      if (this.#keeps !== null && !this.#keeps(payload, main, sub)) return;
-      if (tombstone && main === this.#compactRevision) return;
-    }
-    const key = this.#key;
-    key.set(revisionKey.subarray(0, 8), 0);
-    key[8] = 0x5f;
-    key.set(revisionKey.subarray(8), 9);
-    this.#crc = crc32c(tombstone ? key : key.subarray(0, REVISION_KEY_BYTES + 1), this.#crc);
-    this.#crc =
-      summary === null
-        ? crc32c(payload, this.#crc)
-        : joinCrc32c(this.#crc, summary.crc32c, summary.size);
+  /** `revisionKey` is the stored key, with 16 or 17 bytes. */
+  add(revisionKey: Uint8Array, payload: Uint8Array): void {
+    const at = readRevisionKey(revisionKey);
+    if (!this.includes(at, () => this.#keeps?.(payload, at.main, at.sub) ?? true)) return;
+    this.#crc = crc32c(payload, crc32c(etcdKeyOf(revisionKey), this.#crc));
+  }
+
+  /** Whether the hash includes a record. `isKept` answers in place of `keeps`. */
+  includes(
+    { main, tombstone }: { readonly main: number; readonly tombstone: boolean },
+    isKept: () => boolean,
+  ): boolean {
+    if (main > this.#compactRevision) return main <= this.#revision;
+    return main <= this.#revision && isKept() && !(tombstone && main === this.#compactRevision);
+  }
+
+  addPart({ crc, bytes }: HashPart): void {
+    this.#crc = joinCrc32c(this.#crc, crc, bytes);
   }
 
   finish(): HistoryHash {
