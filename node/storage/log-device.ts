@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import { assert, assertDefined } from "../../src/base/assert.ts";
 import { isDiskFull } from "./disk-error.ts";
-import { QuorateError } from "../../src/base/errors.ts";
+import { codeOf, QuorateError } from "../../src/base/errors.ts";
 import type { LogDevice } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
 import { writeDurably } from "./log-writer-thread.ts";
@@ -38,6 +38,12 @@ interface OpenFile {
 
 const TEMPORARY = ".tmp";
 const ZEROS_SIZE = 1024 * 1024;
+/** V8 maps a resizable buffer as whole pages. So it is aligned as direct I/O requires, and takes no memory while it is only read. */
+const ZEROS = new Uint8Array(
+  new ArrayBuffer(ZEROS_SIZE, { maxByteLength: ZEROS_SIZE }),
+  0,
+  ZEROS_SIZE,
+);
 /**
  * Files that are created ahead of need are filled in small steps with pauses, so that they hardly delay the log's
  * writes.
@@ -161,15 +167,29 @@ export class FileLogDevice implements LogDevice {
   /**
    * Writes real zeros, since a later write into merely reserved blocks costs a journal commit. Writes them in steps, so
    * that the log's own writes do not wait for all of it, and slowly as long as the file is not needed yet.
+   *
+   * The zeros bypass the page cache where the file system allows it. Linux would keep each step as one large folio, which
+   * every later write to a part of it has to walk, and for which it is charged in full.
    */
   async #fill(path: string, size: number, needed: () => number): Promise<void> {
-    const file = await open(path, "wx", 0o600);
+    const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT = 0 } = fs.constants;
+    const flags = O_WRONLY | O_CREAT | O_EXCL;
     try {
-      const zeros = new Uint8Array(Math.min(ZEROS_SIZE, size));
+      await this.#fillWith(flags | O_DIRECT, path, size, needed);
+    } catch (error) {
+      if (codeOf(error) !== "EINVAL") throw error;
+      fs.rmSync(path, { force: true });
+      await this.#fillWith(flags, path, size, needed);
+    }
+  }
+
+  async #fillWith(flags: number, path: string, size: number, needed: () => number): Promise<void> {
+    const file = await open(path, flags, 0o600);
+    try {
       for (let done = 0; done < size;) {
         const isEarly = done >= needed() * size;
         const length = Math.min(isEarly ? BACKGROUND_STEP_SIZE : ZEROS_SIZE, size - done);
-        const { bytesWritten } = await file.write(zeros, 0, length, done);
+        const { bytesWritten } = await file.write(ZEROS, 0, length, done);
         done += bytesWritten;
         if (this.#sync) await file.datasync();
         if (isEarly && done < size) await sleep(BACKGROUND_PAUSE_MS);

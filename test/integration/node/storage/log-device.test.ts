@@ -79,7 +79,25 @@ function linkOf(fd: number): string | null {
 const pattern = (size: number, seed: number): Uint8Array =>
   Uint8Array.from({ length: size }, (_, i) => (i * 31 + seed) & 0xff);
 
+/** What the kernel has charged this process for dirtying the page cache, in bytes. */
+function chargedBytes(): number {
+  return Number(/^write_bytes: (\d+)/m.exec(fs.readFileSync("/proc/self/io", "utf8"))?.[1]);
+}
+
 describe("FileLogDevice", () => {
+  it("dirties no more of a new file than it writes", async () => {
+    using directory = scratch();
+    const device = FileLogDevice.open({ directory: directory.path, sync: true });
+    await device.create("one", 1024 * 1024, null, () => 1);
+    const before = chargedBytes();
+    for (let block = 0; block < 16; block++)
+      await device.write("one", block * 4096, pattern(4096, block));
+    const charged = chargedBytes() - before;
+    await device.close();
+    // Pages have up to 64 KiB, and the file's time is written too.
+    assert.ok(charged < 4 * 1024 * 1024, `${charged} bytes`);
+  });
+
   it("creates its directory with access for the owner only, and writes from any memory", async () => {
     using directory = scratch();
     const path = join(directory.path, "a", "wal");
