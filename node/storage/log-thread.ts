@@ -49,7 +49,8 @@ export class LogThread {
     const workerData: LogWriterData = { logControl: this.#memory, spins };
     // The flags of this process may not suit a thread: `--eval` with `--input-type` ends it.
     this.#worker = new Worker(script, { workerData, name: "quorate-log", execArgv: [] });
-    this.#worker.once("online", () => (this.#isReady = true));
+    // Not the event "online", which comes before the script is loaded.
+    this.#worker.once("message", () => (this.#isReady = true));
     // The thread ends only on request. If it dies, pending writes must fail.
     this.#worker.on("error", () => this.#worker.unref());
     this.#worker.on("exit", () => this.#onLost());

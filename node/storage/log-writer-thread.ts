@@ -50,6 +50,7 @@ export const EIO = -5;
 function serve(control: Int32Array, floats: Float64Array, spins: number): void {
   // Collects the garbage of the start now. The thread creates no more, so the collector would never run.
   collectGarbage();
+  parentPort?.postMessage("ready");
   let seen = 0;
   const numbers: [number, number] = [-1, -1];
   const buffers: [Uint8Array, Uint8Array] = [new Uint8Array(0), new Uint8Array(0)];
