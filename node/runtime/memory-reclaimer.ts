@@ -4,7 +4,8 @@
  * `last-resort` empties the pool, and V8 starts one 15 seconds after the last request, or never. Since a
  * collection blocks the event loop, it runs only while the member is idle, and only if it will take a small part of an
  * election timeout. With a few writes per second, the loop is idle as well, but each write would be delayed, so more
- * memory must be at stake.
+ * memory must be at stake. The same holds in a short pause between two bursts: such a collection also discards the
+ * optimized code of every function that refers to a kind of object of which none is alive, as between requests.
  */
 import { performance } from "node:perf_hooks";
 import { collectGarbage } from "../../src/process/collect-garbage.ts";
@@ -42,8 +43,10 @@ const QUIET_MAX = 0.02;
  */
 const GROWTH_BYTES_MIN = 24 * MIB;
 const GROWTH_BYTES_MIN_QUIET = 5 * MIB;
-/** Growth that is worth a collection despite writes. Only an earlier burst leaves that much. */
-const GROWTH_BYTES_MIN_WRITES = 96 * MIB;
+/** Growth that is worth a collection despite recent load or writes. Only a burst leaves that much. */
+const GROWTH_BYTES_MIN_IN_USE = 96 * MIB;
+/** Load and writes are recent for this long. */
+const RECENT_MS = 10_000;
 /** Collections take at most `1 / TIME_PARTS` of the time. */
 const TIME_PARTS = 20;
 /** A collection takes at most `1 / ELECTION_PARTS` of an election timeout, unless other processes need the processors. */
@@ -60,9 +63,11 @@ export class MemoryReclaimer {
   readonly #memory: ProcessMemory;
   readonly #pauseMsMax: number;
   #idleTicks = 0;
-  #ticksWithoutWrites = 0;
-  /** Resident bytes after the last collection. */
+  /** When the member was last busy, or applied a write. */
+  #usedAtMs = Number.NEGATIVE_INFINITY;
+  /** Resident bytes after the last collection; 0 before the first. */
   #floorBytes = 0;
+  readonly #startBytes: number;
   #notBefore: number;
   /** Processor time per MiB of the heap. */
   #msPerMiB = MS_PER_MIB;
@@ -73,6 +78,7 @@ export class MemoryReclaimer {
     this.#memory = memory;
     this.#pauseMsMax = electionMs / ELECTION_PARTS;
     this.#notBefore = memory.now() + START_MS;
+    this.#startBytes = memory.residentBytes();
   }
 
   /** Called every `RECLAIMER_TICK_MS`. Returns true if it collected. */
@@ -80,11 +86,10 @@ export class MemoryReclaimer {
     const memory = this.#memory;
     const busy = memory.busy();
     this.#idleTicks = busy > IDLE_MAX ? 0 : this.#idleTicks + 1;
-    this.#ticksWithoutWrites = memory.writes() > 0 ? 0 : this.#ticksWithoutWrites + 1;
-    if (this.#idleTicks < IDLE_TICKS) return false;
     const began = memory.now();
-    if (began < this.#notBefore) return false;
-    if (memory.residentBytes() < this.#floorBytes + this.#growthMin(busy)) return false;
+    if (memory.writes() > 0 || busy > IDLE_MAX) this.#usedAtMs = began;
+    if (this.#idleTicks < IDLE_TICKS || began < this.#notBefore) return false;
+    if (memory.residentBytes() < this.#residentMin(busy, began)) return false;
     const heapMiB = memory.heapBytes() / MIB;
     this.#slowdown = Math.max(1, this.#slowdown * DECAY_OTHERS);
     if ((FIXED_MS + heapMiB * this.#msPerMiB) * this.#slowdown > this.#pauseMsMax) {
@@ -104,9 +109,11 @@ export class MemoryReclaimer {
     return true;
   }
 
-  #growthMin(busy: number): number {
-    if (this.#ticksWithoutWrites < IDLE_TICKS) return GROWTH_BYTES_MIN_WRITES;
-    return busy > QUIET_MAX ? GROWTH_BYTES_MIN : GROWTH_BYTES_MIN_QUIET;
+  /** Resident bytes from which a collection is worth its cost. */
+  #residentMin(busy: number, nowMs: number): number {
+    if (nowMs - this.#usedAtMs < RECENT_MS)
+      return (this.#floorBytes || this.#startBytes) + GROWTH_BYTES_MIN_IN_USE;
+    return this.#floorBytes + (busy > QUIET_MAX ? GROWTH_BYTES_MIN : GROWTH_BYTES_MIN_QUIET);
   }
 }
 

@@ -74,12 +74,23 @@ function started(): World {
 describe("the memory reclaimer", () => {
   it("collects after a burst of load, not during it", () => {
     const world = started();
-    world.garbageMiB = 40;
+    world.garbageMiB = 100;
     world.load = 0.6;
     assert.equal(world.ticks(100), 0);
     world.load = 0.01;
     assert.equal(world.ticks(1), 0, "a short pause of the load is not its end");
     assert.equal(world.ticks(1), 1);
+  });
+
+  it("keeps the optimized code through a pause between two small bursts", () => {
+    for (const world of [started(), new World()]) {
+      world.garbageMiB += 40;
+      world.load = 0.6;
+      world.ticks(100);
+      world.load = 0.01;
+      assert.equal(world.ticks(19), 0);
+      assert.equal(world.ticks(1), 1, "after ten seconds the load has ended");
+    }
   });
 
   it("does not collect during the start", () => {
@@ -115,7 +126,7 @@ describe("the memory reclaimer", () => {
     world.garbageMiB = 90;
     assert.equal(world.ticks(1000), 0);
     world.writesEach = 0;
-    assert.equal(world.ticks(1), 0, "one tick without a write is not their end");
+    assert.equal(world.ticks(19), 0, "a pause of the writes is not their end");
     assert.equal(world.ticks(1), 1);
     world.writesEach = 1;
     world.garbageMiB = 100;
