@@ -47,13 +47,13 @@ export interface TurnEndListener {
   onTurnEnd(): void;
 }
 
-/** Delays a small reply by a few milliseconds, so that it shares a socket write with other output. */
+/** Delays a small reply briefly, so that it shares a socket write with other output. */
 export interface DelayedFlush {
   onDelayPassed(): void;
 }
 
 /** The delay of a `DelayedFlush`. */
-const FLUSH_DELAY_MS = 5;
+const FLUSH_DELAY_MS = 25;
 /** A flush can cause new output. After so many rounds the rest waits for the next turn. */
 const FLUSH_ROUNDS_MAX = 4;
 
@@ -105,7 +105,7 @@ export class Engine {
     this.#schedule();
   }
 
-  /** Calls `onDelayPassed` after a few milliseconds. */
+  /** Calls `onDelayPassed` within `FLUSH_DELAY_MS`. */
   flushLater(delayed: DelayedFlush): void {
     this.#delayed.push(delayed);
     if (this.#delayed.length === 1) setTimeout(this.#runDelayed, FLUSH_DELAY_MS).unref();

@@ -3,9 +3,10 @@
  * read, which fragments the heap. The option `onread` avoids that, but accepted sockets do not offer it: so this replaces the
  * socket by a new one over the same handle.
  */
-import { Socket, type Server, type SocketConstructorOpts } from "node:net";
+import type { Server, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
+import { PlainSocket } from "../plain-socket.ts";
 
 /** Size of one read from the kernel. */
 const READ_BYTES = 64 * 1024;
@@ -26,7 +27,7 @@ function noteFullRead(): void {
 
 /** Private fields of node:net's sockets. */
 interface Accepted {
-  _handle: object | null;
+  _handle: { readonly fd?: number } | null;
   /** The server that counts this connection. */
   _server: Server | null;
 }
@@ -64,7 +65,7 @@ export function readInPlace(
       },
     },
   };
-  const own = new Socket(options as unknown as SocketConstructorOpts);
+  const own = new PlainSocket(options);
   (own as unknown as Accepted)._server = old._server;
   old._server = null;
   return own;

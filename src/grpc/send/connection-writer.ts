@@ -107,15 +107,13 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   /**
-   * Decides when the answer to a PING leaves. If a reply `isDue`, the answer waits for it, a few milliseconds at most: grpc-go
-   * sends a PING with each call, and a write of its own would cost both sides as much as the call.
+   * Lets the answer to a PING wait briefly for other output. grpc-go sends a PING after each reply, and a write of its own would
+   * cost both sides as much as the call.
    */
-  settlePong(isDue: boolean): void {
-    if (!isDue) this.touch();
-    else if (!this.#waits) {
-      this.#waits = true;
-      this.#engine.flushLater(this);
-    }
+  settlePong(): void {
+    if (this.#waits) return;
+    this.#waits = true;
+    this.#engine.flushLater(this);
   }
 
   onDelayPassed(): void {

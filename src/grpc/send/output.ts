@@ -3,6 +3,7 @@
  * one write and need no buffers of their own. Large parts are linked in between instead of being copied.
  */
 import type { ServerSocket } from "../peer.ts";
+import { PlainSocket } from "../plain-socket.ts";
 
 /** Holds a full frame, and usually all replies of a turn to one of many connections. */
 const SEGMENT_BYTES = 32_768;
@@ -64,7 +65,8 @@ export class OutputBuffer {
     if (this.#inFlight.length > 0 && socket.writableLength === 0) this.#release();
     if (size === 0) return 0;
     if (this.#pieces.length === 0) {
-      socket.write(this.bytes.subarray(0, this.#length));
+      const taken = socket instanceof PlainSocket ? socket.writeNow(this.bytes, size) : 0;
+      if (taken < size) socket.write(this.bytes.subarray(taken, size));
       this.#inFlight.push(this.bytes);
     } else {
       this.#link();

@@ -1,0 +1,25 @@
+/** A socket without TLS that is written past Node's streams, which take about as long for a small write as the kernel. */
+import { writeSync } from "node:fs";
+import { Socket, type SocketConstructorOpts } from "node:net";
+
+export class PlainSocket extends Socket {
+  /** Negative on systems whose sockets have none. */
+  readonly #descriptor: number;
+
+  /** `options` has the handle of a connected socket. */
+  constructor(options: { readonly handle: { readonly fd?: number } }) {
+    super(options as unknown as SocketConstructorOpts);
+    this.#descriptor = options.handle.fd ?? -1;
+  }
+
+  /** Gives the kernel as much of `bytes[0, size)` as it takes now, and returns how much that is. `write` must send the rest. */
+  writeNow(bytes: Uint8Array, size: number): number {
+    // Once the socket is closed, its descriptor may belong to another file.
+    if (this.#descriptor < 0 || !this.writable || this.writableLength > 0) return 0;
+    try {
+      return writeSync(this.#descriptor, bytes, 0, size);
+    } catch {
+      return 0; // `write` waits for a full socket, and reports a broken one.
+    }
+  }
+}
