@@ -253,8 +253,9 @@ export class RaftLoop {
     if (ready.softState !== null) this.#onSoftState(ready.softState);
     if (ready.hardState !== null) this.#hardState = ready.hardState;
     if (ready.snapshot !== null) this.#installSnapshot(ready.snapshot);
-    this.#persist(ready, now);
+    // Peers work on the messages while this member writes and applies.
     if (ready.send.length > 0) this.#options.events.send(ready.send);
+    this.#persist(ready, now);
     for (const entry of ready.committed) this.#committed.push(entry);
     if (ready.committed.length > 0) this.#onCommitted(now);
     for (const state of ready.reads) this.#onRead(state, now);

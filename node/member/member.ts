@@ -318,7 +318,6 @@ export class Member {
         this.watch.flush();
         this.logReaders.onTurn();
         this.#clients?.flush();
-        this.links.flush();
       },
     };
     return new RaftLoop({

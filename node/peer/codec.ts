@@ -43,12 +43,14 @@ function toWireKind(message: Message): RaftMessageKind {
 export function fromWire(wire: RaftMessage, from: MemberId, to: MemberId): Message | null {
   const { kind } = wire;
   if (kind === null) return null;
-  const envelope = { from, to, term: wire.term as Term };
+  const term = wire.term as Term;
   switch (kind.kind) {
     case "append":
       return {
         kind: "append",
-        ...envelope,
+        from,
+        to,
+        term,
         previousIndex: kind.value.previousIndex as Index,
         previousTerm: kind.value.previousTerm as Term,
         entries: kind.value.entries.map((entry) =>
@@ -60,13 +62,17 @@ export function fromWire(wire: RaftMessage, from: MemberId, to: MemberId): Messa
     case "propose":
       return {
         kind: "propose",
-        ...envelope,
+        from,
+        to,
+        term,
         entries: kind.value.entries.map((each) => ({ kind: toKind(each.kind), data: each.data })),
       };
     case "appendReply":
       return {
         kind: "appendReply",
-        ...envelope,
+        from,
+        to,
+        term,
         index: kind.value.index as Index,
         rejected: kind.value.rejected,
         hintIndex: kind.value.hintIndex as Index,
@@ -78,16 +84,18 @@ export function fromWire(wire: RaftMessage, from: MemberId, to: MemberId): Messa
     case "preVote":
       return {
         kind: kind.kind,
-        ...envelope,
+        from,
+        to,
+        term,
         lastIndex: kind.value.lastIndex as Index,
         lastTerm: kind.value.lastTerm as Term,
         transfer: kind.value.transfer,
       };
     case "voteReply":
     case "preVoteReply":
-      return { kind: kind.kind, ...envelope, rejected: kind.value.rejected };
+      return { kind: kind.kind, from, to, term, rejected: kind.value.rejected };
     default:
-      return fromWireSmall(kind, envelope);
+      return fromWireSmall(kind, from, to, term);
   }
 }
 
@@ -105,31 +113,37 @@ type Small = Exclude<
 
 function fromWireSmall(
   kind: Extract<RaftMessageKind, { kind: Small }>,
-  envelope: { readonly from: MemberId; readonly to: MemberId; readonly term: Term },
+  from: MemberId,
+  to: MemberId,
+  term: Term,
 ): Message {
   switch (kind.kind) {
     case "heartbeat":
       return {
         kind: "heartbeat",
-        ...envelope,
+        from,
+        to,
+        term,
         commit: kind.value.commit as Index,
         context: kind.value.context,
       };
     case "heartbeatReply":
-      return { kind: "heartbeatReply", ...envelope, context: kind.value.context };
+      return { kind: "heartbeatReply", from, to, term, context: kind.value.context };
     case "readIndex":
-      return { kind: "readIndex", ...envelope, request: kind.value.request };
+      return { kind: "readIndex", from, to, term, request: kind.value.request };
     case "readIndexReply":
       return {
         kind: "readIndexReply",
-        ...envelope,
+        from,
+        to,
+        term,
         request: kind.value.request,
         index: kind.value.index as Index,
       };
     case "timeoutNow":
-      return { kind: "timeoutNow", ...envelope };
+      return { kind: "timeoutNow", from, to, term };
     case "transfer":
-      return { kind: "transfer", ...envelope, target: kind.value.target as MemberId };
+      return { kind: "transfer", from, to, term, target: kind.value.target as MemberId };
   }
 }
 

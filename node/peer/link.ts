@@ -1,5 +1,5 @@
 /**
- * Sends Raft messages to one peer, over one long stream. All messages of an event-loop turn share one gRPC message. Messages
+ * Sends Raft messages to one peer, over one long stream. All messages of a `Ready` share one gRPC message. Messages
  * that cannot be sent are dropped and reported, since Raft repeats what still matters.
  */
 import { encodePeerMessages, decodePeerMessages } from "../../src/api/gen/peer.ts";
@@ -67,7 +67,7 @@ export class Link {
   #refusal = "";
   /** Called when the link closes, if the peer was removed from the cluster; null if it was not. */
   #onRetired: (() => void) | null = null;
-  /** Messages of this turn, which `flush` sends. */
+  /** Messages that `flush` sends. */
   #pending: RaftMessage[] = [];
   bytesSent = 0;
   failures = 0;

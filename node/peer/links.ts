@@ -102,19 +102,17 @@ export class Links {
     this.#links.get(from as MemberId)?.onPeerStreamClosed(stream);
   }
 
+  /** Sends the messages now, in one write for each peer. */
   send(messages: readonly Message[]): void {
     for (const message of messages) {
       if (message.kind === "snapshot") this.#events.onSnapshot(message);
       else this.#links.get(message.to)?.send(message);
     }
+    for (const link of this.#links.values()) link.flush();
   }
 
   probe(): void {
     for (const link of this.#links.values()) link.probe();
-  }
-
-  flush(): void {
-    for (const link of this.#links.values()) link.flush();
   }
 
   /** The etcd version that a peer serves; empty if its build does not report it, null while it is not connected. */

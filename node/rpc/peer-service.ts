@@ -14,6 +14,7 @@ import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import { DecodeError } from "../../src/api/reader.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { SlabAllocator } from "../../src/base/slabs.ts";
 import {
   Status,
   type Method,
@@ -40,6 +41,9 @@ import { makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../peer/handshake.ts"
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
 import { refusePeer } from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../peer/snapshot-inbox.ts";
+
+/** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
+const slabs = new SlabAllocator(32 * 1024);
 
 /** Bytes received from each peer. */
 export type ReceivedBytes = Map<MemberId, number>;
@@ -134,7 +138,9 @@ class PeerStream implements StreamReceiver {
   onMessage(message: Uint8Array): void {
     try {
       // Copied, because log entries keep views of these bytes.
-      const batch = decodePeerMessages(copyBytes(message));
+      const kept = slabs.take(message.length);
+      kept.set(message);
+      const batch = decodePeerMessages(kept);
       if (batch.handshake !== null || this.#theirs === null) {
         this.#begin(batch.handshake); // the first message, or a later one that measures the round-trip time
         return;
