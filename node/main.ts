@@ -14,9 +14,13 @@ const TUNED = "QUORATE_RUNTIME";
 /**
  * The young generation would grow to 134 MB by default, most of it unused. More than 8 MiB for a semispace does not
  * increase throughput. Few objects survive in it, so one thread collects it faster than four that wait for a processor.
+ *
+ * V8 counts new buffers toward the limit of the old generation, even those that the next minor collection frees. With a limit
+ * close to a small heap, every few megabytes of values would start a full collection, which took a third of the processor time.
  */
 const NODE_FLAGS = [
   "--max-semi-space-size=8",
+  "--initial-old-space-size=64",
   "--no-parallel-scavenge",
   "--disable-warning=ExperimentalWarning",
 ];

@@ -198,7 +198,7 @@ const LIMITS = {
 const BUDGETS = {
   "proposal-budget-bytes": free(integer(64 * MIB, "writes of clients in flight; further writes wait", { min: MIB })),
   "store-buffer-bytes": free(integer(64 * MIB, "writes not yet in the store; further writes wait", { min: MIB })),
-  "raft-cache-bytes": free(integer(8 * MIB, "newest log entries kept in memory", { min: 0 })),
+  "raft-cache-bytes": free(integer(8 * MIB, "newest log entries kept in memory for followers that lack them", { min: 0 })),
   "value-cache-bytes": free(integer(8 * MIB, "newest values kept in memory", { min: 0 })),
   "response-budget-bytes": free(integer(256 * MIB, "large range responses in progress; further ones wait", { min: MIB })),
   "watch-stream-bytes": free(integer(MIB, "events waiting on one watch stream", { min: 64 * KIB })),

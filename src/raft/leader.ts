@@ -163,6 +163,13 @@ export function onHandedOut(leader: LeaderRole, entries: readonly Entry[]): void
   assert(leader.uncommittedBytes >= 0, "no more is committed than was proposed");
 }
 
+/** The last index that all followers have; infinite without followers. */
+export function leastMatch(leader: LeaderRole): number {
+  let least = Infinity;
+  for (const { match } of leader.others) least = Math.min(least, match);
+  return least;
+}
+
 /** Builds the messages of a turn. Reads come first, because they need heartbeats. */
 export function flushLeader(core: Core, leader: LeaderRole): void {
   batchReads(core, leader);

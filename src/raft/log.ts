@@ -237,9 +237,9 @@ export class Log {
     this.#tail.evict(this.#persisted, this.#cachedBytesMax);
   }
 
-  /** Keeps at most `bytesMax` of durable and applied entries in memory. The others are read from the storage when needed. */
-  trim(bytesMax: number): void {
-    this.#tail.evict(Math.min(this.#persisted, this.#applied) as Index, bytesMax);
+  /** Drops durable and applied entries up to `through` until `bytesMax` are in memory. They are read from the storage if needed. */
+  trim(bytesMax: number, through: number = Infinity): void {
+    this.#tail.evict(Math.min(this.#persisted, this.#applied, through) as Index, bytesMax);
   }
 
   appliedTo(index: Index): void {

@@ -19,6 +19,7 @@ import {
 } from "./follower.ts";
 import {
   flushLeader,
+  leastMatch,
   onAppendReply,
   onHandedOut,
   onHeartbeatReply,
@@ -116,8 +117,8 @@ export class Raft {
         return "done";
       case "applied":
         core.log.appliedTo(input.index);
-        // Only other members need entries again.
-        if (role.kind === "leader" && role.others.length === 0) core.log.trim(0);
+        // Only a leader needs entries again, for its followers. Those that are dropped early cost the garbage collector least.
+        core.log.trim(0, role.kind === "leader" ? leastMatch(role) : Infinity);
         return "done";
       case "membershipApplied":
         this.#onMembershipApplied(input.index, input.membership);

@@ -260,6 +260,21 @@ describe("Raft", () => {
     assert.equal(cluster.at(3).logText(), cluster.at(1).logText());
   });
 
+  it("caches an applied entry only on the leader, until every follower has it", () => {
+    const cluster = new Cluster(3, { config: { cachedBytesMax: 1 << 20 } });
+    const cached = (): boolean[] => [1, 2].map((id) => cluster.at(id).status.cachedBytes > 100_000);
+    cluster.elect(1);
+    cluster.isolate(3);
+    cluster.at(1).propose("a".repeat(100_000));
+    cluster.settle();
+    assert.deepEqual(cached(), [true, false]);
+    cluster.heal();
+    cluster.tick(3);
+    cluster.at(1).propose("b");
+    cluster.settle();
+    assert.deepEqual(cached(), [false, false]);
+  });
+
   it("trims the cache on request, but keeps entries that are not durable", () => {
     const cluster = new Cluster(3, { config: { cachedBytesMax: 1 << 20 } });
     cluster.elect(1);
