@@ -106,21 +106,28 @@ export class ValueFile {
     await this.sync();
   }
 
-  /** Reads the payload of the record number `at` into `payload`, which has its size. Throws "corruption". */
-  readSync(at: number, payload: Uint8Array): void {
+  /** Fills `into` from the payload of the record number `at` on. Nothing is checked yet. Throws "corruption" if the file ends. */
+  readSync(at: number, into: Uint8Array): void {
     const from = this.index.offsetOf(at) + HEADER_BYTES;
     let done = 0;
-    for (let more = -1; more !== 0 && done < payload.length; done += more) {
-      more = readSync(this.#handle.fd, payload, done, payload.length - done, from + done);
+    for (let more = -1; more !== 0 && done < into.length; done += more) {
+      more = readSync(this.#handle.fd, into, done, into.length - done, from + done);
     }
-    this.#check(at, done === payload.length ? payload : null);
+    if (done < into.length) this.check(at, null);
   }
 
   /** Like `readSync`, in the thread pool. */
-  async read(at: number, payload: Uint8Array): Promise<void> {
+  async read(at: number, into: Uint8Array): Promise<void> {
     await using _ = this.hold();
-    const done = await readInto(this.#handle, this.index.offsetOf(at) + HEADER_BYTES, payload);
-    this.#check(at, done === payload.length ? payload : null);
+    const done = await readInto(this.#handle, this.index.offsetOf(at) + HEADER_BYTES, into);
+    if (done < into.length) this.check(at, null);
+  }
+
+  /** Throws "corruption" unless this is the payload of the record number `at`. */
+  check(at: number, payload: Uint8Array | null): void {
+    const recordKey = this.index.keyAt(at, scratchKey);
+    if (payload !== null && crc32(payload, crcOfKey(recordKey)) === this.index.crcs[at]) return;
+    throw corruption(recordKey, `${this.path} is damaged at offset ${this.index.offsetOf(at)}`);
   }
 
   /** The values of the records with these ascending numbers, from one read. Like any stored value, they are not checked yet. */
@@ -146,7 +153,7 @@ export class ValueFile {
         const header = encodeHeader(index.positionAt(at), index.sizeOf(at));
         const isFramed =
           equalBytes(record.subarray(0, HEADER_BYTES), header) && crcOf(record) === index.crcs[at];
-        this.#check(at, isFramed ? record.subarray(HEADER_BYTES, -CRC_BYTES) : null);
+        this.check(at, isFramed ? record.subarray(HEADER_BYTES, -CRC_BYTES) : null);
       }
       yield bytes.length;
     }
@@ -172,12 +179,6 @@ export class ValueFile {
     const bytes = await readAt(this.#handle, origin, size);
     if (bytes.length < size) throw this.#damaged("it is shorter than its records");
     return bytes;
-  }
-
-  #check(at: number, payload: Uint8Array | null): void {
-    const recordKey = this.index.keyAt(at, scratchKey);
-    if (payload !== null && crc32(payload, crcOfKey(recordKey)) === this.index.crcs[at]) return;
-    throw corruption(recordKey, `${this.path} is damaged at offset ${this.index.offsetOf(at)}`);
   }
 
   #damaged(how: string): QuorateError {

@@ -1,20 +1,23 @@
 /**
- * Reads records from the value files by their revisions. A read from the page cache takes a tenth of the time that passing it to the
- * thread pool would, so it blocks the event loop. Node cannot ask what is cached: a few slow reads send all to the pool for a while.
+ * Reads records from the value files by their revisions. A read from the page cache takes a tenth of the time that passing it to
+ * the thread pool would, so it blocks the event loop. Node cannot ask what is cached: a few slow reads send all to the pool for a
+ * while.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-import { assert } from "../../base/assert.ts";
 import type { Records, ValueRead } from "../backend.ts";
 import { storageError, withStorageErrors } from "../level/errors.ts";
 import { requiredPayload } from "../record.ts";
 import { recordKeyAt } from "./file-index.ts";
 import type { ValueFile } from "./file.ts";
-import { findIn, type Place, type ValueFiles } from "./files.ts";
+import { findIn, type ValueFiles } from "./files.ts";
+import { Run } from "./run.ts";
 
 /** A read counts as slow beyond this time, plus that of copying its bytes. */
 const SLOW_MS = 0.06;
 const COPIED_BYTES_PER_MS = 500_000;
+/** Some file systems do not count their input, so a read that takes this much longer is slow in any case. */
+const VERY_SLOW_MS = 1;
 /** Other processes delay a read now and then, so it takes this many slow ones among the last few dozen. */
 const SLOW_READS = 4;
 const SLOW_DECAY = 0.98;
@@ -32,6 +35,8 @@ export class ValueReader {
   /** 0 while reads are fast. */
   #slowUntilMs = 0;
   #lastReadMs = 0;
+  /** Blocks that the process had read from disks at the last slow read. */
+  #blocksRead = 0;
 
   constructor(files: ValueFiles, records: Records) {
     this.#files = files;
@@ -48,51 +53,70 @@ export class ValueReader {
     return place === null ? -1 : place.file.index.sizeOf(place.at);
   }
 
-  /** `files` are those of a view. */
-  readInto(main: number, sub: number, into: Uint8Array, at: number, files?: Files): void {
-    const place = findIn(files ?? this.#files.all, main, sub);
-    if (place === null) {
-      // The record was converted back since the caller asked for its size.
-      const recordKey = recordKeyAt(main, sub);
-      into.set(requiredPayload(recordKey, this.#records.getSync(recordKey)), at);
-      return;
-    }
-    const payload = roomFor(place, into, at);
-    const beganMs = performance.now();
-    try {
-      place.file.readSync(place.at, payload);
-    } catch (error) {
-      throw storageError("read a value file", error);
-    }
-    this.#lastReadMs = performance.now();
-    this.#onRead(this.#lastReadMs - beganMs > SLOW_MS + payload.length / COPIED_BYTES_PER_MS);
+  readInto(main: number, sub: number, into: Uint8Array, at: number): void {
+    this.#readSync([{ main, sub, into, at }], 0);
   }
 
+  /** `files` are those of a view. Records that follow each other, here and in their file, share a read. */
   async readMany(reads: readonly ValueRead[], files?: Files): Promise<void> {
     let next = 0;
     for (let untilMs = performance.now() + SLICE_MS; next < reads.length && this.isFast;) {
-      const { main, sub, into, at } = reads[next++] as ValueRead;
-      this.readInto(main, sub, into, at, files);
+      next += this.#readSync(reads, next, files);
       if (this.#lastReadMs < untilMs) continue;
       await nextTurn();
       untilMs = performance.now() + SLICE_MS;
     }
     if (next === reads.length) return;
     const work = async (): Promise<void> => {
-      while (next < reads.length) await this.#readInPool(reads[next++] as ValueRead, files);
+      while (next < reads.length) {
+        const run = this.#runAt(reads, next, files);
+        if (run === null) this.#readConverted(reads[next++] as ValueRead);
+        else {
+          next += run.count;
+          await withStorageErrors("read a value file", async () => run.read());
+        }
+      }
     };
     const results = await Promise.allSettled(Array.from({ length: POOL_READS }, work));
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
-  async #readInPool({ main, sub, into, at }: ValueRead, files?: Files): Promise<void> {
-    const place = findIn(files ?? this.#files.all, main, sub);
-    if (place === null) this.readInto(main, sub, into, at, files);
-    else {
-      await withStorageErrors("read a value file", async () =>
-        place.file.read(place.at, roomFor(place, into, at)),
-      );
+  #runAt(reads: readonly ValueRead[], from: number, files: Files = this.#files.all): Run | null {
+    const { main, sub } = reads[from] as ValueRead;
+    const place = findIn(files, main, sub);
+    return place === null ? null : new Run(place, reads, from);
+  }
+
+  /** Returns how many of `reads` it has done. */
+  #readSync(reads: readonly ValueRead[], from: number, files?: Files): number {
+    const run = this.#runAt(reads, from, files);
+    if (run === null) {
+      this.#readConverted(reads[from] as ValueRead);
+      return 1;
     }
+    const beganMs = performance.now();
+    try {
+      run.readSync();
+    } catch (error) {
+      throw storageError("read a value file", error);
+    }
+    this.#lastReadMs = performance.now();
+    this.#onRead(this.#hasWaited(this.#lastReadMs - beganMs - run.bytes / COPIED_BYTES_PER_MS));
+    return run.count;
+  }
+
+  /** Reads a record that was converted back since the caller asked for its size. */
+  #readConverted({ main, sub, into, at }: ValueRead): void {
+    const recordKey = recordKeyAt(main, sub);
+    into.set(requiredPayload(recordKey, this.#records.getSync(recordKey)), at);
+  }
+
+  /** A busy machine delays reads from the page cache as much as a fast disk would, but then the process reads no blocks. */
+  #hasWaited(delayMs: number): boolean {
+    if (delayMs <= SLOW_MS) return false;
+    const before = this.#blocksRead;
+    this.#blocksRead = process.resourceUsage().fsRead;
+    return this.#blocksRead !== before || delayMs > VERY_SLOW_MS;
   }
 
   #onRead(isSlow: boolean): void {
@@ -101,10 +125,4 @@ export class ValueReader {
     this.#slowReads = 0;
     this.#slowUntilMs = this.#lastReadMs + POOL_MS;
   }
-}
-
-function roomFor({ file, at }: Place, into: Uint8Array, offset: number): Uint8Array {
-  const size = file.index.sizeOf(at);
-  assert(offset + size <= into.length, "a payload fits into its buffer");
-  return new Uint8Array(into.buffer, into.byteOffset + offset, size);
 }

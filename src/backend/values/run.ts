@@ -1,0 +1,86 @@
+/** Records that lie so close together in a value file that one read gets all of them. */
+import { assert } from "../../base/assert.ts";
+import { giveBuffer, takeBuffer } from "../../base/buffer-pool.ts";
+import type { ValueRead } from "../backend.ts";
+import type { ValueFile } from "./file.ts";
+import type { Place } from "./files.ts";
+
+/** Copying this much in vain costs about as much as another system call. */
+const GAP_BYTES_MAX = 16 * 1024;
+/** A run stays in the processor's cache until it is checked and copied. */
+const RUN_BYTES_MAX = 128 * 1024;
+
+export class Run {
+  readonly #file: ValueFile;
+  readonly #reads: readonly ValueRead[];
+  readonly #from: number;
+  /** The number of the record of each read. */
+  readonly #numbers: number[];
+  /** From the first payload to the end of the last one. */
+  readonly bytes: number;
+
+  /** Begins with `reads[from]`, which is at `place`, and takes as many of the next ones as it can. */
+  constructor({ file, at }: Place, reads: readonly ValueRead[], from: number) {
+    this.#file = file;
+    this.#reads = reads;
+    this.#from = from;
+    this.#numbers = [at];
+    const { index } = file;
+    const origin = index.offsetOf(at);
+    let last = at;
+    for (let next = at + 1; next < index.count; next++) {
+      const read = reads[from + this.count];
+      if (read === undefined || index.offsetOf(next + 1) - origin > RUN_BYTES_MAX) break;
+      const order = index.compare(next, read.main, read.sub);
+      if (order > 0 || index.offsetOf(next) - index.offsetOf(last + 1) > GAP_BYTES_MAX) break;
+      if (order === 0) this.#numbers.push((last = next));
+    }
+    this.bytes = index.offsetOf(last) - origin + index.sizeOf(last);
+  }
+
+  /** Number of reads. */
+  get count(): number {
+    return this.#numbers.length;
+  }
+
+  /** Blocks the event loop. Throws "corruption" if a record is damaged. */
+  readSync(): void {
+    const bytes = this.#room();
+    this.#file.readSync(this.#numbers[0] as number, bytes);
+    this.#finish(bytes);
+  }
+
+  async read(): Promise<void> {
+    const bytes = this.#room();
+    await this.#file.read(this.#numbers[0] as number, bytes);
+    this.#finish(bytes);
+  }
+
+  /** A single record is read straight into its place. */
+  #room(): Uint8Array {
+    if (this.count > 1) return takeBuffer(this.bytes).subarray(0, this.bytes);
+    const { into, at } = this.#reads[this.#from] as ValueRead;
+    assert(at + this.bytes <= into.length, "a payload fits into its buffer");
+    return new Uint8Array(into.buffer, into.byteOffset + at, this.bytes);
+  }
+
+  #finish(bytes: Uint8Array): void {
+    const file = this.#file;
+    const first = this.#numbers[0] as number;
+    if (this.count === 1) return file.check(first, bytes);
+    const { buffer, byteOffset } = bytes;
+    const origin = file.index.offsetOf(first) - byteOffset;
+    let next = this.#from;
+    for (const number of this.#numbers) {
+      const payload = new Uint8Array(
+        buffer,
+        file.index.offsetOf(number) - origin,
+        file.index.sizeOf(number),
+      );
+      file.check(number, payload);
+      const { into, at } = this.#reads[next++] as ValueRead;
+      into.set(payload, at);
+    }
+    giveBuffer(bytes);
+  }
+}

@@ -1,0 +1,98 @@
+/** `Values.readMany`, on the event loop and in the thread pool. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it, type TestContext } from "node:test";
+
+import type { Values } from "../../../../src/backend/backend.ts";
+import { toRecordValue } from "../../../../src/backend/record.ts";
+import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
+import type { Key } from "../../../../src/base/bytes.ts";
+import { encodeRecord } from "../../../../src/mvcc/record.ts";
+import { openValueFiles, type ValueFiles } from "../../../support/value-files.ts";
+
+const MAINS = Array.from({ length: 120 }, (_, at) => at + 1);
+const BORDER = Buffer.from("|");
+
+function payloadOf(main: number): Buffer {
+  const fields = { key: "key" as Key, create: main, mod: main, version: 1, lease: 0n };
+  return encodeRecord(
+    fields,
+    Buffer.alloc(main % 50 === 0 ? 200_000 : 2000 + 50 * main, `<${main}>`),
+  );
+}
+
+async function filled(): Promise<ValueFiles> {
+  const files = await openValueFiles(400_000);
+  const puts = MAINS.map((main) => {
+    const key = recordKeyAt(main, 0);
+    return { type: "put" as const, key, value: toRecordValue(key, payloadOf(main)) };
+  });
+  for (const part of [puts.slice(0, 70), puts.slice(70)]) await files.above.commit(part);
+  return files;
+}
+
+/** Reads the payloads into one buffer, with a byte between them that must stay. */
+async function assertReads(values: Values, mains: readonly number[]): Promise<void> {
+  const expected = Buffer.concat(mains.flatMap((main) => [BORDER, payloadOf(main)]));
+  const into = Buffer.alloc(expected.length, BORDER);
+  let end = 0;
+  const reads = mains.map((main) => {
+    const at = end + 1;
+    end = at + values.sizeOf(main, 0);
+    return { main, sub: 0, into, at };
+  });
+  await values.readMany(reads);
+  assert.ok(into.equals(expected));
+}
+
+/** Makes every read on the event loop seem to take this long, and reads a few records. */
+function readDelayed(t: TestContext, values: Values, delayMs: number): void {
+  let nowMs = 1;
+  const now = t.mock.method(performance, "now", () => (nowMs += delayMs));
+  for (const main of MAINS.slice(0, 20)) values.readInto(main, 0, Buffer.alloc(4000), 0);
+  now.mock.mockImplementation(() => nowMs);
+}
+
+describe("reads of value files", () => {
+  for (const [place, delayMs] of [
+    ["on the event loop", 0],
+    ["in the thread pool", 2],
+  ] as const) {
+    it(`put each payload in its place, whatever their order and distance, ${place}`, async (t) => {
+      await using files = await filled();
+      const { values } = files.above;
+      readDelayed(t, values, delayMs);
+      assert.equal(values.isFast, delayMs === 0);
+      for (const step of [1, 2, 7])
+        await assertReads(
+          values,
+          MAINS.filter((main) => main % step === 0),
+        );
+      await assertReads(values, MAINS.toReversed());
+      await assertReads(values, [3, 3, 4, 4, 5, 2, 120]);
+    });
+
+    it(`reject a damaged record among its neighbors, and only that one, ${place}`, async (t) => {
+      await using files = await filled();
+      const { values } = files.above;
+      readDelayed(t, values, delayMs);
+      const path = join(files.directory, readdirSync(files.directory).toSorted()[0] ?? "");
+      const bytes = readFileSync(path);
+      writeFileSync(path, bytes.fill(0, bytes.indexOf("<30>"), bytes.indexOf("<30>") + 1));
+      await assert.rejects(assertReads(values, [29, 30, 31]), { code: "corruption" });
+      await assertReads(values, [28, 29, 31, 32]);
+    });
+  }
+
+  it("stay on the event loop if they are a little slow, unless the process reads from a disk", async (t) => {
+    await using files = await filled();
+    const usage = process.resourceUsage();
+    t.mock.method(process, "resourceUsage", () => usage);
+    readDelayed(t, files.above.values, 0.2);
+    assert.ok(files.above.values.isFast);
+    t.mock.method(process, "resourceUsage", () => ({ ...usage, fsRead: ++usage.fsRead }));
+    readDelayed(t, files.above.values, 0.2);
+    assert.ok(!files.above.values.isFast);
+  });
+});
