@@ -7,10 +7,12 @@ import {
   watchResponse,
 } from "../../src/api/gen/watch.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../src/api/gen/watch.ts";
-import { encodeWatchEventsRaw } from "../../src/api/fast-encoders.ts";
+import { encodeWatchEventsRaw, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Grants } from "../../src/auth/permission.ts";
+import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { copyBytes, toKey } from "../../src/base/bytes.ts";
 import type { StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
+import { varintSize, writeVarint } from "../../src/mvcc/record.ts";
 import type {
   Watcher,
   WatchResponseParts as Delivery,
@@ -28,6 +30,9 @@ import type { RecheckedStream } from "../auth/open-streams.ts";
 const NO_WATCHER = -1;
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
+/** A response of this size often has to wait for the client, for which `StreamCall.send` would allocate new memory. */
+const POOLED_BYTES_MIN = 128 * 1024;
+const TAG_EVENTS = 0x5a;
 
 export function openWatch(context: MemberContext, call: StreamCall): StreamReceiver {
   return new WatchCall(context, call);
@@ -256,7 +261,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   #deliverEvents({ watchId, revision, events, fragment }: Delivery): void {
     const header = this.#context.header(revision);
     if (!fragment) {
-      this.#call.send(encodeWatchEventsRaw(header, watchId, events, false));
+      sendEvents(this.#call, header, watchId, events, false);
       return;
     }
     const bytesMax = this.#context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
@@ -264,12 +269,40 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
     let bytes = 0;
     for (const [at, event] of events.entries()) {
       if (at > from && bytes + event.length > bytesMax) {
-        this.#call.send(encodeWatchEventsRaw(header, watchId, events.slice(from, at), true));
+        sendEvents(this.#call, header, watchId, events.slice(from, at), true);
         from = at;
         bytes = 0;
       }
       bytes += event.length;
     }
-    this.#call.send(encodeWatchEventsRaw(header, watchId, events.slice(from), false));
+    sendEvents(this.#call, header, watchId, events.slice(from), false);
   }
+}
+
+function sendEvents(
+  call: StreamCall,
+  header: HeaderFields,
+  watchId: number,
+  events: readonly Uint8Array[],
+  fragment: boolean,
+): void {
+  let bytes = 0;
+  for (const { length } of events) bytes += 1 + varintSize(length) + length;
+  if (bytes < POOLED_BYTES_MIN) {
+    call.send(encodeWatchEventsRaw(header, watchId, events, fragment));
+    return;
+  }
+  // The events are the last field.
+  const head = encodeWatchEventsRaw(header, watchId, [], fragment);
+  const message = takeBuffer(head.length + bytes);
+  message.set(head);
+  let at = head.length;
+  for (const event of events) {
+    message[at] = TAG_EVENTS;
+    at = writeVarint(message, at + 1, event.length);
+    message.set(event, at);
+    at += event.length;
+  }
+  call.sendParts([message.subarray(0, at)]);
+  call.onSent(() => giveBuffer(message));
 }

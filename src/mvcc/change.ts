@@ -1,15 +1,25 @@
 /** The interface between the store and the watchers. */
+import type { ValueRead } from "../backend/backend.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Revision } from "./revision.ts";
 
+/** The record of a put that is in a value file. Its size is known, so that it can be read into its place in an event. */
+export interface UnreadRecord {
+  readonly main: number;
+  readonly sub: number;
+  readonly length: number;
+}
+
+export type EventRecord = Uint8Array | UnreadRecord;
+
 /** A change of one key: a put or a delete. */
-export interface Change {
+export interface Change<Record extends EventRecord = Uint8Array> {
   readonly key: Key;
   /**
    * The encoded mvccpb.KeyValue of a watch event: the stored record of a put, or only key and mod_revision of a delete. Shared,
    * so it must not be changed.
    */
-  readonly record: Uint8Array;
+  readonly record: Record;
   readonly tombstone: boolean;
   readonly main: Revision;
   /** Number of the change within `main`, from 0. */
@@ -18,7 +28,7 @@ export interface Change {
 
 export interface ChangeSlice {
   /** Ordered by (main, sub). All changes of a main revision are in the same slice. */
-  readonly changes: readonly Change[];
+  readonly changes: readonly Change<EventRecord>[];
   /** The revision at which the next slice begins; equal to the requested `end` if this was the last one. */
   readonly next: Revision;
 }
@@ -37,7 +47,16 @@ export interface History {
   readChanges(from: Revision, end: Revision, revisionsMax: number): Promise<ChangeSlice>;
   /**
    * The encoded KeyValue of the key at the revision before `change.main`, for prev_kv. Undefined if the key did not exist or that
-   * version was compacted. Returns it without a promise if it is in memory.
+   * version was compacted. Returns it without a promise if it is in memory or in a value file.
    */
-  previousRecord(change: Change): Uint8Array | undefined | Promise<Uint8Array | undefined>;
+  previousRecord(
+    change: Change<EventRecord>,
+  ): EventRecord | undefined | Promise<Uint8Array | undefined>;
+  /**
+   * Reads records without blocking the event loop. They belong to changes from the revision `from` on, or are the previous ones
+   * of these, and no compaction has reached `from` since they were found.
+   */
+  readRecords(reads: readonly ValueRead[], from: number): Promise<void>;
+  /** Reads a record that was just found, or returns false if that might wait for the disk. */
+  readRecordNow(read: ValueRead): boolean;
 }

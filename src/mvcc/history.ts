@@ -1,7 +1,8 @@
 /** Reads the changes of past revisions, for watchers that catch up. */
-import type { BackendIterator, BackendRow } from "../backend/backend.ts";
+import type { BackendIterator, BackendRow, ValueRead } from "../backend/backend.ts";
 import { checkedPayload } from "../backend/record.ts";
-import type { Change, ChangeSlice } from "./change.ts";
+import { summaryOf } from "../backend/values/summary.ts";
+import type { Change, ChangeSlice, EventRecord } from "./change.ts";
 import { GapDetector } from "./gap-detector.ts";
 import type { Core } from "./core.ts";
 import { recordKeyOf } from "./hash.ts";
@@ -11,7 +12,7 @@ import { keyOf } from "./record.ts";
 import { readRevisionKey, type Revision } from "./revision.ts";
 
 const ROWS_MAX = 512;
-/** A slice ends after the revision with which it exceeds this size. */
+/** A slice ends after the revision with which it exceeds this size. Unread records count with their summaries. */
 const SLICE_BYTES = 4 * 1024 * 1024;
 
 export async function readChanges(
@@ -27,7 +28,9 @@ export async function readChanges(
   if (from < storedEnd) {
     const continuity = new GapDetector(from, core.compactRevision);
     const view = core.backend.view();
-    const rows = view.iterate(recordKeyOf(from), recordKeyOf(storedEnd));
+    // A running compaction may still remove a record of its own revision, which then only the view has.
+    const summaries = from > core.compactRevision;
+    const rows = view.iterate(recordKeyOf(from), recordKeyOf(storedEnd), { summaries });
     try {
       if (await addStored(slice, rows, continuity)) continuity.finish(storedEnd);
     } finally {
@@ -57,16 +60,19 @@ async function addStored(
   }
 }
 
-function toChange([recordKey, value]: BackendRow): StoredChange {
-  const payload = checkedPayload(recordKey, value);
+function toChange([recordKey, value]: BackendRow): Change<EventRecord> {
+  const summary = summaryOf(recordKey, value);
+  const payload = summary?.head ?? checkedPayload(recordKey, value);
   const { main, sub, tombstone } = readRevisionKey(recordKey.subarray(1));
   const key = keyOf(payload);
-  return new StoredChange({ key, main, sub }, tombstone ? null : payload, null, 0);
+  if (summary === null)
+    return new StoredChange({ key, main, sub }, tombstone ? null : payload, null, 0);
+  return { key, main, sub, tombstone, record: { main, sub, length: summary.size } };
 }
 
 /** Collects the changes of complete revisions, up to a limit. */
 class Slice {
-  readonly changes: Change[] = [];
+  readonly changes: Change<EventRecord>[] = [];
   /** The first revision that did not fit. */
   next: Revision | null = null;
   readonly #revisionsMax: number;
@@ -79,7 +85,7 @@ class Slice {
   }
 
   /** False if the change begins a revision that does not fit any more. */
-  add(change: Change, bytes: number): boolean {
+  add(change: Change<EventRecord>, bytes: number): boolean {
     if (this.next !== null) return false;
     if (change.main !== this.#main) {
       if (this.#revisions >= this.#revisionsMax || this.#bytes >= SLICE_BYTES) {
@@ -97,21 +103,49 @@ class Slice {
 
 export function previousRecord(
   core: Core,
-  change: Change,
-): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+  change: Change<EventRecord>,
+): EventRecord | undefined | Promise<Uint8Array | undefined> {
   const before = change.main - 1;
-  if (change instanceof StoredChange) {
-    const { previous } = change;
-    if (previous !== null && previous.record !== null && previous.main <= before) {
-      return previous.record;
-    }
-  }
+  const replaced = change instanceof StoredChange ? change.previous : null;
+  const known = replaced !== null && replaced.main <= before ? replaced : null;
+  if (known !== null && known.record !== null) return known.record;
   // Like etcd: the result of a range at the previous revision.
   if (before < core.compactRevision || before < 1) return undefined;
-  const version = core.index.at(change.key, before, SUB_MAX);
+  const version = known ?? core.index.at(change.key, before, SUB_MAX);
   if (version === null) return undefined;
   const { main, sub } = version;
-  return version.record ?? core.pending.record(main, sub) ?? loadOne(core, main, sub, before);
+  const record = version.record ?? core.pending.record(main, sub);
+  if (record !== undefined) return record;
+  const length = core.backend.values.sizeOf(main, sub);
+  return length < 0 ? loadOne(core, main, sub, before) : { main, sub, length };
+}
+
+export async function readRecords(
+  core: Core,
+  reads: readonly ValueRead[],
+  from: number,
+): Promise<void> {
+  const pin = core.pins.pin(from - 1);
+  try {
+    await core.backend.values.readMany(reads);
+  } catch (error) {
+    core.onDamage(error);
+    throw error;
+  } finally {
+    pin.release();
+  }
+}
+
+export function readRecordNow(core: Core, { main, sub, into, at }: ValueRead): boolean {
+  const { values } = core.backend;
+  if (!values.isFast) return false;
+  try {
+    values.readInto(main, sub, into, at);
+    return true;
+  } catch {
+    // This runs while an entry is applied. The watcher reads the record again from the history, which reports the error.
+    return false;
+  }
 }
 
 async function loadOne(

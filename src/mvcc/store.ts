@@ -3,13 +3,13 @@
  * index of all keys, the most recently used values and uncommitted changes are in memory. Everything else is read from the
  * backend.
  */
-import type { Backend } from "../backend/backend.ts";
+import type { Backend, ValueRead } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import type { BackendBuffer } from "../backend/buffer.ts";
 import { assert } from "../base/assert.ts";
 import { EMPTY, type Key, toKey } from "../base/bytes.ts";
 import { type CheckpointHeader, type CheckpointSink, writeCheckpoint } from "./checkpoint.ts";
-import type { Change, ChangeSlice, History } from "./change.ts";
+import type { Change, ChangeSlice, EventRecord, History } from "./change.ts";
 import {
   type CompactionObserver,
   type CompactionProgress,
@@ -19,7 +19,7 @@ import {
 } from "./compaction.ts";
 import { Core, type StoreCounts } from "./core.ts";
 import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from "./hash.ts";
-import { previousRecord, readChanges } from "./history.ts";
+import { previousRecord, readChanges, readRecordNow, readRecords } from "./history.ts";
 import { estimateIndexBytes } from "./index-size.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { slotVersionAt } from "./leaf-slot.ts";
@@ -273,8 +273,18 @@ export class Store implements History {
     return readChanges(this.#core, from, end, revisionsMax);
   }
 
-  previousRecord(change: Change): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+  previousRecord(
+    change: Change<EventRecord>,
+  ): EventRecord | undefined | Promise<Uint8Array | undefined> {
     return previousRecord(this.#core, change);
+  }
+
+  readRecords(reads: readonly ValueRead[], from: number): Promise<void> {
+    return readRecords(this.#core, reads, from);
+  }
+
+  readRecordNow(read: ValueRead): boolean {
+    return readRecordNow(this.#core, read);
   }
 
   /**

@@ -1,12 +1,13 @@
-/** Reads the history for unsynced watchers, one slice at a time, and serves them in turn. */
-import type { Change, History } from "../change.ts";
+/** Reads the history for unsynced watchers, and serves them in turn, in rounds of at most one response for each. */
+import type { History } from "../change.ts";
 import type { Scheduler } from "../scheduler.ts";
 import type { Revision } from "../revision.ts";
-import { WatchEvent } from "./watch-event.ts";
+import { EventMemory } from "./event-memory.ts";
+import { type Responses, Slice } from "./slice.ts";
 import type { Watcher, WatchStream } from "./watcher.ts";
-import { WatcherGroup, type WatcherSet } from "./watcher-group.ts";
+import { WatcherGroup } from "./watcher-group.ts";
 
-/** Largest number of watchers that share a slice. */
+/** Largest number of watchers that share a round. */
 const WATCHERS_PER_SLICE = 512;
 /** Largest number of main revisions in one response, as in etcd. */
 const REVISIONS_PER_SLICE = 1_000;
@@ -35,6 +36,9 @@ export class CatchUp {
   #isStopped = false;
   /** Incremented when the history is replaced, which makes a slice in progress invalid. */
   #epoch = 0;
+  /** The last slice, as long as a watcher may need more of it. Its records take several rounds if they are large. */
+  #slice: Slice | null = null;
+  readonly #memory = new EventMemory();
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
@@ -48,6 +52,7 @@ export class CatchUp {
   remove(watcher: Watcher): void {
     this.#waiting.delete(watcher);
     watcher.stream.parked.delete(watcher);
+    if (this.#waiting.size === 0) this.#slice = null;
   }
 
   /** Called when the stream accepts more responses again. */
@@ -59,6 +64,7 @@ export class CatchUp {
 
   discardSlice(): void {
     this.#epoch++;
+    this.#slice = null;
   }
 
   /** Called before the history is closed. */
@@ -78,17 +84,17 @@ export class CatchUp {
 
   async #run(): Promise<void> {
     for (;;) {
-      // Yields first, so that other work runs between two slices, and between the creation of a watcher and its first slice.
+      // Yields first, so that other work runs between two rounds, and between the creation of a watcher and its first round.
       await this.#options.scheduler.turn();
       if (this.#isStopped) break;
       const chosen = this.#choose();
-      if (chosen.length > 0) await this.#slice(chosen);
+      if (chosen.length > 0) await this.#round(chosen);
       if (this.#waiting.size === 0) break;
     }
     this.#running = false;
   }
 
-  /** The watchers of the next slice: the first one in turn, and others that need no earlier revision. */
+  /** The watchers of the next round: the first one in turn, and others that need no earlier revision. */
   #choose(): readonly Watcher[] {
     const { compactRevision } = this.#options.history();
     const chosen: Watcher[] = [];
@@ -111,110 +117,57 @@ export class CatchUp {
     return chosen;
   }
 
-  async #slice(chosen: readonly Watcher[]): Promise<void> {
+  async #round(chosen: readonly Watcher[]): Promise<void> {
     const from = chosen[0]?.minRevision ?? 0;
     const epoch = this.#epoch;
     const history = this.#options.history();
+    const { compactRevision } = history;
+    // A compaction that reaches `from` removes records that were found, even if the changes at `from` remain.
+    const isOutdated = (): boolean =>
+      epoch !== this.#epoch ||
+      (history.compactRevision !== compactRevision && history.compactRevision >= from);
+    try {
+      const slice =
+        this.#slice?.covers(from) === true ? this.#slice : await this.#read(history, from);
+      if (isOutdated()) return;
+      this.#slice = slice;
+      const group = new WatcherGroup();
+      for (const watcher of chosen) if (!watcher.closed) group.add(watcher);
+      await slice.findPrevious(group, from);
+      if (isOutdated()) return;
+      this.#memory.reset();
+      const responses = slice.gather(group, from, this.#memory, this.#options.responseBytesMax);
+      await this.#memory.read(history, from);
+      if (epoch !== this.#epoch) return;
+      if (this.#deliver(chosen, responses) >= slice.next || slice.isHeavy) this.#slice = null;
+    } catch (error) {
+      if (!isOutdated()) throw error;
+    }
+  }
+
+  async #read(history: History, from: number): Promise<Slice> {
+    const { compactRevision } = history;
     const end = this.#options.revision() + 1;
-    const read = history.readChanges(from as Revision, end as Revision, REVISIONS_PER_SLICE);
-    const slice = await this.#unlessOutdated(read, history, from);
-    if (slice === null || epoch !== this.#epoch || from < history.compactRevision) return;
-    const group = new WatcherGroup();
-    for (const watcher of chosen) if (!watcher.closed) group.add(watcher);
-    const events = slice.changes.map((change) => new WatchEvent(change));
-    const loaded = loadPrevious(group, events, history);
-    const done = await this.#unlessOutdated(loaded, history, from);
-    if (done === null || epoch !== this.#epoch) return;
-    const gathered = gather(group, events, history, this.#options.responseBytesMax);
+    const read = await history.readChanges(from as Revision, end as Revision, REVISIONS_PER_SLICE);
+    return new Slice(history, from, read, compactRevision);
+  }
+
+  /** Returns the lowest revision that one of the watchers still needs. */
+  #deliver(chosen: readonly Watcher[], { byWatcher, next }: Responses): number {
+    let needed = Infinity;
     for (const watcher of chosen) {
       if (watcher.closed) continue;
-      const found = gathered.get(watcher);
-      // `#choose` parks it next, and it reads the same revisions again later.
-      if (found !== undefined && !this.#options.isOpen(watcher)) continue;
-      if (found !== undefined) this.#options.deliver(watcher, found.events);
-      watcher.minRevision = Math.max(watcher.minRevision, found?.next ?? slice.next);
-      this.#waiting.delete(watcher);
-      if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
-      else this.#waiting.add(watcher); // At the end of the queue.
-    }
-  }
-
-  /** Null if the work failed because its revisions were compacted or a snapshot replaced the store meanwhile. */
-  async #unlessOutdated<T>(work: Promise<T>, history: History, from: number): Promise<T | null> {
-    const epoch = this.#epoch;
-    try {
-      return await work;
-    } catch (error) {
-      if (epoch !== this.#epoch || from < history.compactRevision) return null;
-      throw error;
-    }
-  }
-}
-
-function wants(watcher: Watcher, change: Change): boolean {
-  if (watcher.closed || change.main < watcher.minRevision) return false;
-  return change.tombstone ? !watcher.noDelete : !watcher.noPut;
-}
-
-async function loadPrevious(
-  group: WatcherGroup,
-  events: readonly WatchEvent[],
-  history: History,
-): Promise<true> {
-  const loads: Promise<void>[] = [];
-  for (const event of events) {
-    const sets: WatcherSet[] = [];
-    group.collect(event.change.key, sets);
-    const needed = sets.some((set) =>
-      set.watchers.some((watcher) => watcher.prevKv && wants(watcher, event.change)),
-    );
-    if (needed && event.withPrevious(history) === null) loads.push(event.load(history));
-  }
-  await Promise.all(loads);
-  return true;
-}
-
-/** The events of a slice for one watcher. */
-interface Gathered {
-  readonly events: Uint8Array[];
-  bytes: number;
-  /** Main revision of the last event. */
-  main: number;
-  /** The first revision that did not fit and needs another response; null if all did. */
-  next: number | null;
-}
-
-function gather(
-  group: WatcherGroup,
-  events: readonly WatchEvent[],
-  history: History,
-  bytesMaxOf: (watcher: Watcher) => number,
-): Map<Watcher, Gathered> {
-  const gathered = new Map<Watcher, Gathered>();
-  const sets: WatcherSet[] = [];
-  for (const event of events) {
-    const { key, main } = event.change;
-    sets.length = 0;
-    group.collect(key, sets);
-    for (const { watchers } of sets) {
-      for (const watcher of watchers) {
-        if (!wants(watcher, event.change)) continue;
-        let found = gathered.get(watcher);
-        if (found === undefined) {
-          found = { events: [], bytes: 0, main, next: null };
-          gathered.set(watcher, found);
-        }
-        if (found.next === null && main > found.main && found.bytes >= bytesMaxOf(watcher)) {
-          found.next = main;
-        }
-        if (found.next !== null) continue;
-        // `loadPrevious` has loaded the previous versions for all watchers of the group.
-        const bytes = (watcher.prevKv ? event.withPrevious(history) : null) ?? event.plain();
-        found.events.push(bytes);
-        found.bytes += bytes.length;
-        found.main = main;
+      const found = byWatcher.get(watcher);
+      // Otherwise `#choose` parks it next, and it reads the same revisions again later.
+      if (found === undefined || this.#options.isOpen(watcher)) {
+        if (found !== undefined) this.#options.deliver(watcher, found.events);
+        watcher.minRevision = Math.max(watcher.minRevision, found?.next ?? next);
+        this.#waiting.delete(watcher);
+        if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
+        else this.#waiting.add(watcher); // At the end of the queue.
       }
+      needed = Math.min(needed, watcher.minRevision);
     }
+    return needed;
   }
-  return gathered;
 }

@@ -5,8 +5,10 @@
  * 08 01 if a delete | 12 len KeyValue | 1A len previous KeyValue
  * ```
  */
-import type { Change, History } from "../change.ts";
+import { assert } from "../../base/assert.ts";
+import type { Change, EventRecord, History } from "../change.ts";
 import { varintSize, writeVarint } from "../record.ts";
+import type { EventMemory } from "./event-memory.ts";
 
 const TAG_TYPE = 0x08;
 const TYPE_DELETE = 1;
@@ -14,41 +16,86 @@ const TAG_KV = 0x12;
 const TAG_PREVIOUS = 0x1a;
 
 export class WatchEvent {
-  readonly change: Change;
+  readonly change: Change<EventRecord>;
   #plain: Uint8Array | null = null;
   #withPrevious: Uint8Array | null = null;
-  #previous: Uint8Array | undefined | Promise<Uint8Array | undefined> | null = null;
+  /** Null until it was looked up. */
+  #previous: EventRecord | undefined | null = null;
+  /** Whether `withPreviousNow` has failed. */
+  #isOnDisk = false;
 
-  constructor(change: Change) {
+  constructor(change: Change<EventRecord>) {
     this.change = change;
   }
 
-  plain(): Uint8Array {
-    return (this.#plain ??= encodeEvent(this.change, undefined));
+  get hasPrevious(): boolean {
+    return this.#previous !== null;
   }
 
-  /** With prev_kv; null if that must be loaded first. */
-  withPrevious(history: History): Uint8Array | null {
-    if (this.#withPrevious !== null) return this.#withPrevious;
-    if (this.#previous === null) this.#previous = history.previousRecord(this.change);
-    if (this.#previous instanceof Promise) return null;
+  /** Size of the previous record if it is in memory. */
+  get previousBytes(): number {
+    return this.#previous instanceof Uint8Array ? this.#previous.length : 0;
+  }
+
+  plain(memory: EventMemory): Uint8Array {
+    return (this.#plain ??= encodeEvent(this.change, undefined, memory));
+  }
+
+  /** Looks up prev_kv for `withPrevious`. Returns null if there is nothing to wait for. */
+  findPrevious(history: History): Promise<void> | null {
+    if (this.#previous !== null) return null;
+    const found = history.previousRecord(this.change);
+    if (found instanceof Promise) return found.then((record) => void (this.#previous = record));
+    this.#previous = found;
+    return null;
+  }
+
+  withPrevious(memory: EventMemory): Uint8Array {
     const previous = this.#previous;
-    return (this.#withPrevious =
-      previous === undefined ? this.plain() : encodeEvent(this.change, previous));
+    assert(previous !== null, "the previous record was looked up");
+    if (previous === undefined) return this.plain(memory);
+    return (this.#withPrevious ??= encodeEvent(this.change, previous, memory));
   }
 
-  /** Loads prev_kv for `withPrevious`. */
-  async load(history: History): Promise<void> {
-    if (this.#previous === null) this.#previous = history.previousRecord(this.change);
-    this.#previous = await this.#previous;
+  /** For a change that was just written: the complete event with prev_kv, or null if that would have to wait for the disk. */
+  withPreviousNow(history: History, memory: EventMemory): Uint8Array | null {
+    if (this.#withPrevious !== null) return this.#withPrevious;
+    if (this.#isOnDisk) return null;
+    // The store reports a failed load itself.
+    const load = this.findPrevious(history)?.catch(() => {});
+    const previous = this.#previous ?? undefined;
+    const isInMemory = previous === undefined || previous instanceof Uint8Array;
+    if (load === undefined && (isInMemory || memory.hasRoom(eventSize(this.change, previous)))) {
+      const bytes = this.withPrevious(memory);
+      if (isInMemory || memory.readNow(history)) return bytes;
+    }
+    this.#withPrevious = null;
+    this.#isOnDisk = true;
+    return null;
+  }
+
+  /** Drops the encoded event, whose memory will be reset. */
+  forget(): void {
+    this.#plain = null;
+    this.#withPrevious = null;
   }
 }
 
-function encodeEvent(change: Change, previous: Uint8Array | undefined): Uint8Array {
+function eventSize(
+  { record, tombstone }: Change<EventRecord>,
+  previous: EventRecord | undefined,
+): number {
+  const size = (tombstone ? 2 : 0) + 1 + varintSize(record.length) + record.length;
+  return previous === undefined ? size : size + 1 + varintSize(previous.length) + previous.length;
+}
+
+function encodeEvent(
+  change: Change<EventRecord>,
+  previous: EventRecord | undefined,
+  memory: EventMemory,
+): Uint8Array {
   const { record, tombstone } = change;
-  let size = (tombstone ? 2 : 0) + 1 + varintSize(record.length) + record.length;
-  if (previous !== undefined) size += 1 + varintSize(previous.length) + previous.length;
-  const bytes = Buffer.allocUnsafe(size);
+  const bytes = memory.take(eventSize(change, previous));
   let at = 0;
   if (tombstone) {
     bytes[at++] = TAG_TYPE;
@@ -56,11 +103,10 @@ function encodeEvent(change: Change, previous: Uint8Array | undefined): Uint8Arr
   }
   bytes[at++] = TAG_KV;
   at = writeVarint(bytes, at, record.length);
-  bytes.set(record, at);
-  at += record.length;
+  memory.place(record, bytes, at);
   if (previous === undefined) return bytes;
+  at += record.length;
   bytes[at++] = TAG_PREVIOUS;
-  at = writeVarint(bytes, at, previous.length);
-  bytes.set(previous, at);
+  memory.place(previous, bytes, writeVarint(bytes, at, previous.length));
   return bytes;
 }

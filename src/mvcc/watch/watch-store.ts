@@ -4,13 +4,14 @@
  * A watcher is synced or unsynced. A synced one gets its events from the write path, in the same turn of the event loop as the
  * write. An unsynced one reads the history in slices, and becomes synced in the turn in which it reaches the newest revision,
  * so that it misses and repeats nothing. A synced watcher becomes unsynced if its stream has too much unsent data or an event
- * needs a value from disk. It then reads its undelivered events from the history, so no queue grows beyond the limit of a
+ * has to wait for the disk. It then reads its undelivered events from the history, so no queue grows beyond the limit of a
  * stream.
  */
 import { assert } from "../../base/assert.ts";
 import type { Random } from "../../base/ports.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { Change, History } from "../change.ts";
+import { EventMemory } from "./event-memory.ts";
 import type { Scheduler } from "../scheduler.ts";
 import { WatchEvent } from "./watch-event.ts";
 import {
@@ -80,6 +81,8 @@ export class WatchStore {
   readonly #catchUp: CatchUp;
   /** Watchers with pending events, ordered by the first of these. */
   readonly #dirty: Watcher[] = [];
+  /** Holds the pending events. */
+  readonly #memory = new EventMemory();
   readonly #crowdWatchers: number;
   /** Crowds with pending events. Their watchers are not in `#dirty`. */
   readonly #crowds = new Set<WatcherSet>();
@@ -225,7 +228,11 @@ export class WatchStore {
    */
   flush(): void {
     this.#deliverPending(this.#dirty);
-    if (this.#crowds.size === 0) return;
+    if (this.#crowds.size > 0) this.#deliverRested();
+    if (this.#crowds.size === 0) this.#memory.reset();
+  }
+
+  #deliverRested(): void {
     const now = this.#options.scheduler.now();
     let next = Infinity;
     for (const set of this.#crowds) {
@@ -296,9 +303,8 @@ export class WatchStore {
   /** Also delivers the events of crowds that rest, because a response without events must not overtake them (watch-4). */
   #flushAll(): void {
     this.#deliverPending(this.#dirty);
-    if (this.#crowds.size === 0) return;
-    const now = this.#options.scheduler.now();
-    for (const set of this.#crowds) this.#deliverCrowd(set, now);
+    for (const set of this.#crowds) this.#deliverCrowd(set, this.#options.scheduler.now());
+    this.#memory.reset();
   }
 
   #deliverCrowd(set: WatcherSet, now: number): void {
@@ -348,8 +354,8 @@ export class WatchStore {
     for (const watcher of watchers) {
       if (main < watcher.minRevision || watcher.fallsBehind) continue;
       if (tombstone ? watcher.noDelete : watcher.noPut) continue;
-      const bytes = watcher.prevKv ? event.withPrevious(this.#history) : event.plain();
-      if (bytes === null || watcher.stream.blocked) {
+      const bytes = watcher.stream.blocked ? null : this.#encode(event, watcher);
+      if (bytes === null) {
         watcher.fallsBehind = true;
         this.#fallingBehind.push(watcher);
       } else if (watcher.pending === null) {
@@ -361,6 +367,10 @@ export class WatchStore {
       }
     }
     if (isCrowd && dirty.length > 0) this.#crowds.add(set);
+  }
+
+  #encode(event: WatchEvent, { prevKv }: Watcher): Uint8Array | null {
+    return prevKv ? event.withPreviousNow(this.#history, this.#memory) : event.plain(this.#memory);
   }
 
   /** Makes a watcher unsynced. It continues from its first pending event, or from the revision `from` if there is none. */

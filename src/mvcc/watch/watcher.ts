@@ -23,7 +23,7 @@ export interface WatchResponseParts {
   readonly revision: number;
   /** 0 except for the kind "compacted". */
   readonly compactRevision: number;
-  /** Encoded mvccpb.Event messages of complete revisions, in order. Shared with other responses, so they must not be changed. */
+  /** Encoded mvccpb.Event messages of complete revisions, in order. Shared, and valid only until `deliver` returns. */
   readonly events: readonly Uint8Array[];
   /** Whether the response may be split into fragments. They must be sent without another response between them. */
   readonly fragment: boolean;

@@ -3,12 +3,20 @@ import { describe, it } from "node:test";
 
 import fc from "fast-check";
 
-import type { Change } from "../../../src/mvcc/change.ts";
+import type { Change, EventRecord } from "../../../src/mvcc/change.ts";
 import { plainQuery, type RangeQuery } from "../../../src/mvcc/range.ts";
 import { withoutValue } from "../../../src/mvcc/record.ts";
 import type { Revision } from "../../../src/mvcc/revision.ts";
 import { RowFields } from "../../../src/mvcc/row-fields.ts";
-import { bytes, Fixture, k, show, showOutcome, takeAll } from "../../unit/src/mvcc/fixture.ts";
+import {
+  bytes,
+  Fixture,
+  k,
+  show,
+  showOutcome,
+  takeAll,
+  whole,
+} from "../../unit/src/mvcc/fixture.ts";
 import { type Entry, Model, showEntry, within } from "./model.ts";
 import { runs } from "../../support/runs.ts";
 
@@ -252,14 +260,14 @@ class Pair {
     for (const change of changes) await this.#previous(change);
   }
 
-  async #previous(change: Change): Promise<void> {
+  async #previous(change: Change<EventRecord>): Promise<void> {
     const before = change.main - 1;
     const record = await this.#fixture.store.previousRecord(change);
     const entry = this.#everything.live(before).find(({ key }) => key === change.key);
     if (before >= this.#model.compactRevision) {
-      assert.equal(record && show(record), entry && showEntry(entry));
+      assert.equal(record && show(whole(record)), entry && showEntry(entry));
     } else if (record !== undefined) {
-      assert.equal(show(record), entry && showEntry(entry));
+      assert.equal(show(whole(record)), entry && showEntry(entry));
     }
   }
 
@@ -313,9 +321,9 @@ function compactionHash(model: Model, before: number, at: number): number {
   return seen.hash(at);
 }
 
-function showChange(change: Change): string {
-  assert.equal(change.tombstone, show(change.record).includes(" 0/"));
-  return `${change.main}.${change.sub} ${show(change.record)}`;
+function showChange(change: Change<EventRecord>): string {
+  assert.equal(change.tombstone, show(whole(change.record)).includes(" 0/"));
+  return `${change.main}.${change.sub} ${show(whole(change.record))}`;
 }
 
 function showEvent(entry: Entry): string {

@@ -5,8 +5,9 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 
 import { decodeEvent } from "../../../../src/api/gen/mvcc.ts";
+import type { ValueRead } from "../../../../src/backend/backend.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
-import type { Change, ChangeSlice, History } from "../../../../src/mvcc/change.ts";
+import type { Change, ChangeSlice, EventRecord, History } from "../../../../src/mvcc/change.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
 import type { Store } from "../../../../src/mvcc/store.ts";
 import { WatchStore } from "../../../../src/mvcc/watch/watch-store.ts";
@@ -18,6 +19,7 @@ import type {
 import { Fixture, testScheduler } from "../../../unit/src/mvcc/fixture.ts";
 import { RecordingSink } from "../../../unit/src/mvcc/watch/naive-history.ts";
 import { runs } from "../../../support/runs.ts";
+import { openValueFiles, type ValueFiles } from "../../../support/value-files.ts";
 
 const STREAMS = 3;
 const KEYS = ["a", "b", "c", "d"];
@@ -56,6 +58,14 @@ const action = fc.oneof(
   fc.record({ kind: fc.constant("settle" as const), turns: fc.integer({ min: 1, max: 4 }) }),
   fc.record({ kind: fc.constant("compact" as const), back: fc.nat(5) }),
 );
+type Action = typeof action extends fc.Arbitrary<infer Value> ? Value : never;
+
+/** Commits the writes, so that they are read from the value files, and rewrites or converts these. */
+const fileAction = fc.record({
+  kind: fc.constant("store" as const),
+  tidies: fc.constantFrom(false, false, true),
+  separates: fc.constantFrom(true, true, false),
+});
 
 interface Written {
   readonly main: number;
@@ -96,9 +106,21 @@ class SlowHistory implements History {
     return slice;
   }
 
-  previousRecord(change: Change): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+  previousRecord(
+    change: Change<EventRecord>,
+  ): EventRecord | undefined | Promise<Uint8Array | undefined> {
     const record = this.#store.previousRecord(change);
-    return change.main % 3 === 0 ? testScheduler.turn().then(() => record) : record;
+    if (change.main % 3 !== 0 || (record !== undefined && "main" in record)) return record;
+    return testScheduler.turn().then(() => record);
+  }
+
+  async readRecords(reads: readonly ValueRead[], from: number): Promise<void> {
+    await this.#store.readRecords(reads, from);
+    await testScheduler.turn();
+  }
+
+  readRecordNow(read: ValueRead): boolean {
+    return read.main % 3 !== 0 && this.#store.readRecordNow(read);
   }
 }
 
@@ -113,13 +135,17 @@ class World {
   readonly live = new Map<string, string>();
   #nowMs = 0;
   #value = 0;
+  /** Makes a value large enough for a value file. */
+  readonly #padding: string;
 
-  static async open(): Promise<World> {
+  static async open(files?: ValueFiles): Promise<World> {
     // The cache has room for one or two values, so that previous ones must often be loaded.
-    return new World(await Fixture.open({ cacheBytesMax: 60, compactionRowsMax: 3 }));
+    const fixture = await Fixture.open({ ...files, cacheBytesMax: 60, compactionRowsMax: 3 });
+    return new World(fixture, files === undefined ? "" : ".".repeat(1024));
   }
 
-  private constructor(fixture: Fixture) {
+  private constructor(fixture: Fixture, padding: string) {
+    this.#padding = padding;
     this.fixture = fixture;
     this.store = new WatchStore({
       history: new SlowHistory(fixture.store),
@@ -154,7 +180,7 @@ class World {
       this.#note(main, name, null);
     }
     for (const name of puts) {
-      const value = `v${this.#value++}`;
+      const value = `v${this.#value++}${this.#value % 4 === 0 ? "" : this.#padding}`;
       txn.put(name as Key, Buffer.from(value), 0n);
       this.#note(main, name, value);
     }
@@ -203,7 +229,13 @@ class World {
 
   async rest(): Promise<void> {
     this.store.flush();
-    for (let turn = 0; turn < 2_000 && (turn < 5 || this.store.slowWatcherCount > 0); turn++) {
+    // Value files may be read in the thread pool, which takes any number of turns.
+    const untilMs = performance.now() + 10_000;
+    for (
+      let turn = 0;
+      turn < 5 || (this.store.slowWatcherCount > 0 && performance.now() < untilMs);
+      turn++
+    ) {
       for (const sink of this.sinks) sink.drain();
       await testScheduler.turn();
     }
@@ -301,53 +333,80 @@ function assertNothingBelow(
   assert.ok((expected[next]?.main ?? Infinity) > revision, "progress overtook an event");
 }
 
+async function perform(world: World, step: Action): Promise<void> {
+  switch (step.kind) {
+    case "write":
+      world.write(step.puts, step.deletes);
+      break;
+    case "create": {
+      const { key: name, rangeEnd, prevKv, noPut, noDelete } = step;
+      const flags = { prevKv, noPut, noDelete, progressNotify: false, fragment: false };
+      const range = { key: name as Key, rangeEnd: rangeEnd as Key, watchId: 0 };
+      world.create(step.stream, { ...range, ...flags }, step.start);
+      break;
+    }
+    case "cancel":
+      world.cancel(step.stream, step.watchId);
+      break;
+    case "block":
+    case "drain":
+    case "progress": {
+      const [sink, own] = [world.sinks[step.stream], world.streams[step.stream]];
+      assert.ok(sink !== undefined && own !== undefined);
+      if (step.kind === "block") sink.queuedBytes = 2_000;
+      else if (step.kind === "drain") sink.drain();
+      else world.store.requestProgress(own);
+      break;
+    }
+    case "turn":
+      world.store.flush();
+      break;
+    case "settle":
+      world.store.flush();
+      for (let turn = 0; turn < step.turns; turn++) await testScheduler.turn();
+      break;
+    case "compact":
+      world.compact(step.back);
+      break;
+  }
+}
+
+async function assertAll(world: World): Promise<void> {
+  await world.rest();
+  for (const watched of world.watched) assertWatcher(world, watched);
+  await world.close();
+}
+
 describe("WatchStore over the real store", () => {
   it("is ordered, unique, reliable, atomic, resumable, bookmarkable, with previous values and filters", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(action, { minLength: 5, maxLength: 70 }), async (actions) => {
         const world = await World.open();
-        for (const step of actions) {
-          switch (step.kind) {
-            case "write":
-              world.write(step.puts, step.deletes);
-              break;
-            case "create": {
-              const { key: name, rangeEnd, prevKv, noPut, noDelete } = step;
-              const flags = { prevKv, noPut, noDelete, progressNotify: false, fragment: false };
-              const range = { key: name as Key, rangeEnd: rangeEnd as Key, watchId: 0 };
-              world.create(step.stream, { ...range, ...flags }, step.start);
-              break;
-            }
-            case "cancel":
-              world.cancel(step.stream, step.watchId);
-              break;
-            case "block":
-            case "drain":
-            case "progress": {
-              const [sink, own] = [world.sinks[step.stream], world.streams[step.stream]];
-              assert.ok(sink !== undefined && own !== undefined);
-              if (step.kind === "block") sink.queuedBytes = 2_000;
-              else if (step.kind === "drain") sink.drain();
-              else world.store.requestProgress(own);
-              break;
-            }
-            case "turn":
-              world.store.flush();
-              break;
-            case "settle":
-              world.store.flush();
-              for (let turn = 0; turn < step.turns; turn++) await testScheduler.turn();
-              break;
-            case "compact":
-              world.compact(step.back);
-              break;
-          }
-        }
-        await world.rest();
-        for (const watched of world.watched) assertWatcher(world, watched);
-        await world.close();
+        for (const step of actions) await perform(world, step);
+        await assertAll(world);
       }),
       { numRuns: runs(250) },
+    );
+  });
+
+  it("is all that with value files, while these are rewritten and converted", async () => {
+    const step = fc.oneof({ weight: 5, arbitrary: action }, fileAction);
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { minLength: 60, maxLength: 90 }), async (steps) => {
+        await using files = await openValueFiles(8 * 1024);
+        const world = await World.open(files);
+        for (const next of steps) {
+          if (next.kind !== "store") await perform(world, next);
+          else {
+            await world.fixture.buffer.drain();
+            files.above.values.separates = next.separates;
+            if (next.tidies) await files.above.tidy();
+          }
+        }
+        await assertAll(world);
+        await world.fixture.buffer.drain();
+      }),
+      { numRuns: runs(40) },
     );
   });
 });

@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { Bucket } from "../../../../src/backend/buckets.ts";
-import type { Change } from "../../../../src/mvcc/change.ts";
 import { keyOf } from "../../../../src/mvcc/record.ts";
 import { type Revision, toRevisionKey } from "../../../../src/mvcc/revision.ts";
-import { bytes, Fixture, k, query, show, showOutcome, testScheduler } from "./fixture.ts";
+import { bytes, Fixture, k, query, show, showOutcome, testScheduler, whole } from "./fixture.ts";
 
 async function changesFrom(f: Fixture, from: number): Promise<string[]> {
   const { changes } = await f.store.readChanges(
@@ -14,7 +13,7 @@ async function changesFrom(f: Fixture, from: number): Promise<string[]> {
     1_000,
   );
   return changes.map(
-    (of: Change) => `${of.tombstone ? "delete" : "put"} ${keyOf(of.record)} ${of.main}`,
+    (of) => `${of.tombstone ? "delete" : "put"} ${keyOf(whole(of.record))} ${of.main}`,
   );
 }
 

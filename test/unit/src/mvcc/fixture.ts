@@ -1,9 +1,12 @@
 /** A store over the in-memory backend, to which entries are applied one by one. */
+import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 
+import type { Backend } from "../../../../src/backend/backend.ts";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { type Key, toKey } from "../../../../src/base/bytes.ts";
+import type { EventRecord } from "../../../../src/mvcc/change.ts";
 import type { CompactionObserver, CompactOutcome } from "../../../../src/mvcc/compaction.ts";
 import type { Scheduler } from "../../../../src/mvcc/scheduler.ts";
 import { plainQuery, type RangeOutcome, type RangeQuery } from "../../../../src/mvcc/range.ts";
@@ -22,6 +25,8 @@ export const testScheduler: Scheduler = {
 
 export interface FixtureOptions {
   readonly backend?: MemoryBackend;
+  /** Stands between `backend` and the store: see `openValueFiles`. */
+  readonly above?: Backend;
   readonly cacheBytesMax?: number;
   readonly compactionRowsMax?: number;
   readonly checkpoint?: CheckpointSource | null;
@@ -38,10 +43,10 @@ export class Fixture {
 
   static async open(options: FixtureOptions = {}): Promise<Fixture> {
     const backend = options.backend ?? new MemoryBackend();
-    const buffer = BackendBuffer.open(backend);
+    const buffer = BackendBuffer.open(options.above ?? backend);
     const fatal: unknown[] = [];
     const store = await Store.open({
-      backend,
+      backend: options.above ?? backend,
       buffer,
       scheduler: options.scheduler ?? testScheduler,
       checkpoint: options.checkpoint ?? null,
@@ -120,6 +125,12 @@ export function k(text: string): Key {
 
 export function bytes(text: string): Uint8Array {
   return Buffer.from(text, "latin1");
+}
+
+/** A record of the history, which is whole in a store without value files. */
+export function whole(record: EventRecord): Uint8Array {
+  assert.ok(record instanceof Uint8Array);
+  return record;
 }
 
 export function query(key: string, end: string | null, set: Partial<RangeQuery> = {}): RangeQuery {

@@ -8,7 +8,7 @@ import { QuorateError } from "../../../../src/base/errors.ts";
 import { recordSize, writeRecord } from "../../../../src/mvcc/record.ts";
 import type { Revision } from "../../../../src/mvcc/revision.ts";
 import { toRevisionKey } from "../../../../src/mvcc/revision.ts";
-import { bytes, Fixture, query, show, showOutcome } from "./fixture.ts";
+import { bytes, Fixture, query, show, showOutcome, whole } from "./fixture.ts";
 
 function recordKey(main: number): Uint8Array {
   return Buffer.concat([Buffer.from([Bucket.keys]), toRevisionKey(main as Revision, 0, false)]);
@@ -139,7 +139,7 @@ describe("reads while the disk is slow", () => {
       const last = changes[3];
       assert.ok(last !== undefined && last.tombstone);
       const previous = await f.store.previousRecord(last);
-      assert.equal(previous && show(previous), "a=2 2/3/2");
+      assert.equal(previous && show(whole(previous)), "a=2 2/3/2");
     };
     await check();
     open();

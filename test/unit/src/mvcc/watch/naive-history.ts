@@ -1,7 +1,10 @@
 /** A history that is a plain list, and a sink that records its responses. */
+import assert from "node:assert/strict";
+
+import type { ValueRead } from "../../../../../src/backend/backend.ts";
 import { deferred } from "../../../../../src/base/deferred.ts";
 import type { Key } from "../../../../../src/base/bytes.ts";
-import type { Change, ChangeSlice, History } from "../../../../../src/mvcc/change.ts";
+import type { Change, ChangeSlice, EventRecord, History } from "../../../../../src/mvcc/change.ts";
 import type { Scheduler } from "../../../../../src/mvcc/scheduler.ts";
 import type { Revision } from "../../../../../src/mvcc/revision.ts";
 import type { WatchResponseParts, WatchSink } from "../../../../../src/mvcc/watch/watcher.ts";
@@ -18,6 +21,11 @@ export class NaiveHistory implements History {
   /** Reads wait for this promise. */
   gate: Promise<void> = Promise.resolve();
   revisionsMax: number = Infinity;
+  /** Whether stored puts are returned unread, like those in value files, and whether they can be read at once. */
+  valueFiles: "none" | "fast" | "slow" = "none";
+  /** The revisions of the unread records that were read, and the number of slices. */
+  readonly recordsRead: number[] = [];
+  slicesRead = 0;
 
   write(...writes: readonly Write[]): readonly Change[] {
     const main = ++(this.revision as number) as Revision;
@@ -36,15 +44,44 @@ export class NaiveHistory implements History {
     const mains = [...new Set(all.map((change) => change.main))];
     const next = mains[Math.min(revisionsMax, this.revisionsMax)] ?? end;
     await this.gate;
-    return { changes: all.filter((change) => change.main < next), next };
+    this.slicesRead++;
+    const changes = all.filter((change) => change.main < next);
+    return {
+      changes: changes.map((change) => ({ ...change, record: this.#stored(change) })),
+      next,
+    };
   }
 
-  previousRecord(change: Change): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+  previousRecord(
+    change: Change<EventRecord>,
+  ): EventRecord | undefined | Promise<Uint8Array | undefined> {
     const before = this.changes.findLast(
       ({ key, main }) => key === change.key && main < change.main,
     );
-    const record = before === undefined || before.tombstone ? undefined : before.record;
-    return this.cold ? Promise.resolve(record) : record;
+    const put = before?.tombstone === false ? before : undefined;
+    return this.cold ? Promise.resolve(put?.record) : put && this.#stored(put);
+  }
+
+  async readRecords(reads: readonly ValueRead[]): Promise<void> {
+    await this.gate;
+    for (const read of reads) this.#read(read);
+  }
+
+  readRecordNow(read: ValueRead): boolean {
+    if (this.valueFiles !== "fast") return false;
+    this.#read(read);
+    return true;
+  }
+
+  #stored({ main, sub, record, tombstone }: Change): EventRecord {
+    return this.valueFiles === "none" || tombstone ? record : { main, sub, length: record.length };
+  }
+
+  #read({ main, sub, into, at }: ValueRead): void {
+    const found = this.changes.find((change) => change.main === main && change.sub === sub);
+    assert.ok(found !== undefined);
+    this.recordsRead.push(main);
+    into.set(found.record, at);
   }
 }
 
@@ -54,8 +91,13 @@ export function describeEvent(event: Uint8Array): string {
   let at = 0;
   const field = (tag: number): string => {
     if (bytes[at] !== tag) return "";
-    const length = bytes[at + 1] ?? 0;
-    at += 2 + length;
+    let length = 0;
+    for (let shift = 0, more = true; more; shift += 7) {
+      const byte = bytes[++at] ?? 0;
+      length |= (byte & 0x7f) << shift;
+      more = byte >= 0x80;
+    }
+    at += 1 + length;
     return bytes.toString("latin1", at - length, at);
   };
   if (bytes[at] === 0x08) at += 2;
@@ -79,7 +121,7 @@ export class RecordingSink implements WatchSink {
     const text = events.map(describeEvent).join(" ");
     const detail = kind === "events" ? text : kind === "compacted" ? compactRevision : revision;
     this.log.push(`${watchId} ${kind} ${detail}`);
-    this.responses.push(response);
+    this.responses.push({ ...response, events: events.map((event) => Buffer.from(event)) });
     this.queuedBytes += this.bytesEach;
   }
 

@@ -1,0 +1,56 @@
+/**
+ * The memory of encoded events until they are delivered. It is used again and again, because the page faults of fresh memory
+ * cost more than reading, checking and sending a large event.
+ */
+import type { ValueRead } from "../../backend/backend.ts";
+import type { EventRecord, History } from "../change.ts";
+
+/** Only the part that was ever used takes up memory. */
+const BLOCK_BYTES = 2 * 1024 * 1024;
+
+export class EventMemory {
+  readonly #block: Buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES);
+  #takenBytes = 0;
+  readonly #reads: ValueRead[] = [];
+
+  /** Size of the events since `reset`. */
+  get takenBytes(): number {
+    return this.#takenBytes;
+  }
+
+  /** Whether `readNow` may be used for an event of this size. That bounds the time for which it blocks the event loop. */
+  hasRoom(bytes: number): boolean {
+    return this.#takenBytes + bytes <= BLOCK_BYTES;
+  }
+
+  /** Memory for an event, valid until `reset`. */
+  take(bytes: number): Uint8Array {
+    const at = this.#takenBytes;
+    this.#takenBytes += bytes;
+    if (at + bytes > BLOCK_BYTES) return Buffer.allocUnsafe(bytes);
+    return new Uint8Array(this.#block.buffer, at, bytes);
+  }
+
+  /** Copies a record into an event. An unread one arrives there with the next `read` or `readNow`. */
+  place(record: EventRecord, into: Uint8Array, at: number): void {
+    if (record instanceof Uint8Array) into.set(record, at);
+    else this.#reads.push({ main: record.main, sub: record.sub, into, at });
+  }
+
+  /** Reads the unread records of the events, whose changes begin at the revision `from`. */
+  async read(history: History, from: number): Promise<void> {
+    // In this order, neighbors in a file share a read.
+    const reads = this.#reads.splice(0).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
+    if (reads.length > 0) await history.readRecords(reads, from);
+  }
+
+  /** Like `read`, at once. False if that might wait for the disk. */
+  readNow(history: History): boolean {
+    return this.#reads.splice(0).every((read) => history.readRecordNow(read));
+  }
+
+  /** Called when no event is needed any more. */
+  reset(): void {
+    this.#takenBytes = 0;
+  }
+}

@@ -1,0 +1,123 @@
+/** A part of the history that was read for unsynced watchers, and the responses that it has for them. */
+import type { Change, ChangeSlice, EventRecord, History } from "../change.ts";
+import type { EventMemory } from "./event-memory.ts";
+import { WatchEvent } from "./watch-event.ts";
+import type { Watcher } from "./watcher.ts";
+import type { WatcherGroup, WatcherSet } from "./watcher-group.ts";
+
+/** The responses of a round end after the revision with which their different events exceed this size. */
+const ROUND_BYTES = 1024 * 1024;
+
+/** A slice with more previous records in memory is not kept between rounds, because a client may stall for any time. */
+const KEPT_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The events of a round for one watcher. */
+interface Gathered {
+  readonly events: Uint8Array[];
+  bytes: number;
+  /** Main revision of the last event. */
+  main: number;
+  /** The first revision that did not fit and needs another response; null if all of the round did. */
+  next: number | null;
+}
+
+export interface Responses {
+  /** Only the watchers that have events. */
+  readonly byWatcher: ReadonlyMap<Watcher, Gathered>;
+  /** The first revision after the round. */
+  readonly next: number;
+}
+
+export class Slice {
+  /** The first revision after the slice. */
+  readonly next: number;
+  readonly #history: History;
+  readonly #from: number;
+  readonly #events: readonly WatchEvent[];
+  readonly #compactRevision: number;
+  readonly #sets: WatcherSet[] = [];
+
+  /** `compactRevision` is that of the history before `read` began. */
+  constructor(history: History, from: number, read: ChangeSlice, compactRevision: number) {
+    this.next = read.next;
+    this.#history = history;
+    this.#from = from;
+    this.#events = read.changes.map((change) => new WatchEvent(change));
+    this.#compactRevision = compactRevision;
+  }
+
+  /** Whether a round may begin at this revision. */
+  covers(from: number): boolean {
+    const isCurrent = this.#compactRevision === this.#history.compactRevision;
+    return isCurrent && from >= this.#from && from < this.next;
+  }
+
+  get isHeavy(): boolean {
+    return this.#events.reduce((sum, event) => sum + event.previousBytes, 0) > KEPT_BYTES_MAX;
+  }
+
+  /** Looks up the previous records that the watchers want, for `gather`. Those in value files are not read yet. */
+  async findPrevious(group: WatcherGroup, from: number): Promise<void> {
+    const loads: Promise<void>[] = [];
+    for (const event of this.#events) {
+      const { change } = event;
+      if (change.main < from || event.hasPrevious) continue;
+      const isWanted = this.#setsOf(group, change).some(({ watchers }) =>
+        watchers.some((watcher) => watcher.prevKv && wants(watcher, change)),
+      );
+      const load = isWanted ? event.findPrevious(this.#history) : null;
+      if (load !== null) loads.push(load);
+    }
+    await Promise.all(loads);
+  }
+
+  /** Encodes the events of one round in `memory`, which has to read their records then. Others are never read. */
+  gather(
+    group: WatcherGroup,
+    from: number,
+    memory: EventMemory,
+    bytesMaxOf: (watcher: Watcher) => number,
+  ): Responses {
+    const byWatcher = new Map<Watcher, Gathered>();
+    let last = from;
+    for (const event of this.#events) {
+      const { change } = event;
+      const { main } = change;
+      if (main < from) continue;
+      if (main > last && memory.takenBytes >= ROUND_BYTES) return { byWatcher, next: main };
+      last = main;
+      for (const { watchers } of this.#setsOf(group, change)) {
+        for (const watcher of watchers) {
+          if (!wants(watcher, change)) continue;
+          let found = byWatcher.get(watcher);
+          if (found === undefined) {
+            found = { events: [], bytes: 0, main, next: null };
+            byWatcher.set(watcher, found);
+          }
+          if (found.next === null && main > found.main && found.bytes >= bytesMaxOf(watcher)) {
+            found.next = main;
+          }
+          if (found.next !== null) continue;
+          const bytes = watcher.prevKv ? event.withPrevious(memory) : event.plain(memory);
+          found.events.push(bytes);
+          found.bytes += bytes.length;
+          found.main = main;
+        }
+      }
+      event.forget();
+    }
+    return { byWatcher, next: this.next };
+  }
+
+  /** Valid until the next call. */
+  #setsOf(group: WatcherGroup, { key }: Change<EventRecord>): readonly WatcherSet[] {
+    this.#sets.length = 0;
+    group.collect(key, this.#sets);
+    return this.#sets;
+  }
+}
+
+function wants(watcher: Watcher, change: Change<EventRecord>): boolean {
+  if (watcher.closed || change.main < watcher.minRevision) return false;
+  return change.tombstone ? !watcher.noDelete : !watcher.noPut;
+}
