@@ -28,6 +28,7 @@ const { metafile } = await build({
     "kubectl_complete-quorate": "dist/operator/plugin/completion/main.js",
     "password-worker": "dist/node/auth/password-worker.js",
     "log-writer-thread": "dist/node/storage/log-writer-thread.js",
+    "sha256-thread": "dist/node/runtime/sha256-thread.js",
     "network-thread": "dist/src/grpc/threads/network-thread.js",
   },
   bundle: true,

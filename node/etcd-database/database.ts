@@ -1,11 +1,15 @@
 /** Writes a member's store as an etcd database file, from front to back. */
 import { BoltWriter } from "../../src/bbolt/writer.ts";
+import type { UnreadRecord } from "../../src/mvcc/change.ts";
 import type { EtcdExport } from "./export.ts";
 import { ETCD_BUCKETS } from "./layout.ts";
 
+/** A piece ends after the node with which it reaches this size. */
+const PIECE_BYTES = 256 * 1024;
+
 export class EtcdDatabase {
   readonly #export: EtcdExport;
-  readonly #writer: BoltWriter;
+  readonly #writer: BoltWriter<UnreadRecord>;
 
   /** Plans the buckets. The size of the file is known then. */
   static async open(from: EtcdExport): Promise<EtcdDatabase> {
@@ -14,7 +18,7 @@ export class EtcdDatabase {
     return new EtcdDatabase(from, new BoltWriter(plans));
   }
 
-  private constructor(from: EtcdExport, writer: BoltWriter) {
+  private constructor(from: EtcdExport, writer: BoltWriter<UnreadRecord>) {
     this.#export = from;
     this.#writer = writer;
   }
@@ -24,20 +28,30 @@ export class EtcdDatabase {
   }
 
   /**
-   * The content of the file, in order. The caller owns the buffers. Can be used once. Rejects with "corruption" if the
-   * store is damaged.
+   * The content of the file, in order. A piece is valid until the next one is requested. Can be used once. Rejects with
+   * "corruption" if the store is damaged.
    */
-  async *pieces(): AsyncGenerator<readonly Buffer[]> {
+  async *pieces(): AsyncGenerator<Buffer> {
     const writer = this.#writer;
     for (const name of ETCD_BUCKETS) {
       writer.begin(name);
-      for await (const rows of this.#export.rows(name)) {
-        for (const [key, value] of rows) writer.add(key, value);
-        yield writer.take();
+      for await (const rows of this.#export.unreadRows(name)) {
+        for (const [key, value] of rows) {
+          writer.add(key, value);
+          if (writer.readyBytes >= PIECE_BYTES) yield await this.#take();
+        }
       }
       writer.end();
     }
-    writer.finish();
-    yield writer.take();
+    while (!writer.finish()) yield await this.#take();
+    yield await this.#take();
+  }
+
+  /** Records in value files are read straight into their pages. */
+  async #take(): Promise<Buffer> {
+    const { bytes, gaps } = this.#writer.take();
+    const reads = gaps.map(({ value: { main, sub }, at }) => ({ main, sub, into: bytes, at }));
+    if (reads.length > 0) await this.#export.read(reads);
+    return bytes;
   }
 }

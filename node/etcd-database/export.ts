@@ -1,18 +1,20 @@
 /** Converts a snapshot of a member's store to etcd's buckets. Checks each record, and the totals of each bucket. */
 import { decodeStoredMember, encodeStoredLease } from "../../src/api/gen/command.ts";
 import { decodeDowngradeInfo } from "../../src/api/gen/maintenance.ts";
-import type { BackendRow } from "../../src/backend/backend.ts";
+import type { BackendRow, ValueRead } from "../../src/backend/backend.ts";
 import type { SealedView } from "../../src/backend/buffer.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
-import { BucketTotals, corruption } from "../../src/backend/record.ts";
+import { BucketTotals, corruption, CRC_BYTES } from "../../src/backend/record.ts";
 import { STATE_KEY, totalsOf } from "../../src/backend/state.ts";
+import { countRow } from "../../src/backend/values/summary.ts";
 import { unreachable } from "../../src/base/assert.ts";
 import { equalBytes } from "../../src/base/bytes.ts";
 import type { BoltRow } from "../../src/bbolt/reader.ts";
 import type { BucketPlan } from "../../src/bbolt/writer.ts";
 import { decodeLease } from "../../src/lease/lease-record.ts";
 import type { Member } from "../../src/state-machine/members.ts";
-import { readU64 } from "../../src/mvcc/revision.ts";
+import type { UnreadRecord } from "../../src/mvcc/change.ts";
+import { readRevisionKey, readU64 } from "../../src/mvcc/revision.ts";
 import {
   ClusterKey,
   ETCD_REVISION_BYTES_MAX,
@@ -104,6 +106,29 @@ export class EtcdExport {
     }
   }
 
+  /** Like `rows`, but leaves the records in value files to `read`. */
+  async *unreadRows(
+    name: EtcdBucket,
+  ): AsyncGenerator<readonly (readonly [key: Buffer, value: Buffer | UnreadRecord])[]> {
+    if (name !== EtcdBucket.key) return yield* this.rows(name);
+    yield* checkedRows(this.#sealed, Bucket.keys, true, (recordKey, value, counted) => {
+      const key = recordKey.subarray(1);
+      const summary = countRow(counted, recordKey, value);
+      if (summary === null)
+        return [
+          toEtcdRevision(key),
+          Buffer.from(value.buffer, value.byteOffset, value.length - CRC_BYTES),
+        ] as const;
+      const { main, sub } = readRevisionKey(key);
+      return [toEtcdRevision(key), { main, sub, length: summary.size }] as const;
+    });
+  }
+
+  /** Rejects with "corruption" if a record is damaged. */
+  read(reads: readonly ValueRead[]): Promise<void> {
+    return this.#sealed.view.readMany(reads);
+  }
+
   async *#copies(bucket: Bucket, toKey: (key: Uint8Array) => Buffer): EtcdRows {
     for await (const rows of records(this.#sealed, bucket)) {
       yield rows.map(([key, payload]): BoltRow => [toKey(key), toBuffer(payload)]);
@@ -169,25 +194,34 @@ function downgradeValue(payload: Uint8Array): Buffer {
   return Buffer.from(JSON.stringify({ "target-version": targetVersion, enabled }));
 }
 
+/** The records of a bucket without prefix and CRC. */
+function records(sealed: SealedView, bucket: Bucket): AsyncGenerator<readonly BackendRow[]> {
+  return checkedRows(sealed, bucket, false, (recordKey, value, counted) => [
+    recordKey.subarray(1),
+    counted.addStored(recordKey, value),
+  ]);
+}
+
 /**
- * The records of a bucket without prefix and CRC. Rejects with "corruption" if one is damaged, or at the end if the
- * totals differ from those that the store has counted.
+ * What `open` makes of each row of a bucket, which it also checks and counts. Rejects with "corruption" if a row is damaged, or
+ * at the end if the totals differ from those that the store has counted.
  */
-async function* records(
+async function* checkedRows<Row>(
   { view, totals }: SealedView,
   bucket: Bucket,
-): AsyncGenerator<readonly BackendRow[]> {
+  summaries: boolean,
+  open: (recordKey: Uint8Array, value: Uint8Array, counted: BucketTotals) => Row,
+): AsyncGenerator<readonly Row[]> {
   const counted = new BucketTotals();
-  const rows = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1));
+  const rows = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1), { summaries });
   try {
     for (;;) {
       const part = await rows.next(ROWS_MAX, BYTES_MAX);
       if (part.length === 0) break;
-      const opened: BackendRow[] = [];
+      const opened: Row[] = [];
       for (const [recordKey, value] of part) {
-        const key = recordKey.subarray(1);
-        if (bucket === Bucket.meta && equalBytes(key, STATE_KEY)) continue; // not part of the totals
-        opened.push([key, counted.addStored(recordKey, value)]);
+        if (bucket === Bucket.meta && equalBytes(recordKey.subarray(1), STATE_KEY)) continue; // not part of the totals
+        opened.push(open(recordKey, value, counted));
       }
       yield opened;
     }

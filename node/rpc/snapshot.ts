@@ -5,7 +5,6 @@
  * but records that it deletes stay on disk until the view is closed. The call of a client that receives less than half of
  * `QUEUED_BYTES_MAX` within `STALL_MS` therefore ends with an error.
  */
-import { createHash } from "node:crypto";
 import {
   encodeHashResponse,
   encodeSnapshotResponse,
@@ -25,6 +24,7 @@ import { EtcdExport } from "../etcd-database/export.ts";
 import { ETCD_BUCKETS, EtcdBucket, MetaKey } from "../etcd-database/layout.ts";
 import { snapshotVersionOf } from "../consensus/cluster-version.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
+import { openSha256 } from "../runtime/sha256.ts";
 import { failWith } from "../consensus/propose.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
@@ -78,16 +78,12 @@ class SnapshotCall implements StreamReceiver {
   #begun = false;
   /** Settles `#drained`. */
   #wake: () => void = () => {};
-  readonly #hash = createHash("sha256");
   #remaining = 0;
   /** Storage version of the database, as etcd reports it. */
   #version = "";
   /** The position of the snapshot in the log; 0 after the first message. */
   #index = 0;
   #term = 0;
-  /** The message being filled. */
-  #blob: Buffer = Buffer.allocUnsafeSlow(BLOB_BYTES);
-  #filled = 0;
 
   constructor(context: SnapshotContext, call: StreamCall, streams: SnapshotStreams) {
     this.#context = context;
@@ -115,9 +111,9 @@ class SnapshotCall implements StreamReceiver {
     const { logger, stats } = this.#context;
     const began = performance.now();
     try {
-      const bytes = await withView(this.#context, (sealed) => this.#send(sealed));
+      const { bytes, digest } = await withView(this.#context, (sealed) => this.#send(sealed));
       if (this.#call.ended) throw new QuorateError("cancelled", "the client went away");
-      this.#sendBlob(this.#hash.digest());
+      this.#sendBlob(digest);
       this.#call.end(Status.ok, "");
       stats.snapshots.observe((performance.now() - began) / 1000);
       logger.info(
@@ -131,36 +127,32 @@ class SnapshotCall implements StreamReceiver {
     }
   }
 
-  async #send(sealed: SealedView): Promise<number> {
+  async #send(sealed: SealedView): Promise<{ bytes: number; digest: Uint8Array }> {
     this.#version = await snapshotVersionOf(sealed.view);
     this.#index = sealed.appliedIndex;
     this.#term = sealed.term;
     const database = await EtcdDatabase.open(await EtcdExport.open(sealed, this.#version));
     this.#remaining = database.fileBytes;
+    using sha256 = openSha256(database.fileBytes);
+    let requests = requestCount(this.#context);
     let began = performance.now();
-    for await (const pieces of database.pieces()) {
-      for (const piece of pieces) {
-        this.#hash.update(piece);
-        this.#append(piece);
-      }
-      // Leaves half of the processor time to other clients.
-      await systemScheduler.sleep(performance.now() - began);
+    for await (const piece of database.pieces()) {
+      for (let at = 0; at < piece.length; at += BLOB_BYTES)
+        this.#sendBlob(piece.subarray(at, at + BLOB_BYTES));
+      const hashed = sha256.update(piece);
+      const before = requests;
+      requests = requestCount(this.#context);
+      // Leaves half of the event loop's time to other clients, if there are any.
+      await Promise.all([
+        hashed,
+        requests === before
+          ? systemScheduler.turn()
+          : systemScheduler.sleep(performance.now() - began),
+      ]);
       await this.#waitForClient();
       began = performance.now();
     }
-    if (this.#filled > 0) this.#sendBlob(this.#blob.subarray(0, this.#filled));
-    return database.fileBytes;
-  }
-
-  #append(piece: Buffer): void {
-    for (let at = 0; at < piece.length;) {
-      const copied = piece.copy(this.#blob, this.#filled, at);
-      at += copied;
-      this.#filled += copied;
-      if (this.#filled < BLOB_BYTES) return;
-      this.#sendBlob(this.#blob);
-      this.#filled = 0;
-    }
+    return { bytes: database.fileBytes, digest: await sha256.digest() };
   }
 
   #sendBlob(blob: Uint8Array): void {
@@ -197,6 +189,11 @@ class SnapshotCall implements StreamReceiver {
       this.#call.onDrained(QUEUED_BYTES_MAX, this.#wake);
     });
   }
+}
+
+/** Changes with every read and write. */
+function requestCount({ machine }: SnapshotContext): number {
+  return machine.store.counts.ranges + machine.buffer.appliedIndex;
 }
 
 async function withView<T>(

@@ -1,7 +1,7 @@
 /**
  * Writes a bbolt file from front to back, bucket by bucket, without having all of it in memory. The metas at the beginning
  * contain the size of the file, so it is calculated from the number and size of the rows to come. Leaves are filled to
- * `NODE_BYTES` and rounded up to pages, which gives a close upper bound. Unused pages are free space before the root.
+ * a fixed size and rounded up to pages, which gives a close upper bound. Unused pages are free space before the root.
  *
  * ```
  * meta 0 | meta 1 | nodes of the buckets, each branch after its children | free pages | root leaf
@@ -25,12 +25,15 @@ import {
  * more.
  */
 const NODE_BYTES = 64 * 1024;
+/** A bucket that would have more leaves gets larger ones, up to a size at which rounding costs less than 1%. */
+const LEAVES = 512;
+const LEAF_BYTES_MAX = 512 * 1024;
 /** With fewer children in each branch, the levels of a tree would never end. */
 const CHILDREN_MIN = 2;
 /** Size of an empty bucket, which is an empty leaf inside the root. */
 const EMPTY_BUCKET_BYTES = BUCKET_BYTES + PAGE_HEAD_BYTES;
-/** Free pages are written in pieces of this size. */
-const ZEROS: Buffer = Buffer.alloc(64 * PAGE_BYTES);
+/** Free pages are written so many at a time. */
+const FREE_PAGES_MAX = 64;
 
 /** The most that a bucket will contain. */
 export interface BucketPlan {
@@ -42,11 +45,27 @@ export interface BucketPlan {
   readonly keyBytesMax: number;
 }
 
+/** A value whose bytes the caller fills in later, straight into its page. */
+export interface LateValue {
+  readonly length: number;
+}
+
+/** Whole pages, valid until the writer is used again. */
+export interface Pages<Late extends LateValue> {
+  readonly bytes: Buffer;
+  /** The places in `bytes` that the caller has to fill. */
+  readonly gaps: readonly { readonly value: Late; readonly at: number }[];
+}
+
+function leafBytesOf(plan: BucketPlan): number {
+  return Math.min(Math.max(NODE_BYTES, Math.floor(plan.bytes / LEAVES)), LEAF_BYTES_MAX);
+}
+
 /** Upper bound for the pages of a bucket. */
 function pagesOf(plan: BucketPlan): number {
   if (plan.count === 0) return 0;
   const bytes = plan.bytes + plan.count * ELEMENT_BYTES;
-  let nodes = Math.min(plan.count, Math.floor(bytes / NODE_BYTES) + 1);
+  let nodes = Math.min(plan.count, Math.floor(bytes / leafBytesOf(plan)) + 1);
   let pages = roundedUp(bytes, nodes);
   const entryBytes = ELEMENT_BYTES + plan.keyBytesMax;
   const entriesMin = Math.max(CHILDREN_MIN, Math.ceil(NODE_BYTES / entryBytes));
@@ -63,23 +82,27 @@ function roundedUp(bytes: number, nodes: number): number {
 }
 
 /** Elements of a node that is not written yet. In a branch, a value is the page of a child. */
-interface OpenNode {
+interface OpenNode<Late> {
   readonly keys: Uint8Array[];
-  readonly values: (Uint8Array | number)[];
+  readonly values: (Uint8Array | Late | number)[];
   bytes: number;
 }
 
-export class BoltWriter {
+export class BoltWriter<Late extends LateValue = never> {
   /** Size of the whole file. */
   readonly fileBytes: number;
   readonly #plans: ReadonlyMap<string, BucketPlan>;
   readonly #rootPage: number;
   readonly #rootPages: number;
-  #out: Buffer[] = [];
+  /** Used again after each `take`, since fresh memory costs more than filling it. */
+  #out: Buffer = Buffer.allocUnsafe(2 * PAGE_BYTES);
+  #outBytes = 0;
+  #gaps: { readonly value: Late; readonly at: number }[] = [];
   #nextPage = 2;
   /** The open nodes of the current bucket, from the leaf up. */
-  #levels: OpenNode[] = [];
+  #levels: OpenNode<Late>[] = [];
   #bucket: BucketPlan | null = null;
+  #leafBytes = 0;
   #count = 0;
   #bytes = 0;
   #lastKey: Uint8Array | null = null;
@@ -99,17 +122,21 @@ export class BoltWriter {
     const pageCount = this.#rootPage + this.#rootPages;
     this.fileBytes = pageCount * PAGE_BYTES;
     const shared = { pageBytes: PAGE_BYTES, root: this.#rootPage, freelist: null, pageCount };
-    this.#out.push(
-      encodeMetaPage({ ...shared, transaction: 0 }),
-      encodeMetaPage({ ...shared, transaction: 1 }),
-    );
+    for (const transaction of [0, 1])
+      this.#extend(1).set(encodeMetaPage({ ...shared, transaction }));
   }
 
-  /** Returns the bytes since the last call, in order. They are whole pages, and the writer does not keep them. */
-  take(): readonly Buffer[] {
-    const out = this.#out;
-    this.#out = [];
-    return out;
+  /** Size of what `take` would return. */
+  get readyBytes(): number {
+    return this.#outBytes;
+  }
+
+  /** Returns the pages since the last call. */
+  take(): Pages<Late> {
+    const pages = { bytes: this.#out.subarray(0, this.#outBytes), gaps: this.#gaps };
+    this.#outBytes = 0;
+    this.#gaps = [];
+    return pages;
   }
 
   /** Starts a bucket: the next rows belong to it. */
@@ -117,6 +144,7 @@ export class BoltWriter {
     assert(this.#bucket === null, "one bucket is written at a time");
     assert(!this.#roots.has(name), "a bucket is written once");
     this.#bucket = assertDefined(this.#plans.get(name), "a bucket was planned");
+    this.#leafBytes = leafBytesOf(this.#bucket);
     this.#levels = [];
     this.#count = 0;
     this.#bytes = 0;
@@ -124,7 +152,7 @@ export class BoltWriter {
   }
 
   /** Adds the next row, in ascending key order. The writer keeps references to both until their node is written. */
-  add(key: Uint8Array, value: Uint8Array): void {
+  add(key: Uint8Array, value: Uint8Array | Late): void {
     assert(this.#bucket !== null, "a bucket has begun");
     assert(key.length > 0 && key.length <= this.#bucket.keyBytesMax, "a key is as planned");
     const inOrder = this.#lastKey === null || Buffer.compare(this.#lastKey, key) < 0;
@@ -144,15 +172,18 @@ export class BoltWriter {
     this.#bucket = null;
   }
 
-  /** Writes the free space and the root, after all buckets. */
-  finish(): void {
+  /** After all buckets, writes the next part of the free space, or the root. Returns true once the file is complete. */
+  finish(): boolean {
     assert(this.#bucket === null, "the last bucket has ended");
     assert(this.#roots.size === this.#plans.size, "every planned bucket was written");
     assert(this.#nextPage <= this.#rootPage, "the plan bounds the pages");
-    const free = (this.#rootPage - this.#nextPage) * PAGE_BYTES;
-    for (let at = 0; at < free; at += ZEROS.length) this.#out.push(ZEROS.subarray(0, free - at));
-    this.#nextPage = this.#rootPage;
-    const root: OpenNode = { keys: [], values: [], bytes: 0 };
+    const free = Math.min(this.#rootPage - this.#nextPage, FREE_PAGES_MAX);
+    if (free > 0) {
+      this.#extend(free).fill(0);
+      this.#nextPage += free;
+      return false;
+    }
+    const root: OpenNode<Late> = { keys: [], values: [], bytes: 0 };
     for (const [name, page] of [...this.#roots].toSorted(byName)) {
       const key = Buffer.from(name);
       const value = bucketValue(page);
@@ -161,14 +192,18 @@ export class BoltWriter {
       root.bytes += ELEMENT_BYTES + key.length + value.length;
     }
     this.#write(root, this.#rootPages, true);
+    return true;
   }
 
-  #append(level: number, key: Uint8Array, value: Uint8Array | number, bytes: number): void {
+  #append(level: number, key: Uint8Array, value: Uint8Array | Late | number, bytes: number): void {
     const node = (this.#levels[level] ??= { keys: [], values: [], bytes: 0 });
     node.keys.push(key);
     node.values.push(value);
     node.bytes += ELEMENT_BYTES + bytes;
-    const isFull = node.bytes >= NODE_BYTES && (level === 0 || node.keys.length >= CHILDREN_MIN);
+    const isFull =
+      level === 0
+        ? node.bytes >= this.#leafBytes
+        : node.bytes >= NODE_BYTES && node.keys.length >= CHILDREN_MIN;
     if (isFull) this.#close(level);
   }
 
@@ -194,9 +229,22 @@ export class BoltWriter {
     return 0;
   }
 
-  #write(node: OpenNode, pages: number, isLeaf: boolean): void {
+  /** Adds pages to the output, and returns them. They may contain anything. */
+  #extend(pages: number): Buffer {
+    const from = this.#outBytes;
+    this.#outBytes += pages * PAGE_BYTES;
+    if (this.#outBytes > this.#out.length) {
+      const grown = Buffer.allocUnsafeSlow(2 * this.#outBytes);
+      this.#out.copy(grown, 0, 0, from);
+      this.#out = grown;
+    }
+    return this.#out.subarray(from, this.#outBytes);
+  }
+
+  #write(node: OpenNode<Late>, pages: number, isLeaf: boolean): void {
     const count = node.keys.length;
-    const bytes = Buffer.alloc(pages * PAGE_BYTES);
+    const from = this.#outBytes;
+    const bytes = this.#extend(pages);
     const flags = isLeaf ? PageFlags.leaf : PageFlags.branch;
     encodePageHead(bytes, { id: this.#nextPage, flags, count, overflow: pages - 1 });
     const isRoot = this.#nextPage === this.#rootPage;
@@ -213,14 +261,15 @@ export class BoltWriter {
         bytes.writeUInt32LE(at - element, element + 4);
         bytes.writeUInt32LE(key.length, element + 8);
         bytes.writeUInt32LE(value.length, element + 12);
-        bytes.set(value, at + key.length);
+        if (value instanceof Uint8Array) bytes.set(value, at + key.length);
+        else this.#gaps.push({ value, at: from + at + key.length });
       }
       bytes.set(key, at);
       at += key.length + (typeof value === "number" ? 0 : value.length);
       element += ELEMENT_BYTES;
     }
+    bytes.fill(0, at);
     this.#nextPage += pages;
-    this.#out.push(bytes);
   }
 }
 

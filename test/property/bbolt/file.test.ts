@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { QuorateError } from "../../../src/base/errors.ts";
-import { PAGE_BYTES } from "../../../src/bbolt/format.ts";
-import { type Content, readFile, writeFile } from "../../unit/src/bbolt/fixture.ts";
+import { ELEMENT_BYTES, PAGE_BYTES } from "../../../src/bbolt/format.ts";
+import { BoltWriter } from "../../../src/bbolt/writer.ts";
+import { type Content, planOf, readFile, writeFile } from "../../unit/src/bbolt/fixture.ts";
 import { runs } from "../../support/runs.ts";
 
 const SEED = 20_261_122;
@@ -53,6 +54,31 @@ describe("a database file", () => {
       }),
       { seed: SEED, numRuns: runs(150) },
     );
+  });
+
+  it("of a gigabyte is less than 1% larger than its rows", () => {
+    const plan = { name: "key", count: 170_000, bytes: 2 ** 30, keyBytesMax: 18 };
+    assert.ok(new BoltWriter([plan]).fileBytes < 1.01 * (plan.bytes + plan.count * ELEMENT_BYTES));
+  });
+
+  it("with the largest leaves has its rows, even the smallest ones", async () => {
+    const written = Array.from(
+      { length: 60_000 },
+      (_, at) => [Buffer.of(at >> 8, at), Buffer.alloc(0)] as const,
+    );
+    const writer = new BoltWriter([{ ...planOf("key", written), bytes: 2 ** 28 }]);
+    writer.begin("key");
+    for (const [key, value] of written) writer.add(key, value);
+    writer.end();
+    const start = Buffer.from(writer.take().bytes);
+    while (!writer.finish()) writer.take();
+    // Untouched zeros take no memory.
+    const bytes = Buffer.alloc(writer.fileBytes);
+    const root = writer.take().bytes;
+    bytes.set(start);
+    bytes.set(root, bytes.length - root.length);
+    const read = (await readFile(bytes)).get("key") ?? [];
+    assert.deepEqual(Buffer.concat(read.flat()), Buffer.concat(written.flat()));
   });
 
   it("with many levels of branches has its rows in order, also with keys larger than a node", async () => {

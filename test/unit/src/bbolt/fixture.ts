@@ -21,16 +21,17 @@ export function writeFile(content: Content, slack = 0): Buffer {
   const plans = [...content].map(([name, rows]) => planOf(name, rows));
   const writer = new BoltWriter(plans.map((plan) => ({ ...plan, bytes: plan.bytes + slack })));
   const parts: Buffer[] = [];
+  const take = (): void => void parts.push(Buffer.from(writer.take().bytes));
   for (const [name, rows] of content) {
     writer.begin(name);
     for (const [key, value] of rows) {
       writer.add(key, value);
-      parts.push(...writer.take());
+      take();
     }
     writer.end();
   }
-  writer.finish();
-  parts.push(...writer.take());
+  while (!writer.finish()) take();
+  take();
   return Buffer.concat(parts);
 }
 

@@ -14,6 +14,7 @@ import type {
   RequestOpRequest,
   TxnRequest,
 } from "../../../../src/api/gen/kv.ts";
+import type { Backend } from "../../../../src/backend/backend.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { assertDefined } from "../../../../src/base/assert.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
@@ -30,6 +31,8 @@ export const PREFIX = 0x1234;
 
 export interface MachineFixtureOptions {
   readonly backend?: MemoryBackend;
+  /** Stands between `backend` and the store: see `openValueFiles`. */
+  readonly above?: Backend;
   readonly cacheBytes?: number;
   readonly compactionRows?: number;
   readonly scheduler?: Scheduler;
@@ -61,7 +64,7 @@ export class MachineFixture implements StateMachineEvents {
     const backend = options.backend ?? new MemoryBackend();
     const fatal: unknown[] = [];
     const machine = await StateMachine.open({
-      backend,
+      backend: options.above ?? backend,
       clock: { now: () => 0 },
       scheduler: options.scheduler ?? testScheduler,
       valueCacheBytes: options.cacheBytes ?? 1 << 20,

@@ -14,6 +14,10 @@ import { Client } from "../../../../../src/client/client.ts";
 import { defaultLimits } from "../../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../../src/grpc/server.ts";
 import { type Revision, toRevisionKey } from "../../../../../src/mvcc/revision.ts";
+import { THREAD_BYTES_MIN } from "../../../../../node/runtime/sha256.ts";
+import { until } from "../../../../support/tools.ts";
+import { openValueFiles } from "../../../../support/value-files.ts";
+import { databaseOf, withDigest } from "../../../../unit/node/cli/offline/fixture.ts";
 import { sourceOf } from "../../../../unit/src/bbolt/fixture.ts";
 import { MachineFixture } from "../../../../unit/src/state-machine/fixture.ts";
 
@@ -83,6 +87,32 @@ describe("Maintenance.Snapshot", () => {
       await Array.fromAsync(reading.records());
       const { index, clusterVersion } = reading.facts();
       assert.deepEqual([index, clusterVersion], [1, "3.6.0"]);
+    });
+  });
+
+  it("has the records of value files as they were at its beginning, although a compaction deletes the files", async () => {
+    await using files = await openValueFiles(4 * 1024 * 1024);
+    const [plain, fixture] = [await MachineFixture.open(), await MachineFixture.open(files)];
+    // Enough for the thread that computes the checksum.
+    for (let at = 0; at < 360; at++) {
+      const value = `${at},`.repeat(at % 2 === 0 ? 10 : 80 * at + 15_000);
+      for (const each of [plain, fixture]) each.put(`key${at % 3}`, value);
+    }
+    const expected = withDigest(await databaseOf(plain, "3.6.0"));
+    assert.ok(expected.length > THREAD_BYTES_MIN);
+    const { buffer, store } = fixture.machine;
+    const sealed = await buffer.sealedView();
+    buffer.sealedView = () => Promise.resolve(sealed);
+    fixture.compact(360);
+    await until("the compaction", 30_000, () => !store.isCompacting);
+    await buffer.drain();
+    await files.above.compact(Uint8Array.of(0), null);
+    assert.equal(files.above.values.sizeOf(3, 0), -1);
+    await serving(fixture, 10_000, async ({ endpoint }) => {
+      await using client = new Client({ endpoints: [endpoint] });
+      const pieces: Uint8Array[] = [];
+      for await (const { bytes } of client.maintenance.snapshot()) pieces.push(Buffer.from(bytes));
+      assert.ok(Buffer.concat(pieces).equals(expected));
     });
   });
 

@@ -18,7 +18,7 @@ export async function databaseOf(fixture: MachineFixture, version = "3.7.0"): Pr
   try {
     const database = await EtcdDatabase.open(await EtcdExport.open(sealed, version));
     const parts: Buffer[] = [];
-    for await (const pieces of database.pieces()) parts.push(...pieces);
+    for await (const piece of database.pieces()) parts.push(Buffer.from(piece));
     return Buffer.concat(parts);
   } finally {
     await sealed.view.close();

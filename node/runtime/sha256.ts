@@ -1,0 +1,100 @@
+/**
+ * The SHA-256 of a stream. Without instructions for it, a processor needs longer to hash a snapshot than to read and send it,
+ * so a long stream is hashed by a thread of its own.
+ */
+import { createHash } from "node:crypto";
+import { Worker } from "node:worker_threads";
+import { deferred, type Deferred } from "../../src/base/deferred.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import { threadScript } from "../../src/base/thread-script.ts";
+import type { Sha256Task } from "./sha256-thread.ts";
+
+/** Hashing fewer bytes takes less time than starting a thread. */
+export const THREAD_BYTES_MIN: number = 16 * 1024 * 1024;
+/** The thread may lag by all slots, which is several milliseconds of work. */
+const SLOT_BYTES = 256 * 1024;
+const SLOTS = 8;
+
+/** Calls must not overlap. */
+export interface Sha256 extends Disposable {
+  /** `bytes` must not change until this resolves. */
+  update(bytes: Uint8Array): Promise<void>;
+  digest(): Promise<Uint8Array>;
+}
+
+/** For a stream of about `bytes` bytes. */
+export function openSha256(bytes: number): Sha256 {
+  if (bytes >= THREAD_BYTES_MIN) return new ThreadSha256();
+  const hash = createHash("sha256");
+  return {
+    update: (next) => Promise.resolve(void hash.update(next)),
+    digest: () => Promise.resolve(hash.digest()),
+    [Symbol.dispose]: () => {},
+  };
+}
+
+class ThreadSha256 implements Sha256 {
+  /** A ring of slots. The thread gets each when it is full. */
+  readonly #memory = new Uint8Array(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
+  readonly #worker: Worker;
+  /** The part of the current slot that is filled. */
+  #from = 0;
+  #end = 0;
+  #unanswered = 0;
+  #answer: Deferred<Uint8Array | null> | null = null;
+  #error: QuorateError | null = null;
+
+  constructor() {
+    const script = threadScript(import.meta.url, "sha256-thread");
+    // The flags of this process may not suit a thread: `--eval` with `--input-type` ends it.
+    const options = { workerData: this.#memory.buffer, name: "quorate-sha256", execArgv: [] };
+    this.#worker = new Worker(script, options);
+    this.#worker.on("message", (answer: Uint8Array | null) => {
+      this.#unanswered--;
+      this.#answer?.resolve(answer);
+    });
+    this.#worker.on("error", (error) => {
+      this.#error = new QuorateError("internal", "could not compute a SHA-256 checksum", error);
+      this.#answer?.resolve(null);
+    });
+  }
+
+  async update(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length;) {
+      while (this.#unanswered >= SLOTS) await this.#nextAnswer();
+      const part = bytes.subarray(at, at + this.#from + SLOT_BYTES - this.#end);
+      this.#memory.set(part, this.#end);
+      this.#end += part.length;
+      at += part.length;
+      if (this.#end < this.#from + SLOT_BYTES) break;
+      this.#post([this.#from, this.#end]);
+      this.#from = this.#end = this.#end % this.#memory.length;
+    }
+  }
+
+  async digest(): Promise<Uint8Array> {
+    this.#post([this.#from, this.#end]);
+    while (this.#unanswered > 0) await this.#nextAnswer();
+    this.#post(null);
+    for (;;) {
+      const digest = await this.#nextAnswer();
+      if (digest !== null) return digest;
+    }
+  }
+
+  [Symbol.dispose](): void {
+    void this.#worker.terminate();
+  }
+
+  #post(task: Sha256Task): void {
+    this.#unanswered++;
+    this.#worker.postMessage(task, []);
+  }
+
+  /** Rejects once the thread has failed. */
+  #nextAnswer(): Promise<Uint8Array | null> {
+    if (this.#error !== null) return Promise.reject(this.#error);
+    this.#answer = deferred();
+    return this.#answer.promise;
+  }
+}
