@@ -13,6 +13,7 @@ import {
   type MessageCounts,
   type Method,
   type Router,
+  type ReplySource,
   type ServerCall,
   type StreamCall,
   type UnaryCall,
@@ -50,6 +51,8 @@ export interface LocalCallsOptions {
 
 /** Larger replies end the call with RESOURCE_EXHAUSTED. */
 const REPLY_BYTES_MAX = 128 * 1024 * 1024;
+/** Bytes of a reply in parts that are collected in one turn of the event loop. */
+const TURN_BYTES = 1024 * 1024;
 const UNKNOWN_METHOD = { status: Status.unimplemented, text: "unknown method" } as const;
 
 export class LocalCalls {
@@ -197,31 +200,41 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   }
 
   replyWhole(parts: readonly Uint8Array[]): void {
-    const left = parts.values();
     const size = parts.reduce((sum, { length }) => sum + length, 0);
-    this.replyParts(
-      size,
-      () => left.next().value ?? null,
-      () => {},
-    );
+    if (this.ended || this.#rejectsReply(size)) return;
+    this.#replyOwned(Buffer.concat(parts));
   }
 
-  replyParts(size: number, next: () => Uint8Array | null, onDropped: () => void): void {
-    if (this.ended) {
-      onDropped();
-      return;
-    }
-    const whole = size <= REPLY_BYTES_MAX ? new Uint8Array(size) : null;
-    // All parts are read even if the reply is too large: the service frees its memory part by part.
-    for (let at = 0; at < size;) {
-      const part = next();
-      if (part === null) break;
-      whole?.set(part, at);
+  replyParts(size: number, source: ReplySource): void {
+    if (this.ended || this.#rejectsReply(size)) source.onDropped();
+    else void this.#collect(size, source);
+  }
+
+  #rejectsReply(size: number): boolean {
+    if (size <= REPLY_BYTES_MAX) return false;
+    this.end(Status.resourceExhausted, `the reply of ${size} bytes is too large`);
+    return true;
+  }
+
+  async #collect(size: number, source: ReplySource): Promise<void> {
+    const whole = new Uint8Array(size);
+    for (let at = 0, turnAt = TURN_BYTES; at < size;) {
+      if (at >= turnAt) {
+        turnAt = at + TURN_BYTES;
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+      const next = this.ended ? null : source.next();
+      const part = next instanceof Promise ? await next : next;
+      if (part === null) {
+        source.onDropped();
+        this.end(Status.resourceExhausted, "the reply was given up");
+        return;
+      }
+      whole.set(part, at);
       at += part.length;
+      source.onSent(part);
     }
-    if (whole === null)
-      this.end(Status.resourceExhausted, `the reply of ${size} bytes is too large`);
-    else this.#replyOwned(whole);
+    if (!this.ended) this.#replyOwned(whole);
   }
 
   send(message: Uint8Array): void {

@@ -8,13 +8,13 @@ import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
 import { checkRangeStream } from "../../src/api/validate.ts";
 import { copyBytes, type Key } from "../../src/base/bytes.ts";
 import { Status, type StreamCall } from "../../src/grpc/service.ts";
-import type { RangePage, RangeQuery, RevisionError } from "../../src/mvcc/range.ts";
+import type { RangeQuery, RangeSummary, RevisionError } from "../../src/mvcc/range.ts";
 import type { RowFields } from "../../src/mvcc/row-fields.ts";
 import { corruptError, fail, failWith, linearize, takeoverError } from "../consensus/propose.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import type { Principal } from "./principal.ts";
 import { failOutdated, failRevision, recordDuration, toQuery } from "./range.ts";
-import { type Batch, ReadAhead } from "./read-ahead.ts";
+import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
 import type { RequestStream } from "./row.ts";
 
 /** Rows of the first message, as in etcd. */
@@ -26,7 +26,6 @@ const NO_ROWS: Batch = {
   bytes: 0,
   rows: 0,
   isLast: true,
-  emptied: [],
   rest: null,
 };
 /** Bytes that may still be queued when the next message is read, so that the socket stays busy meanwhile. */
@@ -37,7 +36,6 @@ const PAUSE_MS = 1_000;
 export class RangeStream implements RequestStream {
   readonly #context: MemberContext;
   readonly #call: StreamCall;
-  readonly #abort = new AbortController();
   #reader: ReadAhead | null = null;
   /** This stream's share of `ResponseBudget.streamedBytes`. */
   #counted = 0;
@@ -55,8 +53,7 @@ export class RangeStream implements RequestStream {
   }
 
   onClose(): void {
-    this.#abort.abort();
-    this.#reader?.release();
+    this.#reader?.close();
     this.#count(0);
   }
 
@@ -69,7 +66,7 @@ export class RangeStream implements RequestStream {
       if (query.countOnly) await this.#sendCount(query);
       else await this.#sendRows(query, principal);
     } catch (error) {
-      if (!this.#abort.signal.aborted) failWith(this.#call, error);
+      if (!this.#call.ended) failWith(this.#call, error);
     }
   }
 
@@ -90,7 +87,7 @@ export class RangeStream implements RequestStream {
   }
 
   async #sendRows(query: RangeQuery, principal: Principal | null): Promise<void> {
-    const { responses } = this.#context;
+    const { responses, machine } = this.#context;
     const reader = new ReadAhead(
       query,
       (page, rows) => this.#read(page, rows),
@@ -99,7 +96,10 @@ export class RangeStream implements RequestStream {
     this.#reader = reader;
     let sent = 0;
     for (let rowsMax = FIRST_ROWS; ;) {
-      const batch = await reader.take(rowsMax, responses.nextAheadBytes());
+      // Rows that were read ahead pin their revision, so a compaction ends the stream at its next message, as in etcd.
+      const batch =
+        machine.store.revisionError(query.revision > 0 ? query.revision : reader.revision) ??
+        (await reader.take(rowsMax, responses.nextAheadBytes()));
       if (failOutdated(this.#context, this.#call, principal)) return;
       if (batch.kind !== "batch") {
         failRevision(this.#call, batch);
@@ -118,10 +118,11 @@ export class RangeStream implements RequestStream {
     }
   }
 
-  #read(query: RangeQuery, rows: RowFields): Promise<RangePage | RevisionError> {
-    const reading = this.#context.machine.store.page(query, rows, this.#abort.signal);
-    recordDuration(this.#context.stats, this.#context.config.warnApplyMs, reading);
-    return reading;
+  async #read(query: RangeQuery, rows: RowFields): Promise<RangeSummary | RevisionError> {
+    const { machine, stats, config } = this.#context;
+    const reading = Promise.resolve(machine.store.rangeInto(query, rows, false));
+    recordDuration(stats, config.warnApplyMs, reading);
+    return await reading;
   }
 
   /** The number of keys from `from` on. Null if the call has ended with an error. */
@@ -137,7 +138,7 @@ export class RangeStream implements RequestStream {
   #send(batch: Batch): void {
     const { parts, bytes } = batch;
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, null)), ...parts]);
-    this.#call.onSent(() => this.#reader?.free(batch));
+    this.#call.onSent(() => freeBatch(batch));
     this.#count(this.#call.queuedBytes);
   }
 
@@ -145,7 +146,7 @@ export class RangeStream implements RequestStream {
     const { parts, bytes, rest } = batch;
     const end = { header: this.#context.header(revision), more: rest !== null, count };
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, end)), ...parts]);
-    this.#call.onSent(() => this.#reader?.free(batch));
+    this.#call.onSent(() => freeBatch(batch));
     this.#call.end(Status.ok, "");
   }
 

@@ -3,9 +3,9 @@
  *
  * | the range | is answered | limited by |
  * | --- | --- | --- |
- * | is short, and in memory | at once (`serveRange`) | the backpressure of its connection |
- * | is short, and needs the disk | after one read (`serveRange`) | the same, and `DiskReads` |
- * | has more than `LARGE_ROWS` rows | in slices of one message (`LargeRange`) | `ResponseBudget`, for which it waits |
+ * | is short, and needs no disk | at once | the backpressure of its connection |
+ * | is short, and needs the disk | after one read | the same, and `DiskReads` |
+ * | is larger than `PART_BYTES` | in parts of one message (range-reply.ts) | backpressure, and `ResponseBudget`, for which it waits |
  * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | `ResponseBudget`, which shrinks them |
  * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | backpressure, if it only reads |
  */
@@ -17,33 +17,32 @@ import {
   appendRangeBody,
   encodeRangeResponseRaw,
 } from "../../src/api/fast-encoders.ts";
-import { assertDefined } from "../../src/base/assert.ts";
-import { copyBytes, toKey } from "../../src/base/bytes.ts";
+import { toKey } from "../../src/base/bytes.ts";
 import type { ServerCall, UnaryCall } from "../../src/grpc/service.ts";
 import { toRangeEnd } from "../../src/state-machine/range-end.ts";
 import {
   isIndexed,
   type RangeOutcome,
   type RangeQuery,
+  type RangeSummary,
   type RevisionError,
 } from "../../src/mvcc/range.ts";
-import { RowFields } from "../../src/mvcc/row-fields.ts";
-import { freeRows, freeTaken } from "../../src/mvcc/row-memory.ts";
+import { PART_BYTES, RowsReleased } from "../../src/mvcc/row-fields.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 import type { Timeline } from "../metrics/log-timeline.ts";
 import type { Phases, Trace } from "../metrics/request-trace.ts";
 import { fail, failWith, takeoverError } from "../consensus/propose.ts";
 import { describeRange } from "../consensus/describe-request.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import type { OutgoingReply } from "./response-budget.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { outdated, type Principal } from "./principal.ts";
+import { RangeReply } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
 
-/** A range with more rows is built in slices. */
-const LARGE_ROWS = 1_000;
 /** The usual size of a row without its value. */
 const KEY_ROW_BYTES = 100;
+/** A get reads its record into this, and copies it to the connection before the next one begins. */
+const scratch: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
 
 const ORDERS = {
   [SortOrder.none]: "none",
@@ -117,52 +116,141 @@ class LocalRange implements Trace {
   }
 }
 
-/** Reads the state that is applied here. */
+/** Reads the state that is applied here. `knownBytes` is the size of its rows if an earlier attempt has found that out. */
 export function serveRange(
   context: MemberContext,
   call: UnaryCall,
   query: RangeQuery,
   principal: Principal | null,
+  knownBytes: number = 0,
 ): void {
   if (call.ended) return;
-  if (isLarge(context, query)) {
+  const isList = query.end !== null && !query.countOnly;
+  const expectedBytes = isList ? knownBytes || expectedBytesOf(context, query) : 0;
+  const isLarge = expectedBytes > PART_BYTES;
+  const wait = waitFor(context, call, query, isLarge);
+  if (wait !== null) {
     call.trace ??= new LocalRange(query);
-    const large = new LargeRange(context, call, query, principal);
-    call.context = large;
-    recordDuration(context.stats, context.config.warnApplyMs, large.run());
-    return;
-  }
-  const again = (): void => {
-    if (!failOutdated(context, call, principal)) serveRange(context, call, query, principal);
-  };
-  if (call.hasBackpressure) {
-    // Too much is queued on this connection: the rows are read when the client has received some of it.
-    call.onConnectionDrained(again);
-    return;
-  }
-  const { diskReads } = context;
-  if (!diskReads.mayRead(call.remoteAddress) && !isInMemory(context, query)) {
-    diskReads.onMayRead(call.remoteAddress, again);
+    wait(() => {
+      if (!failOutdated(context, call, principal))
+        serveRange(context, call, query, principal, knownBytes);
+    });
     return;
   }
   const { ranges } = context.stats;
   const beganMs = ranges.isSampled() ? performance.now() : -1;
-  const outcome = context.machine.store.range(query);
-  if (!(outcome instanceof Promise)) {
+  const reading = isList
+    ? serveList(context, call, query, principal, expectedBytes)
+    : serveKey(context, call, query, principal);
+  if (reading === null) {
     if (beganMs >= 0) ranges.onSampled((performance.now() - beganMs) / 1000);
-    answerRange(context, call, outcome);
     return;
   }
   call.trace ??= new LocalRange(query);
-  call.expectReply(diskReads.expectedBytes);
-  const endRead = diskReads.beginRead(call.remoteAddress);
-  recordDuration(context.stats, context.config.warnApplyMs, outcome);
-  outcome
-    .then((rows) => {
-      if (!failOutdated(context, call, principal)) answerRange(context, call, rows, true);
-    })
-    .catch((error: unknown) => failWith(call, error))
-    .finally(endRead);
+  recordDuration(context.stats, context.config.warnApplyMs, reading);
+  const ended = reading.catch((error: unknown) => {
+    if (!(error instanceof RowsReleased)) failWith(call, error);
+  });
+  if (isLarge) return;
+  call.expectReply(context.diskReads.expectedBytes);
+  void ended.finally(context.diskReads.beginRead(call.remoteAddress));
+}
+
+/** Null if the range may be read now. Otherwise a function that calls back when it is time to ask again. */
+function waitFor(
+  context: MemberContext,
+  call: UnaryCall,
+  query: RangeQuery,
+  isLarge: boolean,
+): ((again: () => void) => void) | null {
+  const { responses, diskReads } = context;
+  if (call.hasBackpressure) return call.onConnectionDrained.bind(call);
+  if (isLarge) return responses.freeBytes > 0 ? null : responses.onRoom.bind(responses);
+  if (diskReads.mayRead(call.remoteAddress) || isInMemory(context, query)) return null;
+  return diskReads.onMayRead.bind(diskReads, call.remoteAddress);
+}
+
+/** Answers a range of at most one row. Returns null if that is done. */
+function serveKey(
+  context: MemberContext,
+  call: UnaryCall,
+  query: RangeQuery,
+  principal: Principal | null,
+): Promise<void> | null {
+  let outcome: RangeOutcome | Promise<RangeOutcome>;
+  try {
+    outcome = context.machine.store.range(query, scratch);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+  if (outcome instanceof Promise) return answerLater(context, call, outcome, principal);
+  if (outcome.kind !== "rows") failRevision(call, outcome);
+  else {
+    const { revision, rows, more, count } = outcome;
+    call.reply(encodeRangeResponseRaw(context.header(revision), rows, more, count));
+  }
+  return null;
+}
+
+async function answerLater(
+  context: MemberContext,
+  call: UnaryCall,
+  reading: Promise<RangeOutcome>,
+  principal: Principal | null,
+): Promise<void> {
+  const outcome = await reading;
+  if (failOutdated(context, call, principal)) return;
+  if (outcome.kind !== "rows") {
+    failRevision(call, outcome);
+    return;
+  }
+  const header = context.header(outcome.revision);
+  const size = replyGathered(call, (writer) => {
+    appendRangeBody(writer, outcome.rows, outcome.more, outcome.count);
+    appendHeader(writer, header.ids, header.revision, header.raftTerm);
+  });
+  context.diskReads.onRead(size);
+}
+
+/** Answers a range of any number of rows. Returns null if its reply has begun. */
+function serveList(
+  context: MemberContext,
+  call: UnaryCall,
+  query: RangeQuery,
+  principal: Principal | null,
+  expectedBytes: number,
+): Promise<void> | null {
+  const isShort = expectedBytes <= PART_BYTES;
+  const hasRoom = context.responses.freeBytes > 0;
+  const reply = new RangeReply(context, call, expectedBytes);
+  call.context = reply;
+  const send = (outcome: RangeSummary | RevisionError): Promise<void> | null => {
+    const { bytes } = reply.rows;
+    if (outcome.kind === "rows" && (hasRoom || bytes <= PART_BYTES)) return reply.send(outcome);
+    reply.abort();
+    if (outcome.kind !== "rows") failRevision(call, outcome);
+    // The rows are larger than expected, so they must wait for the budget after all.
+    else serveRange(context, call, query, principal, bytes);
+    return null;
+  };
+  const sendLater = async (listing: Promise<RangeSummary>): Promise<void> => {
+    const summary = await listing;
+    if (isShort) context.diskReads.onRead(reply.rows.bytes);
+    if (failOutdated(context, call, principal)) reply.abort();
+    else await send(summary);
+  };
+  const onError = (error: unknown): Promise<never> => {
+    reply.abort();
+    return Promise.reject(error);
+  };
+  try {
+    const outcome = context.machine.store.rangeInto(query, reply.rows);
+    return (
+      (outcome instanceof Promise ? sendLater(outcome) : send(outcome))?.catch(onError) ?? null
+    );
+  } catch (error) {
+    return onError(error);
+  }
 }
 
 /** Records the duration of an asynchronous range when it settles. */
@@ -173,9 +261,8 @@ export function recordDuration(stats: MemberStats, warnMs: number, range: Promis
     stats.ranges.onEnd(tookMs / 1000, ok);
     if (tookMs > warnMs) stats.slowApplies++;
   };
-  // `LargeRange.run` resolves with false after an error.
   range.then(
-    (outcome) => onEnd(outcome !== false),
+    () => onEnd(true),
     () => onEnd(false),
   );
 }
@@ -193,13 +280,7 @@ export function failOutdated(
 
 /** Called when the client has canceled the call. */
 export function cancelRange(call: ServerCall): void {
-  if (call.context instanceof LargeRange) call.context.cancel();
-}
-
-function isLarge(context: MemberContext, query: RangeQuery): boolean {
-  const { key, end, limit, countOnly } = query;
-  if (end === null || countOnly || (limit > 0 && limit <= LARGE_ROWS)) return false;
-  return context.machine.store.count(key, end) > LARGE_ROWS;
+  if (call.context instanceof RangeReply) call.context.abort();
 }
 
 /** Whether a short range certainly needs no record from disk, so that it does not have to wait for reads that do. */
@@ -218,151 +299,10 @@ export function failRevision(call: ServerCall, { kind }: RevisionError): void {
   fail(call, kind === "future" ? API_ERRORS.futureRevision : API_ERRORS.compacted);
 }
 
-/** `isRead` is true for rows from disk. Those from memory may change after this returns. */
-function answerRange(
-  context: MemberContext,
-  call: UnaryCall,
-  outcome: RangeOutcome,
-  isRead: boolean = false,
-): void {
-  if (outcome.kind !== "rows") {
-    failRevision(call, outcome);
-    return;
-  }
-  const { revision, rows, more, count } = outcome;
-  const header = context.header(revision);
-  if (!isRead) {
-    call.reply(encodeRangeResponseRaw(header, rows, more, count));
-    return;
-  }
-  const size = replyGathered(call, (writer) => {
-    appendRangeBody(writer, rows, more, count);
-    appendHeader(writer, header.ids, header.revision, header.raftTerm);
-  });
-  context.diskReads.onRead(size);
-}
-
 /** The probable size of a range's rows, if its values are as large as the others in the store. */
 function expectedBytesOf({ machine: { store } }: MemberContext, query: RangeQuery): number {
-  const keys = store.count(query.key, query.end);
-  const rows = query.limit > 0 ? Math.min(keys, query.limit) : keys;
-  return rows * (query.keysOnly ? KEY_ROW_BYTES : Math.ceil(store.averageRecordBytes));
-}
-
-/** A range that is read in slices, and sent as the client receives it. */
-class LargeRange implements OutgoingReply {
-  readonly #context: MemberContext;
-  readonly #call: UnaryCall;
-  readonly #query: RangeQuery;
-  readonly #abort = new AbortController();
-  readonly #principal: Principal | null;
-  takenAtMs = 0;
-  /** Null once all rows were sent or the reply was given up. */
-  #rows: RowFields | null = new RowFields((bytes) => this.#count(bytes));
-  #sentRows = 0;
-  /** Size of the rows in memory, and their probable size while they are read. */
-  #rowBytes = 0;
-  #expectedBytes = 0;
-  /** Bytes of this range in the `ResponseBudget`: the larger of the two. */
-  #counted = 0;
-
-  constructor(
-    context: MemberContext,
-    call: UnaryCall,
-    query: RangeQuery,
-    principal: Principal | null,
-  ) {
-    this.#context = context;
-    this.#call = call;
-    this.#query = query;
-    this.#principal = principal;
-  }
-
-  cancel(): void {
-    this.#abort.abort();
-    this.#release();
-  }
-
-  abort(): void {
-    this.#release();
-  }
-
-  /** Resolves with false after an error. */
-  async run(): Promise<boolean> {
-    try {
-      const expectedBytes = expectedBytesOf(this.#context, this.#query);
-      await this.#context.responses.enter(expectedBytes);
-      this.#counted = this.#expectedBytes = expectedBytes;
-      await this.#build();
-      return true;
-    } catch (error) {
-      this.#release();
-      if (!this.#abort.signal.aborted) failWith(this.#call, error);
-      return false;
-    }
-  }
-
-  async #build(): Promise<void> {
-    const { signal } = this.#abort;
-    signal.throwIfAborted();
-    const rows = assertDefined(this.#rows, "a range is built once");
-    const outcome = await this.#context.machine.store.rangeInto(this.#query, rows, signal);
-    signal.throwIfAborted();
-    if (outcome.kind !== "rows") {
-      this.#release();
-      failRevision(this.#call, outcome);
-      return;
-    }
-    if (failOutdated(this.#context, this.#call, this.#principal)) {
-      this.#release();
-      return;
-    }
-    this.#expectedBytes = 0;
-    this.#count(0);
-    const { revision, more, count } = outcome;
-    const header = this.#context.header(revision);
-    let head: Uint8Array | null = copyBytes(encodeRangeResponseRaw(header, [], more, count));
-    this.takenAtMs = performance.now();
-    this.#context.responses.addOutgoing(this);
-    const next = (): Uint8Array | null => {
-      const part = head ?? this.#next();
-      head = null;
-      return part;
-    };
-    this.#call.replyParts(head.length + rows.bytes, next, () => this.#release());
-  }
-
-  /** The next slice; null if the reply was given up. */
-  #next(): Uint8Array | null {
-    const rows = this.#rows;
-    if (rows === null) return null;
-    const { bytes, end } = rows.take(this.#sentRows);
-    this.#sentRows = end;
-    this.takenAtMs = performance.now();
-    const isLast = end === rows.count;
-    if (isLast) this.#release();
-    const onSent = (): void => {
-      freeTaken(bytes);
-      if (isLast) freeRows(rows);
-    };
-    // The caller queues the slice when this has returned.
-    queueMicrotask(() => this.#call.onSent(onSent));
-    return bytes;
-  }
-
-  #count(bytes: number): void {
-    if (this.#rows === null) return;
-    this.#rowBytes += bytes;
-    const change = Math.max(this.#rowBytes, this.#expectedBytes) - this.#counted;
-    this.#counted += change;
-    if (change >= 0) this.#context.responses.take(change);
-    else this.#context.responses.give(-change);
-  }
-
-  #release(): void {
-    this.#rows = null;
-    this.#context.responses.removeOutgoing(this);
-    this.#context.responses.give(this.#counted);
-    this.#counted = 0;
-  }
+  const rowBytes = query.keysOnly ? KEY_ROW_BYTES : Math.ceil(store.averageRecordBytes);
+  const limit = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
+  if (limit * rowBytes <= PART_BYTES) return limit * rowBytes;
+  return Math.min(store.count(query.key, query.end), limit) * rowBytes;
 }

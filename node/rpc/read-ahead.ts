@@ -1,19 +1,24 @@
 /**
  * Reads a range ahead of the client that receives it. The store has its records in the order of revisions, so rows that follow
- * each other in key order may lie far apart. The more of them are read together, the fewer blocks are read for each.
+ * each other in key order may lie far apart. The more of them are read together, the fewer blocks are read for each. Of
+ * rows in value files only the revisions are read ahead.
  */
+import { giveBuffer } from "../../src/base/buffer-pool.ts";
 import { type Key, successor } from "../../src/base/bytes.ts";
-import type { RangePage, RangeQuery, RevisionError } from "../../src/mvcc/range.ts";
-import { lastKeyIn, RowFields } from "../../src/mvcc/row-fields.ts";
-import { freeRows, freeTaken } from "../../src/mvcc/row-memory.ts";
+import type { RangeQuery, RangeSummary, RevisionError } from "../../src/mvcc/range.ts";
+import { keyOf } from "../../src/mvcc/record.ts";
+import { RowFields, RowsReleased, splitFields } from "../../src/mvcc/row-fields.ts";
 
 /** Smaller batches are not worth to be read ahead: the client may want no more than these. */
 const BATCH_BYTES_MIN = 256 * 1024;
 /** More is never read together than this, or twice what may be read ahead. */
 const WINDOW_BYTES_MIN = 16 * 1024 * 1024;
 
-/** Adds the first `query.limit` rows of a range to `rows`. */
-export type ReadPage = (query: RangeQuery, rows: RowFields) => Promise<RangePage | RevisionError>;
+/** Adds the first `query.limit` rows of a range to `rows`, without counting the others. */
+export type ReadPage = (
+  query: RangeQuery,
+  rows: RowFields,
+) => Promise<RangeSummary | RevisionError>;
 
 export interface Batch {
   readonly kind: "batch";
@@ -23,27 +28,25 @@ export interface Batch {
   readonly rows: number;
   /** Whether these are the last rows within the limit. */
   readonly isLast: boolean;
-  /** Rows that were read together, and of which this batch has the last ones. */
-  readonly emptied: readonly RowFields[];
   /** With the last rows: where the range goes on after them. Null at its end. */
   readonly rest: Key | null;
 }
 
-/** Ends a read whose rows are larger than expected, or for which no client waits any more. */
-class Abandoned extends Error {}
+/** Frees the memory of a batch that was sent. */
+export function freeBatch({ parts }: Batch): void {
+  for (const part of parts) giveBuffer(part);
+}
+
+/** Ends a read whose rows are larger than expected. */
+class TooLarge extends Error {}
 
 /** Rows that are read together. */
 class Window {
   readonly query: RangeQuery;
   /** Rows of the range before this window. */
   readonly before: number;
-  readonly rows: RowFields = new RowFields((bytes) => this.#hold(bytes));
-  readonly page: Promise<RangePage | RevisionError>;
-  taken = 0;
-  readonly #bytesMax: number;
-  readonly #onHeld: (bytes: number) => void;
-  #held = 0;
-  #isDropped = false;
+  readonly rows: RowFields;
+  readonly page: Promise<RangeSummary | RevisionError>;
 
   constructor(
     query: RangeQuery,
@@ -54,23 +57,13 @@ class Window {
   ) {
     this.query = query;
     this.before = before;
-    this.#bytesMax = bytesMax;
-    this.#onHeld = onHeld;
+    this.rows = new RowFields((bytes) => {
+      onHeld(bytes);
+      if (bytes > 0 && this.rows.heldBytes > bytesMax && query.limit > 1) throw new TooLarge();
+    });
     this.page = read(query, this.rows);
     // It is awaited later, or never if the client does not read.
     this.page.catch(() => {});
-  }
-
-  drop(): void {
-    if (!this.#isDropped) this.#onHeld(-this.#held);
-    this.#isDropped = true;
-  }
-
-  #hold(bytes: number): void {
-    if (this.#isDropped) throw new Abandoned();
-    this.#held += bytes;
-    this.#onHeld(bytes);
-    if (this.#held > this.#bytesMax && this.query.limit > 1) throw new Abandoned();
   }
 }
 
@@ -86,8 +79,9 @@ export class ReadAhead {
   #from: Key;
   #taken = 0;
   #last: Batch | null = null;
-  /** The last key of `#last` once its memory was freed. */
+  /** The last key of `#last`. */
   #lastKey: Key | null = null;
+  #isClosed = false;
   /** Lowered when rows turn out to be large, and raised again with each window that fits. */
   #sizeMax = Number.POSITIVE_INFINITY;
 
@@ -112,17 +106,17 @@ export class ReadAhead {
   async take(rowsMax: number, aheadBytes: number): Promise<Batch | RevisionError> {
     const bytesMax = Math.max(WINDOW_BYTES_MIN, 2 * aheadBytes);
     const parts: Uint8Array[] = [];
-    const emptied: RowFields[] = [];
     let [bytes, rows] = [0, 0];
     for (;;) {
       const left = rowsMax - rows;
       const size = Math.max(left, this.#rowsAhead(aheadBytes));
       this.#current ??= this.#open(this.#from, this.#taken, size, bytesMax);
       const page = await this.#load();
-      if (page.kind !== "page") return page;
+      if (this.#isClosed) throw new RowsReleased();
+      if (page.kind !== "rows") return page;
       const window = this.#current;
       this.#revision ||= page.revision;
-      const after = window.before + page.rows;
+      const after = window.before + window.rows.count;
       const isEnd = page.next === null || after >= this.#rowsMax;
       if (page.next !== null) {
         this.#from = page.next;
@@ -130,47 +124,44 @@ export class ReadAhead {
         if (!isEnd && ahead > rowsMax)
           this.#following ??= this.#open(page.next, after, ahead, bytesMax);
       }
-      const taken = this.#takeFrom(window, left, parts);
-      bytes += taken.bytes;
-      rows += taken.rows;
-      const isTaken = window.taken === window.rows.count;
-      if (isTaken) {
-        emptied.push(window.rows);
-        this.#next(window);
+      const { taken, takenBytes } = window.rows;
+      const end = taken + left;
+      while (!window.rows.isTaken && window.rows.taken < end) {
+        parts.push(await window.rows.take(end - window.rows.taken));
       }
-      const isLast = isEnd && isTaken;
+      bytes += window.rows.takenBytes - takenBytes;
+      rows += window.rows.taken - taken;
+      this.#taken = window.before + window.rows.taken;
+      if (window.rows.isTaken) this.#next(window);
+      const isLast = isEnd && window.rows.isTaken;
       if (!isLast && rows < rowsMax) continue;
       const rest = isLast ? page.next : null;
-      this.#lastKey = null;
-      return (this.#last = { kind: "batch", parts, bytes, rows, isLast, emptied, rest });
+      this.#lastKey = isLast
+        ? null
+        : keyOf(splitFields(parts.at(-1) as Uint8Array).at(-1) as Uint8Array);
+      return (this.#last = { kind: "batch", parts, bytes, rows, isLast, rest });
     }
   }
 
   #next(window: Window): void {
-    window.drop();
+    window.rows.release();
     this.#sizeMax *= 2;
     this.#current = this.#following;
     this.#following = null;
   }
 
-  /** Frees the memory of a batch that was sent, as were all before it. */
-  free(batch: Batch): void {
-    const { parts, emptied } = batch;
-    const part = parts.at(-1);
-    if (batch === this.#last && part !== undefined) this.#lastKey = lastKeyIn(part);
-    for (const each of parts) freeTaken(each);
-    for (const rows of emptied) freeRows(rows);
+  /** Frees the memory and the revision, for a client that does not read. What it has not taken is read again when it goes on. */
+  release(): void {
+    if (this.#lastKey !== null) this.#from = successor(this.#lastKey);
+    this.#current?.rows.release();
+    this.#following?.rows.release();
+    this.#current = this.#following = this.#last = null;
   }
 
-  /** Frees the memory, for a client that does not read. What it has not taken is read again when it goes on. */
-  release(): void {
-    const part = this.#last?.parts.at(-1);
-    if (this.#current !== null && part !== undefined) {
-      this.#from = successor(this.#lastKey ?? lastKeyIn(part));
-    }
-    this.#current?.drop();
-    this.#following?.drop();
-    this.#current = this.#following = this.#last = null;
+  /** Like `release`, but for good: a `take` in progress rejects. */
+  close(): void {
+    this.#isClosed = true;
+    this.release();
   }
 
   #rowsAhead(bytes: number): number {
@@ -179,6 +170,7 @@ export class ReadAhead {
   }
 
   #open(key: Key, before: number, size: number, bytesMax: number): Window {
+    if (this.#isClosed) throw new RowsReleased();
     const revision = this.#query.revision > 0 ? this.#query.revision : this.#revision;
     const limit = Math.min(size, this.#rowsMax - before);
     const query = { ...this.#query, key, revision, limit };
@@ -186,37 +178,18 @@ export class ReadAhead {
   }
 
   /** Reads fewer rows together if they are too large. */
-  async #load(): Promise<RangePage | RevisionError> {
+  async #load(): Promise<RangeSummary | RevisionError> {
     for (;;) {
       const window = this.#current as Window;
       try {
         return await window.page;
       } catch (error) {
-        if (!(error instanceof Abandoned)) throw error;
-        window.drop();
+        if (!(error instanceof TooLarge)) throw error;
+        window.rows.release();
         const { key, limit } = window.query;
         this.#sizeMax = Math.ceil(limit / 4);
         this.#current = this.#open(key, window.before, this.#sizeMax, WINDOW_BYTES_MIN);
       }
     }
-  }
-
-  /** Adds up to `rowsMax` rows to `parts`. */
-  #takeFrom(
-    window: Window,
-    rowsMax: number,
-    parts: Uint8Array[],
-  ): { readonly bytes: number; readonly rows: number } {
-    const begin = window.taken;
-    const end = Math.min(begin + rowsMax, window.rows.count);
-    let bytes = 0;
-    while (window.taken < end) {
-      const taken = window.rows.take(window.taken, end);
-      parts.push(taken.bytes);
-      bytes += taken.bytes.length;
-      window.taken = taken.end;
-    }
-    this.#taken += end - begin;
-    return { bytes, rows: end - begin };
   }
 }

@@ -27,6 +27,9 @@ export class ResponseBudget {
   readonly #stallMs: number;
   #bytes = 0;
   readonly #waiting: (() => void)[] = [];
+  /** Runs while ranges wait. */
+  #timer: NodeJS.Timeout | null = null;
+  #wakes = false;
   readonly #outgoing = new Set<OutgoingReply>();
 
   constructor(bytesMax: number, stallMs: number = STALL_MS) {
@@ -38,6 +41,11 @@ export class ResponseBudget {
     return this.#bytes;
   }
 
+  /** A response may start while this is positive. Once started, it may exceed the limit, or it would wait for itself. */
+  get freeBytes(): number {
+    return this.#bytesMax - this.#bytes;
+  }
+
   /** The size of the next message of a range stream. It shrinks as more bytes wait, so that no stream has to stop. */
   messageBytes(hasBackpressure: boolean): number {
     if (hasBackpressure) return MESSAGE_BYTES_MIN;
@@ -46,22 +54,14 @@ export class ResponseBudget {
 
   /** How many bytes a range stream may read together before its client can receive them. */
   nextAheadBytes(): number {
-    const free = this.#bytesMax - this.#bytes - this.aheadBytes;
+    const free = this.freeBytes - this.aheadBytes;
     return Math.max(0, Math.min(AHEAD_BYTES_MAX, free / 4));
   }
 
-  /**
-   * Resolves once another response may start, and takes `expectedBytes` for it: otherwise all that arrive together would start.
-   * A started response may exceed the limit, or it would wait for itself.
-   */
-  async enter(expectedBytes: number): Promise<void> {
-    while (this.#bytes >= this.#bytesMax) {
-      const timer = setInterval(() => this.#abortStalled(), this.#stallMs / 4);
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
-      clearInterval(timer);
-    }
-    this.take(expectedBytes);
-    this.#maybeWakeNext();
+  /** Calls back once, in turn, when another response may start. It must `take` its bytes at once, or all that wait would start. */
+  onRoom(callback: () => void): void {
+    this.#waiting.push(callback);
+    this.#timer ??= setInterval(() => this.#abortStalled(), this.#stallMs / 4);
   }
 
   take(bytes: number): void {
@@ -70,11 +70,18 @@ export class ResponseBudget {
 
   give(bytes: number): void {
     this.#bytes -= bytes;
-    this.#maybeWakeNext();
+    if (this.#wakes || this.#waiting.length === 0 || this.freeBytes <= 0) return;
+    // Deferred, because the caller is in the middle of another response.
+    this.#wakes = true;
+    queueMicrotask(() => this.#wake());
   }
 
-  #maybeWakeNext(): void {
-    if (this.#bytes < this.#bytesMax) this.#waiting.shift()?.();
+  #wake(): void {
+    while (this.freeBytes > 0 && this.#waiting.length > 0) this.#waiting.shift()?.();
+    this.#wakes = false;
+    if (this.#waiting.length > 0 || this.#timer === null) return;
+    clearInterval(this.#timer);
+    this.#timer = null;
   }
 
   /** The reply is complete. Until `removeOutgoing`, its client decides how long it occupies memory. */

@@ -11,6 +11,7 @@ import {
   Status,
   type MessageCounts,
   type Method,
+  type ReplySource,
   type StreamCall,
   type UnaryCall,
   type StreamReceiver,
@@ -163,14 +164,14 @@ export class Call
     this.#stream.writeWhole(parts);
   }
 
-  replyParts(size: number, next: () => Uint8Array | null, onDropped: () => void): void {
+  replyParts(size: number, source: ReplySource): void {
     if (this.ended) {
       this.#settle();
-      onDropped();
+      source.onDropped();
       return;
     }
     this.#close(Status.ok);
-    this.#stream.writeParts(size, next, onDropped);
+    this.#stream.writeParts(size, source);
   }
 
   send(message: Uint8Array): void {

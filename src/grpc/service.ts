@@ -68,6 +68,19 @@ export interface ServerCall {
   end(status: Status, text: string): void;
 }
 
+/** Makes the parts of a reply. */
+export interface ReplySource {
+  /**
+   * Called for each part when the client has window for it. The part must not change until `onSent`. Null, before the reply is
+   * complete, resets the stream. Must neither throw nor reject.
+   */
+  next(): Uint8Array | null | Promise<Uint8Array | null>;
+  /** The memory of the part may be reused: see `ServerCall.onSent`. */
+  onSent(part: Uint8Array): void;
+  /** The client has gone before the last part. */
+  onDropped(): void;
+}
+
 export interface UnaryCall extends ServerCall {
   /** Sends the headers of the reply at once, with this one among them. Does nothing if they were sent. */
   sendHeader(name: string, value: string): void;
@@ -78,12 +91,8 @@ export interface UnaryCall extends ServerCall {
   reply(message: Uint8Array): void;
   /** Like `reply`, but without a copy. The parts of the message must not change afterwards. */
   replyWhole(parts: readonly Uint8Array[]): void;
-  /**
-   * Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. `next` is called for
-   * each part when the client has window for it; the part must not change afterwards. If `next` returns null before `size`
-   * bytes were sent, the stream is reset. `onDropped` is called if the client has gone before the last part.
-   */
-  replyParts(size: number, next: () => Uint8Array | null, onDropped: () => void): void;
+  /** Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. */
+  replyParts(size: number, source: ReplySource): void;
   /** Counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read. */
   expectReply(bytes: number): void;
 }

@@ -17,6 +17,7 @@ import {
 import type { OutputBuffer } from "./send/output.ts";
 import { HEADERS_FRAME, TRAILERS_OK_FRAME } from "./send/reply-blocks.ts";
 import { SendQueue } from "./send/send-queue.ts";
+import type { ReplySource } from "./service.ts";
 
 /** The user of a stream: a gRPC call or an HTTP request. */
 export interface StreamConsumer {
@@ -83,8 +84,9 @@ export class Stream {
   headersSent = false;
   /** Null if nothing is queued. */
   #queue: SendQueue | null = null;
-  #source: (() => Uint8Array | null) | null = null;
-  #onDropped: (() => void) | null = null;
+  #source: ReplySource | null = null;
+  /** Whether the source has promised its next part. */
+  #awaitsPart = false;
   /** Bytes that the source has still to return. At 0 it is not called again, so that the trailers do not wait for window. */
   #sourceBytes = 0;
   /** Bytes that were taken from the queue, now and when the consumer last heard of it. */
@@ -180,18 +182,17 @@ export class Stream {
     this.finish(TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES));
   }
 
-  /** Writes one message of `size` bytes and ends the stream with OK. `next` returns each part when it can be sent. */
-  writeParts(size: number, next: () => Uint8Array | null, onDropped: () => void): void {
+  /** Writes one message of `size` bytes and ends the stream with OK. `source` makes each part when it can be sent. */
+  writeParts(size: number, source: ReplySource): void {
     if (this.gone) {
-      onDropped();
+      source.onDropped();
       return;
     }
     this.#ensureHeaders();
     const prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
     prefix[0] = 0;
     writeUint32(prefix, 1, size);
-    this.#source = size > 0 ? next : null;
-    this.#onDropped = onDropped;
+    this.#source = size > 0 ? source : null;
     this.#sourceBytes = size;
     this.#ending = TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES);
     this.writeBody(prefix);
@@ -243,10 +244,10 @@ export class Stream {
     this.#count(-this.queuedBytes);
     this.#queue = null;
     this.#unsent = null;
-    const onDropped = this.#source === null ? null : this.#onDropped;
+    const source = this.#source;
     this.#source = null;
     this.#ending = null;
-    onDropped?.();
+    source?.onDropped();
   }
 
   /** Called by the connection when it can send again. Like `pump`, but also calls the consumer's `onQueueShrunk`. */
@@ -291,23 +292,40 @@ export class Stream {
   /** Size of the next piece, 0 if there is none now. Calls the source only if its part can be sent. */
   #nextPiece(): number {
     let piece = this.#queue?.pieceBytes ?? 0;
-    while (piece === 0 && this.#source !== null) {
+    while (piece === 0 && this.#source !== null && !this.#awaitsPart) {
       if (this.sendWindow <= 0 || this.host.sendWindow <= 0 || this.host.congested) return 0;
-      const next = this.#source();
-      if (next === null) {
-        this.#source = null;
-        this.reset(ErrorCode.enhanceYourCalm);
-        return 0;
-      }
-      piece = next.length;
-      this.#sourceBytes -= piece;
-      if (this.#sourceBytes <= 0) this.#source = null;
-      if (piece === 0) continue;
-      this.#queue ??= new SendQueue();
-      this.#queue.push(next);
-      this.#count(piece);
+      const part = this.#source.next();
+      if (part instanceof Promise) void this.#awaitPart(part);
+      else piece = this.#queuePart(part);
     }
     return piece;
+  }
+
+  async #awaitPart(promised: Promise<Uint8Array | null>): Promise<void> {
+    this.#awaitsPart = true;
+    const part = await promised;
+    this.#awaitsPart = false;
+    this.#queuePart(part);
+    if (!this.pump(Number.POSITIVE_INFINITY)) this.host.onBlocked(this);
+  }
+
+  /** Queues what the source has returned, and returns its size. */
+  #queuePart(part: Uint8Array | null): number {
+    const source = this.#source;
+    if (source === null) return 0;
+    if (part === null) {
+      this.#source = null;
+      this.reset(ErrorCode.enhanceYourCalm);
+      return 0;
+    }
+    const { length } = part;
+    if (length === 0) return 0;
+    this.#sourceBytes -= length;
+    if (this.#sourceBytes <= 0) this.#source = null;
+    (this.#queue ??= new SendQueue()).push(part);
+    this.#count(length);
+    this.onSent(() => source.onSent(part));
+    return length;
   }
 
   /** Writes a DATA frame with the next `count` bytes of the queue. */

@@ -43,6 +43,15 @@ export class LeafKeys {
     return keyIn(this.#bytes, this.#beginOf(slot), this.#ends[slot] as number);
   }
 
+  sizeAt(slot: number): number {
+    return (this.#ends[slot] as number) - this.#beginOf(slot);
+  }
+
+  /** Copies the key in the slot to the offset `at` of `target`. */
+  copyTo(slot: number, target: Uint8Array, at: number): void {
+    this.#bytes.copy(target, at, this.#beginOf(slot), this.#ends[slot]);
+  }
+
   /** The first slot with a key at or above `key`. */
   lowerBound(key: Key): number {
     const { count } = this;

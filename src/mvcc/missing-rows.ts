@@ -1,6 +1,8 @@
-/** The rows of a long range that must be loaded, in parallel arrays instead of up to a million objects. */
+/** The rows of a range that must be loaded, in parallel arrays instead of up to a million objects. */
 
-const ROWS_START = 1_024;
+/** V8 allocates arrays of this length on its heap, which is twenty times as fast. */
+const ROWS_START = 8;
+const GROWN_ROWS_MIN = 1_024;
 /** Rows visited in one turn of the event loop: about a millisecond of work. */
 const SLICE_ROWS = 32_768;
 /** Number of groups into which `byRevision` divides the revisions. */
@@ -16,7 +18,7 @@ export class MissingRows {
 
   push(row: number, main: number, sub: number): void {
     const at = this.count++;
-    if (at === this.rows.length) this.#grow(2 * at);
+    if (at === this.rows.length) this.#grow(Math.max(2 * at, GROWN_ROWS_MIN));
     if (at > 0 && main < (this.mains[at - 1] as number)) this.#isAscending = false;
     this.rows[at] = row;
     this.mains[at] = main;

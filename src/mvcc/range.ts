@@ -1,16 +1,17 @@
 /** The query and the result of a range, and the walk over the index that selects its rows. */
-import { EMPTY, type Key, successor } from "../base/bytes.ts";
+import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { slotVersionAt } from "./leaf-slot.ts";
 import type { Position } from "./pins.ts";
-import { encodeRecord } from "./record.ts";
 import type { Revision } from "./revision.ts";
 import type { Leaf } from "./tree-node.ts";
-import type { Version } from "./version.ts";
+import type { CachedRecord } from "./value-cache.ts";
 
 /** Number of keys in one step of a walk: well under a millisecond of work. */
 export const STEP_SLOTS = 2_048;
+/** So many unchanged keys are counted in the time that it takes to select one. */
+const COUNTED_PER_SLOT = 32;
 
 export type SortOrder = "none" | "ascend" | "descend";
 export type SortTarget = "key" | "version" | "create" | "mod" | "value";
@@ -41,6 +42,8 @@ export interface RangeSummary {
   readonly count: number;
   /** Whether there are more rows than the limit. */
   readonly more: boolean;
+  /** For a range that is not counted, the first key after the limit. Null at the end, and for all other ranges. */
+  readonly next: Key | null;
   /** The current revision of the store, even if an older one was read. */
   readonly revision: Revision;
 }
@@ -48,16 +51,6 @@ export interface RangeSummary {
 export interface RangeRows extends RangeSummary {
   /** Encoded mvccpb.KeyValue messages. Shared, so they must not be changed. */
   readonly rows: readonly Uint8Array[];
-}
-
-/** The result of a page without its rows. */
-export interface RangePage {
-  readonly kind: "page";
-  readonly rows: number;
-  /** The first key of the next page; null if this is the last page. */
-  readonly next: Key | null;
-  /** The current revision of the store, even if an older one was read. */
-  readonly revision: Revision;
 }
 
 /** The requested revision is compacted or in the future. */
@@ -89,6 +82,11 @@ function isFiltered(query: RangeQuery): boolean {
   return query.minMod !== 0 || query.maxMod !== 0 || query.minCreate !== 0 || query.maxCreate !== 0;
 }
 
+/** Whether the query asks for the whole record of one key, whatever its revisions. */
+export function isGet(query: RangeQuery): boolean {
+  return query.end === null && !query.countOnly && !query.keysOnly && !isFiltered(query);
+}
+
 /** Whether the index alone has the result. Then the rows contain no lease, as in etcd. */
 export function isIndexed(query: RangeQuery): boolean {
   return query.keysOnly && query.sortTarget !== "value";
@@ -101,99 +99,16 @@ export function isSorted(query: RangeQuery): boolean {
 
 /** Receives the rows that a walk selects. */
 export interface RowTarget {
-  /** `record` is undefined if it is not in memory. */
+  /** The key is in a slot of `leaf`, which may change after the call. `cached` is null if the record is not in the cache. */
   select(
-    key: Key,
+    leaf: Leaf,
+    slot: number,
     main: number,
     sub: number,
     create: number,
     version: number,
-    record: Uint8Array | undefined,
+    cached: CachedRecord | null,
   ): void;
-}
-
-/** Selected rows in parallel arrays, because a large range would otherwise allocate many small objects. */
-export class Selection implements RowTarget {
-  readonly keys: Key[] = [];
-  readonly mains: number[] = [];
-  readonly subs: number[] = [];
-  readonly creates: number[] = [];
-  readonly versions: number[] = [];
-  /** Undefined for records that are not in memory. */
-  readonly records: (Uint8Array | undefined)[] = [];
-
-  get count(): number {
-    return this.keys.length;
-  }
-
-  push({ key, main, sub, create, version, record }: Version): void {
-    this.select(key, main, sub, create, version, record ?? undefined);
-  }
-
-  select(
-    key: Key,
-    main: number,
-    sub: number,
-    create: number,
-    version: number,
-    record: Uint8Array | undefined,
-  ): void {
-    this.keys.push(key);
-    this.mains.push(main);
-    this.subs.push(sub);
-    this.creates.push(create);
-    this.versions.push(version);
-    this.records.push(record);
-  }
-
-  /** Removes all rows but the first `count`. */
-  cut(count: number): void {
-    if (count >= this.count) return;
-    for (const column of this.#columns()) column.length = count;
-  }
-
-  /** Passes the rows [from, end) to `target`. */
-  copyTo(target: RowTarget, from: number, end: number): void {
-    for (let at = from; at < end; at++) this.#copy(at, target);
-  }
-
-  /** The rows in the order of `places`. */
-  permute(places: readonly number[]): Selection {
-    const sorted = new Selection();
-    for (const at of places) this.#copy(at, sorted);
-    return sorted;
-  }
-
-  /** The rows encoded from the index alone, without value and lease. */
-  encodeIndexed(): Uint8Array[] {
-    return this.keys.map((key, at) =>
-      encodeRecord(
-        {
-          key,
-          create: this.creates[at] as number,
-          mod: this.mains[at] as number,
-          version: this.versions[at] as number,
-          lease: 0n,
-        },
-        EMPTY,
-      ),
-    );
-  }
-
-  #copy(at: number, target: RowTarget): void {
-    target.select(
-      this.keys[at] as Key,
-      this.mains[at] as number,
-      this.subs[at] as number,
-      this.creates[at] as number,
-      this.versions[at] as number,
-      this.records[at],
-    );
-  }
-
-  #columns(): unknown[][] {
-    return [this.keys, this.mains, this.subs, this.creates, this.versions, this.records];
-  }
 }
 
 /**
@@ -201,6 +116,7 @@ export class Selection implements RowTarget {
  * and the walk continues from its last key.
  */
 export class RangeWalk {
+  isDone = false;
   readonly #core: Core;
   readonly #query: RangeQuery;
   readonly #main: number;
@@ -217,7 +133,11 @@ export class RangeWalk {
   readonly #stopAt: number;
   /** At the newest position the index knows the number of keys. At others the walk counts them. */
   readonly #countKnown: boolean;
+  readonly #counted: boolean;
+  readonly #revision: Revision;
   #from: Key;
+  readonly #end: Key;
+  #next: Key | null = null;
   #count = 0;
   #matched = 0;
   readonly #target: RowTarget;
@@ -228,102 +148,100 @@ export class RangeWalk {
     query: RangeQuery,
     position: Position,
     target: RowTarget,
-    counted = true,
+    counted: boolean,
   ) {
     this.#target = target;
     this.#core = core;
     this.#query = query;
     this.#main = position.main;
     this.#sub = position.sub;
+    this.#counted = counted;
+    this.#revision = core.revision;
     this.#from = query.key;
+    this.#end = query.end ?? successor(query.key);
     this.#filtered = isFiltered(query);
     this.#selectMax = query.countOnly ? 0 : selectMax(query, this.#filtered);
     this.#byMatches = this.#filtered || !counted;
     this.#stopAt = this.#byMatches && !query.countOnly ? this.#selectMax + 1 : this.#selectMax;
     this.#countKnown = !counted || (query.end !== null && core.isHead(position));
     if (counted && this.#countKnown) {
-      this.#count = core.index.countLive(query.key, query.end ?? query.key);
+      this.#count = core.index.countLive(query.key, this.#end);
     }
   }
 
-  /** Number of keys in the interval. Valid when the walk has ended. */
-  get count(): number {
-    return this.#count;
-  }
-
-  /** Whether more rows match than the limit allows. Valid when the walk has ended. */
-  get more(): boolean {
+  /** Valid when the walk has ended. */
+  get summary(): RangeSummary {
     const { limit, countOnly } = this.#query;
-    if (limit <= 0 || countOnly) return false;
-    return (this.#byMatches ? this.#matched : this.#count) > limit;
+    const count = this.#count;
+    const more = limit > 0 && !countOnly && (this.#byMatches ? this.#matched : count) > limit;
+    return { kind: "rows", count, more, next: this.#next, revision: this.#revision };
   }
 
   /** Visits about `slotsMax` further keys. True when the walk has ended. */
   step(slotsMax: number): boolean {
-    const { end } = this.#query;
-    if (end === null) {
-      this.#point();
-      return true;
-    }
-    if (this.#hasEnough()) return true;
-    const head = this.#core.isHead({ main: this.#main, sub: this.#sub });
+    this.isDone = true;
+    if (this.#countKnown && this.#matched >= this.#stopAt) return true;
     let visited = 0;
-    let done = true;
-    this.#core.index.visit(this.#from, end, (leaf, from, to) => {
-      for (let slot = from; slot < to; slot++) {
-        if (head) this.#newest(leaf, slot);
-        else this.#historic(leaf, slot);
-        if (this.#hasEnough()) return false;
-      }
-      visited += to - from;
+    this.#core.index.visit(this.#from, this.#end, (leaf, from, to) => {
+      let slot = from;
+      for (; slot < to && this.#matched < this.#stopAt; slot++) this.#visit(leaf, slot);
+      if (this.#countKnown && this.#matched >= this.#stopAt) return false;
+      visited += slot - from;
+      if (slot < to) visited += this.#countRest(leaf, slot, to);
       if (visited < slotsMax) return true;
       this.#from = successor(leaf.keyAt(to - 1));
-      done = false;
+      this.isDone = false;
       return false;
     });
-    return done;
+    return this.isDone;
   }
 
-  #hasEnough(): boolean {
-    return this.#countKnown && this.#matched >= this.#stopAt;
+  /**
+   * Counts the keys in the slots [from, to), and returns the work that this took. Each page of a list counts all keys after it, so
+   * this starts from the leaf's own count, and looks only at the keys that were changed after the position.
+   */
+  #countRest(leaf: Leaf, from: number, to: number): number {
+    const { mains } = leaf;
+    const main = this.#main;
+    let count = to - from === leaf.count ? leaf.live : leaf.countLive(from, to);
+    let changed = 0;
+    for (let slot = from; slot < to; slot++) {
+      if ((mains[slot] as number) < main) continue;
+      changed++;
+      if (leaf.isLive(slot)) count--;
+      const wasLive =
+        this.#sub === SUB_MAX
+          ? leaf.isLiveAt(slot, main)
+          : slotVersionAt(leaf, slot, main, this.#sub) !== null;
+      if (wasLive) count++;
+    }
+    this.#count += count;
+    return changed + (to - from) / COUNTED_PER_SLOT;
   }
 
-  #point(): void {
-    const version = this.#core.index.at(this.#query.key, this.#main, this.#sub);
-    if (version === null) return;
-    this.#count = 1;
-    if (!this.#passes(version.main, version.create)) return;
-    if (this.#matched++ >= this.#selectMax) return;
-    const { key, main, sub, create, version: edits } = version;
-    this.#select(key, main, sub, create, edits, version.record);
-  }
-
-  /** Selects the newest revision of a key, which is visible at the position. Needs no `Version` object. */
-  #newest(leaf: Leaf, slot: number): void {
-    if (!leaf.isLive(slot)) return;
-    if (!this.#countKnown) this.#count++;
+  #visit(leaf: Leaf, slot: number): void {
     const main = leaf.mains[slot] as number;
-    const create = leaf.createAt(slot);
-    if (!this.#passes(main, create)) return;
-    if (this.#matched++ >= this.#selectMax) return;
-    const record = leaf.cachedAt(slot)?.record ?? null;
     const sub = leaf.subs[slot] as number;
-    this.#select(leaf.keyAt(slot), main, sub, create, leaf.versionAt(slot), record);
-  }
-
-  #historic(leaf: Leaf, slot: number): void {
-    const newest = leaf.mains[slot] as number;
-    if (newest < this.#main || (newest === this.#main && this.#sub === SUB_MAX)) {
-      this.#newest(leaf, slot);
+    if (main < this.#main || (main === this.#main && sub <= this.#sub)) {
+      // The newest revision is visible, which needs no `Version` object.
+      if (!leaf.isLive(slot)) return;
+      const create = leaf.createAt(slot);
+      if (!this.#selects(leaf, slot, main, create)) return;
+      this.#target.select(leaf, slot, main, sub, create, leaf.versionAt(slot), leaf.cachedAt(slot));
       return;
     }
-    const version = slotVersionAt(leaf, slot, this.#main, this.#sub);
-    if (version === null) return;
+    const old = slotVersionAt(leaf, slot, this.#main, this.#sub);
+    if (old === null || !this.#selects(leaf, slot, old.main, old.create)) return;
+    this.#target.select(leaf, slot, old.main, old.sub, old.create, old.version, null);
+  }
+
+  /** Counts a key that exists at the position. Returns whether it is a row. */
+  #selects(leaf: Leaf, slot: number, mod: number, create: number): boolean {
     if (!this.#countKnown) this.#count++;
-    if (!this.#passes(version.main, version.create)) return;
-    if (this.#matched++ >= this.#selectMax) return;
-    const { key, main, sub, create, version: edits } = version;
-    this.#select(key, main, sub, create, edits, version.record);
+    if (!this.#passes(mod, create)) return false;
+    if (this.#matched++ < this.#selectMax) return true;
+    if (!this.#counted) this.#next = leaf.keyAt(slot);
+    return false;
   }
 
   #passes(mod: number, create: number): boolean {
@@ -333,18 +251,6 @@ export class RangeWalk {
     if (minMod !== 0 && mod < minMod) return false;
     if (maxCreate !== 0 && create > maxCreate) return false;
     return minCreate === 0 || create >= minCreate;
-  }
-
-  #select(
-    key: Key,
-    main: number,
-    sub: number,
-    create: number,
-    version: number,
-    record: Uint8Array | null,
-  ): void {
-    const known = record ?? this.#core.pending.record(main, sub);
-    this.#target.select(key, main, sub, create, version, known);
   }
 }
 

@@ -1,22 +1,33 @@
-/** Reads short ranges. Their rows are returned as an array: immediately if all are in memory, else as a promise. */
-import { sortAndLimit, encodeRows } from "./sort-rows.ts";
+/**
+ * Reads a single key, or lists the rows of an interval into `RowFields`. Both return without a promise if there is little to do and
+ * nothing to wait for. Longer work pins its position, and runs in slices of a few milliseconds.
+ */
+import { giveBuffer } from "../base/buffer-pool.ts";
+import type { Key } from "../base/bytes.ts";
+import { SlabAllocator } from "../base/slabs.ts";
 import type { Core } from "./core.ts";
+import { readFiled } from "./filed-rows.ts";
 import { SUB_MAX } from "./key-index.ts";
-import { SLICE_MS } from "./scheduler.ts";
 import type { Position } from "./pins.ts";
 import {
-  isIndexed,
+  isGet,
+  isSorted,
   type RangeOutcome,
   type RangeQuery,
-  type RevisionError,
   type RangeRows,
+  type RangeSummary,
   RangeWalk,
-  Selection,
+  type RevisionError,
   STEP_SLOTS,
 } from "./range.ts";
-import { fillRecords } from "./fill-records.ts";
 import type { Revision } from "./revision.ts";
+import { LOAD_ROWS_MAX, RowCollector } from "./row-collector.ts";
+import { PART_BYTES, RowFields, splitFields } from "./row-fields.ts";
+import { SLICE_MS } from "./scheduler.ts";
+import { Selection } from "./sort-rows.ts";
 import type { Version } from "./version.ts";
+
+const SLAB_BYTES = 256 * 1024;
 
 export class Reader {
   readonly #core: Core;
@@ -35,89 +46,175 @@ export class Reader {
     return null;
   }
 
-  /** Returns a few rows in memory without a promise. They are valid until the next write. */
-  range(query: RangeQuery): RangeOutcome | Promise<RangeOutcome> {
+  /** Implements `Store.range`. */
+  range(query: RangeQuery, scratch: Uint8Array | null): RangeOutcome | Promise<RangeOutcome> {
     const core = this.#core;
     core.counts.ranges++;
-    if (query.revision > 0) {
-      const error = this.revisionError(query.revision);
-      if (error !== null) return error;
-      return this.rangeAt(query, { main: query.revision, sub: SUB_MAX });
-    }
-    if (query.end === null && !core.writing && isPlain(query)) {
+    if (query.revision <= 0 && !core.writing && isGet(query)) {
       const entry = core.index.cachedRecord(query.key);
-      if (entry !== null) return rows([entry.view], 1, false, core.revision);
+      if (entry !== null) return found([entry.view], core.revision);
     }
-    return this.rangeAt(query, { main: core.revision, sub: SUB_MAX });
+    return this.revisionError(query.revision) ?? this.rangeAt(query, this.#endOf(query), scratch);
   }
 
   /** Like `range`, at a position within a transaction that the caller has pinned. */
-  rangeAt(query: RangeQuery, position: Position): RangeRows | Promise<RangeRows> {
-    const core = this.#core;
-    const { revision } = core;
-    const selection = new Selection();
-    const walk = new RangeWalk(core, query, position, selection);
-    if (!walk.step(STEP_SLOTS)) return this.#later(query, walk, position, selection, false);
-    if (selection.count === 0) return rows([], walk.count, false, revision);
-    if (!isIndexed(query) && selection.records.includes(undefined)) {
-      return this.#later(query, walk, position, selection, true);
-    }
-    const { count, more } = walk;
-    return rows(encodeRows(query, sortAndLimit(query, selection)), count, more, revision);
-  }
-
-  /** The records of `versions`, in their order. */
-  async records(versions: readonly Version[]): Promise<readonly Uint8Array[]> {
-    const selection = new Selection();
-    for (const version of versions) selection.push(version);
-    await fillRecords(this.#core, selection);
-    return selection.records as Uint8Array[];
-  }
-
-  async #later(
+  rangeAt(
     query: RangeQuery,
-    walk: RangeWalk,
     position: Position,
-    selection: Selection,
-    walked: boolean,
-  ): Promise<RangeRows> {
+    scratch: Uint8Array | null,
+  ): RangeRows | Promise<RangeRows> {
+    if (isGet(query)) return this.#get(query.key, position, scratch);
+    const rows = new RowFields();
+    const summary = this.#list(query, position, rows, true);
+    if (summary instanceof Promise || rows.filed !== null || rows.bytes > PART_BYTES / 2) {
+      return this.#takeAll(summary, rows);
+    }
+    const records = rows.count === 0 ? [] : recordsIn(rows.take() as Buffer, []);
+    return { ...summary, rows: records };
+  }
+
+  /** Implements `Store.rangeInto`. */
+  rangeInto(
+    query: RangeQuery,
+    rows: RowFields,
+    counted: boolean,
+  ): RangeSummary | RevisionError | Promise<RangeSummary> {
+    this.#core.counts.ranges++;
+    return (
+      this.revisionError(query.revision) ?? this.#list(query, this.#endOf(query), rows, counted)
+    );
+  }
+
+  /** The records of `versions`, in their order. They must be pinned or not compacted. */
+  async records(versions: readonly Version[]): Promise<readonly Uint8Array[]> {
+    const { pending, storedRecords } = this.#core;
+    const records = versions.map(({ record, main, sub }) => record ?? pending.record(main, sub));
+    const missing = [...records.keys()].filter((at) => records[at] === undefined);
+    // The buffers also contain records that were not requested, so with many rows they would keep most of the store in memory.
+    const slabs = missing.length > LOAD_ROWS_MAX ? new SlabAllocator(SLAB_BYTES) : null;
+    for (let from = 0; from < missing.length; from += LOAD_ROWS_MAX) {
+      const places = missing.slice(from, from + LOAD_ROWS_MAX);
+      const loaded = await storedRecords.load(
+        places.map((at) => (versions[at] as Version).main),
+        places.map((at) => (versions[at] as Version).sub),
+      );
+      for (const [at, record] of loaded.entries()) {
+        const own = slabs?.take(record.length);
+        own?.set(record);
+        records[places[at] as number] = own ?? record;
+      }
+    }
+    return records as Uint8Array[];
+  }
+
+  #endOf({ revision }: RangeQuery): Position {
+    return { main: revision > 0 ? revision : this.#core.revision, sub: SUB_MAX };
+  }
+
+  #get(key: Key, position: Position, scratch: Uint8Array | null): RangeRows | Promise<RangeRows> {
+    const core = this.#core;
+    const version = core.index.at(key, position.main, position.sub);
+    if (version === null) return found([], core.revision);
+    const { main, sub } = version;
+    const { values } = core.backend;
+    const size = scratch !== null && values.isFast ? values.sizeOf(main, sub) : -1;
+    if (scratch !== null && size >= 0 && size <= scratch.length) {
+      readFiled(core, main, sub, scratch, 0);
+      return found([scratch.subarray(0, size)], core.revision);
+    }
+    const record = version.record ?? core.storedRecords.now(main, sub);
+    return record === undefined ? this.#load(version, position) : found([record], core.revision);
+  }
+
+  async #load({ key, main, sub }: Version, position: Position): Promise<RangeRows> {
     const core = this.#core;
     const { revision } = core;
     const pin = core.pins.pin(position.main, position.sub);
     try {
-      if (!walked) await this.#walkOn(walk);
-      const sorted = query.sortTarget === "value" ? selection : sortAndLimit(query, selection);
-      if (!isIndexed(query)) await fillRecords(core, sorted);
-      const done = query.sortTarget === "value" ? sortAndLimit(query, sorted) : sorted;
-      return rows(encodeRows(query, done), walk.count, walk.more, revision);
+      const records = await core.storedRecords.load([main], [sub]);
+      const isFiled = core.backend.values.sizeOf(main, sub) >= 0;
+      if (!isFiled) core.index.cacheRead(key, main, sub, records[0] as Uint8Array);
+      return found(records, revision);
     } finally {
       pin.release();
     }
   }
 
-  /** Completes a walk, with one slice in each turn of the event loop. */
-  async #walkOn(walk: RangeWalk): Promise<void> {
+  #list(
+    query: RangeQuery,
+    position: Position,
+    rows: RowFields,
+    counted: boolean,
+  ): RangeSummary | Promise<RangeSummary> {
+    const core = this.#core;
+    const collector = new RowCollector(core, query, position, rows);
+    const selection = isSorted(query) ? new Selection() : null;
+    const walk = new RangeWalk(core, query, position, selection ?? collector, counted);
+    if (!walk.step(STEP_SLOTS) || query.sortTarget === "value") {
+      return this.#listOn(query, position, walk, selection, collector);
+    }
+    if (selection !== null) for (const row of selection.sorted(query, null)) collector.add(row);
+    return collector.isComplete
+      ? walk.summary
+      : this.#listOn(query, position, walk, null, collector);
+  }
+
+  async #listOn(
+    query: RangeQuery,
+    position: Position,
+    walk: RangeWalk,
+    selection: Selection | null,
+    collector: RowCollector,
+  ): Promise<RangeSummary> {
+    const { pins, scheduler } = this.#core;
+    const pin = pins.pin(position.main, position.sub);
+    try {
+      while (!walk.isDone) {
+        await collector.turn();
+        const until = scheduler.now() + SLICE_MS / 2;
+        while (!walk.step(STEP_SLOTS) && scheduler.now() < until);
+      }
+      if (selection !== null) {
+        const records =
+          query.sortTarget === "value" ? await this.records(selection.versions) : null;
+        await collector.addAll(selection.sorted(query, records));
+      }
+      await collector.load();
+      return walk.summary;
+    } finally {
+      pin.release();
+    }
+  }
+
+  async #takeAll(
+    listing: RangeSummary | Promise<RangeSummary>,
+    rows: RowFields,
+  ): Promise<RangeRows> {
     const { scheduler } = this.#core;
-    let done = false;
-    while (!done) {
-      await scheduler.turn();
-      const until = scheduler.now() + SLICE_MS;
-      do done = walk.step(STEP_SLOTS);
-      while (!done && scheduler.now() < until);
+    try {
+      const summary = await listing;
+      const records: Uint8Array[] = [];
+      for (let until = scheduler.now() + SLICE_MS; !rows.isTaken;) {
+        recordsIn(await rows.take(), records);
+        if (scheduler.now() < until) continue;
+        await scheduler.turn();
+        until = scheduler.now() + SLICE_MS;
+      }
+      return { ...summary, rows: records };
+    } finally {
+      rows.release();
     }
   }
 }
 
-function isPlain(query: RangeQuery): boolean {
-  if (query.countOnly || query.keysOnly) return false;
-  return query.minMod === 0 && query.maxMod === 0 && query.minCreate === 0 && query.maxCreate === 0;
+/** Adds copies of the records in a part to `records`, and gives the part back. */
+function recordsIn(part: Buffer, records: Uint8Array[]): Uint8Array[] {
+  splitFields(Buffer.from(part), records);
+  giveBuffer(part);
+  return records;
 }
 
-function rows(
-  found: readonly Uint8Array[],
-  count: number,
-  more: boolean,
-  revision: Revision,
-): RangeRows {
-  return { kind: "rows", count, more, revision, rows: found };
+/** The result of a get. */
+function found(rows: readonly Uint8Array[], revision: Revision): RangeRows {
+  return { kind: "rows", count: rows.length, more: false, next: null, revision, rows };
 }

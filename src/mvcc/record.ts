@@ -76,12 +76,47 @@ export interface RecordFields {
   readonly lease: bigint;
 }
 
+/** Size of the record of a put without value and lease. */
+export function headSize(keySize: number, create: number, mod: number, version: number): number {
+  const numbers = 3 + varintSize(create) + varintSize(mod) + varintSize(version);
+  return 1 + varintSize(keySize) + keySize + numbers;
+}
+
+/** Writes such a record at the offset `at`, except the bytes of its key. Returns their offset. */
+export function writeHeadAround(
+  bytes: Uint8Array,
+  at: number,
+  keySize: number,
+  create: number,
+  mod: number,
+  version: number,
+): number {
+  bytes[at] = TAG_KEY;
+  const keyAt = writeVarint(bytes, at + 1, keySize);
+  writeNumbers(bytes, keyAt + keySize, create, mod, version);
+  return keyAt;
+}
+
+function writeNumbers(
+  bytes: Uint8Array,
+  at: number,
+  create: number,
+  mod: number,
+  version: number,
+): number {
+  bytes[at++] = TAG_CREATE;
+  at = writeVarint(bytes, at, create);
+  bytes[at++] = TAG_MOD;
+  at = writeVarint(bytes, at, mod);
+  bytes[at++] = TAG_VERSION;
+  return writeVarint(bytes, at, version);
+}
+
 /** Size of the record of a put. */
 export function recordSize(fields: RecordFields, value: Uint8Array): number {
   const { key, create, mod, version, lease } = fields;
   assert(create > 0 && create <= mod && version > 0, "a version is made at or after its creation");
-  const numbers = 3 + varintSize(create) + varintSize(mod) + varintSize(version);
-  const head = 1 + varintSize(key.length) + key.length + numbers;
+  const head = headSize(key.length, create, mod, version);
   const body = value.length === 0 ? 0 : 1 + varintSize(value.length) + value.length;
   return head + body + leaseSize(lease);
 }
@@ -89,13 +124,7 @@ export function recordSize(fields: RecordFields, value: Uint8Array): number {
 /** Writes the record of a put into `bytes`, which must have exactly its size. */
 export function writeRecord(bytes: Buffer, fields: RecordFields, value: Uint8Array): void {
   const { key, create, mod, version, lease } = fields;
-  let at = writeKey(bytes, 0, key);
-  bytes[at++] = TAG_CREATE;
-  at = writeVarint(bytes, at, create);
-  bytes[at++] = TAG_MOD;
-  at = writeVarint(bytes, at, mod);
-  bytes[at++] = TAG_VERSION;
-  at = writeVarint(bytes, at, version);
+  let at = writeNumbers(bytes, writeKey(bytes, 0, key), create, mod, version);
   if (value.length > 0) {
     bytes[at++] = TAG_VALUE;
     at = writeVarint(bytes, at, value.length);

@@ -1,190 +1,217 @@
 /**
- * The rows of a long response as encoded `kvs` fields of a RangeResponse. They are added in the order of the store and taken in
- * the order of the response. Rows that are consecutive in both are sent as they were read. The others are copied together,
- * chunk by chunk, as the client reads them.
+ * The rows of a range as encoded `kvs` fields of a RangeResponse. They are added in any order, and taken in the order of the
+ * response, a part at a time, as the client reads them. A row in a value file takes no memory until then: it is read into the part.
  */
 import type { PackedFields } from "../backend/backend.ts";
-import type { Key } from "../base/bytes.ts";
-import { keyOf, varintSize, writeVarint } from "./record.ts";
+import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
+import type { FiledRows } from "./filed-rows.ts";
+import { varintSize, writeVarint } from "./record.ts";
 
-/** Limits of a chunk that is copied together: well under a millisecond of work. */
-const CHUNK_ROWS_MAX = 1_024;
-const CHUNK_BYTES = 256 * 1024;
-const ROWS_START = 1_024;
+/** The size of a part, unless a single row is larger: well under a millisecond of work, and it stays in the processor's cache. */
+export const PART_BYTES: number = 128 * 1024;
 /** Tag of RangeResponse.kvs. */
 export const TAG_KVS = 0x12;
+/** In place of the number of a block, for a row in a value file. */
+const FILED = 0xffff_ffff;
+/** What `FiledRows` needs for a row. */
+const FILED_ROW_BYTES = 16;
+const NO_PLACES = new Uint32Array(0);
+const NO_BYTES = Buffer.alloc(0);
 
-/** Fields in one buffer. */
-interface Part {
+/** Fields in one buffer, which is freed with the last of them. */
+interface Block {
   readonly bytes: Buffer;
-  /** For each row the offset in `bytes` at which its field ends. */
-  readonly ends: Uint32Array;
-  /** The first row if all rows of the part are consecutive; else -1. */
-  readonly wholeFrom: number;
   /** Number of rows that were not taken yet. */
   left: number;
 }
 
+/** Thrown by all that is done with rows after `release`. This ends the read that adds them. */
+export class RowsReleased extends Error {}
+
 export class RowFields {
-  /** Total size of the fields. */
-  bytes = 0;
+  /** Number and total size of all fields, and of those that were taken. */
   count = 0;
-  readonly #parts: (Part | null)[] = [];
-  /** For each row the number of its part plus 1, or 0 while the row is missing. */
-  #partOf: Uint32Array = new Uint32Array(ROWS_START);
-  /** For each row the offsets of its field, unless all rows of its part are consecutive. */
-  #from: Uint32Array = new Uint32Array(ROWS_START);
-  #end: Uint32Array = new Uint32Array(ROWS_START);
-  /** Memory of parts whose rows were all copied. Later chunks are written into it, once. */
-  readonly #free: Buffer[] = [];
+  bytes = 0;
+  taken = 0;
+  takenBytes = 0;
+  /** The memory that the rows take. */
+  heldBytes = 0;
+  /** The buffer into which `place` points. */
+  open: Buffer = NO_BYTES;
+  #openAt = 0;
+  #openBlock = -1;
+  /** Null until a row is in a value file. */
+  filed: FiledRows | null = null;
+  readonly #blocks: (Block | null)[] = [];
+  /** For each row: its block, the offset of its field (with `FILED`, the size of its record), and the size of its field. */
+  #places: Uint32Array = NO_PLACES;
+  #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
 
-  /** `onHeld` is called with each change of the memory that the rows take, which is negative as they are taken. */
+  /** `onHeld` is called after each change of `heldBytes`. */
   constructor(onHeld: (bytes: number) => void = () => {}) {
     this.#onHeld = onHeld;
   }
 
-  /** Adds `count` rows without their fields, and returns the first of them. */
-  extend(count: number): number {
-    const first = this.count;
-    this.count += count;
-    if (this.count > this.#partOf.length) {
-      const length = Math.max(this.count, 2 * this.#partOf.length);
-      this.#partOf = grown(this.#partOf, length);
-      this.#from = grown(this.#from, length);
-      this.#end = grown(this.#end, length);
-    }
-    return first;
+  get isTaken(): boolean {
+    return this.taken === this.count;
+  }
+
+  throwIfReleased(): void {
+    if (this.#isReleased) throw new RowsReleased();
+  }
+
+  /** Adds a row without its field, and returns its number. */
+  extend(): number {
+    if (3 * this.count + 3 > this.#places.length) this.#grow();
+    this.#places[3 * this.count + 2] = 0;
+    return this.count++;
   }
 
   has(row: number): boolean {
-    return this.#partOf[row] !== 0;
+    return this.#places[3 * row + 2] !== 0;
   }
 
-  /** Adds the fields of `rows`, which are in the order of the keys that the store was asked for. */
+  /** Makes the field of `row`, for a record of `size` bytes. The caller writes the record into `open`, at the returned offset. */
+  place(row: number, size: number): number {
+    const fieldSize = 1 + varintSize(size) + size;
+    if (this.#openAt + fieldSize > this.open.length) this.#openNext(fieldSize);
+    const at = this.#openAt;
+    this.#openAt = at + fieldSize;
+    (this.#blocks[this.#openBlock] as Block).left++;
+    this.#set(row, this.#openBlock, at, fieldSize);
+    return writeHead(this.open, at, size);
+  }
+
+  /** Makes the field of `row` from a copy of its record. */
+  copy(row: number, record: Uint8Array): void {
+    const at = this.place(row, record.length);
+    this.open.set(record, at);
+  }
+
+  /** Adds the row that was last pushed to `filed`. */
+  extendFiled(size: number): void {
+    this.#set(this.extend(), FILED, size, 1 + varintSize(size) + size);
+  }
+
+  /** Takes over the fields of `rows`, which are in the order of the keys that the store was asked for, and their buffer. */
   add(rows: ArrayLike<number>, { bytes, from, ends }: PackedFields): void {
-    const count = ends.length;
-    const first = rows[from] as number;
-    let together = 1;
-    while (together < count && rows[from + together] === first + together) together++;
-    const isWhole = together === count;
-    this.#parts.push({ bytes, ends, wholeFrom: isWhole ? first : -1, left: count });
-    this.bytes += bytes.length;
-    this.#onHeld(bytes.buffer.byteLength);
-    const part = this.#parts.length;
-    if (isWhole) {
-      this.#partOf.fill(part, first, first + count);
-      return;
+    this.throwIfReleased();
+    const block = this.#blocks.push({ bytes, left: ends.length }) - 1;
+    for (let at = 0, begin = 0; at < ends.length; at++) {
+      const end = ends[at] as number;
+      this.#set(rows[from + at] as number, block, begin, end - begin);
+      begin = end;
     }
-    let begin = 0;
-    for (let at = 0; at < count; at++) {
-      const row = rows[from + at] as number;
-      this.#partOf[row] = part;
-      this.#from[row] = begin;
-      this.#end[row] = begin = ends[at] as number;
-    }
-  }
-
-  /** Adds the records of `rows`, beginning at the position `from`, up to the size of a chunk. Returns the next position. */
-  addRecords(rows: ArrayLike<number>, records: readonly Uint8Array[], from: number): number {
-    let end = from;
-    let size = 0;
-    while (end < records.length && end - from < CHUNK_ROWS_MAX && size < CHUNK_BYTES) {
-      const { length } = records[end++] as Uint8Array;
-      size += 1 + varintSize(length) + length;
-    }
-    const bytes = Buffer.allocUnsafeSlow(size);
-    const ends = new Uint32Array(end - from);
-    let to = 0;
-    for (let at = from; at < end; at++) {
-      const record = records[at] as Uint8Array;
-      bytes[to] = TAG_KVS;
-      to = writeVarint(bytes, to + 1, record.length);
-      bytes.set(record, to);
-      to += record.length;
-      ends[at - from] = to;
-    }
-    this.add(rows, { bytes, from, ends });
-    return end;
+    this.#hold(bytes.buffer.byteLength);
   }
 
   /**
-   * Takes the fields of one or more rows, beginning at `from` and ending before `endMax`. `end` is the row after them. No field
-   * may be missing, and the caller takes all rows once, in order.
+   * The fields of the next rows, at least one and at most `rowsMax`, in a buffer for `giveBuffer`. No field may be missing. A promise
+   * if the disk is slow; the next rows may be taken before it settles. The last row releases the rest.
    */
-  take(
-    from: number,
-    endMax: number = this.count,
-  ): { readonly bytes: Uint8Array; readonly end: number } {
-    const part = this.#partAt(from);
-    if (part.wholeFrom >= 0) return this.#takeWhole(part, from, endMax);
-    let end = from;
-    let size = 0;
-    while (end < endMax && end - from < CHUNK_ROWS_MAX && size < CHUNK_BYTES) {
-      if (this.#partAt(end).wholeFrom >= 0) break;
-      size += (this.#end[end] as number) - (this.#from[end] as number);
-      end++;
+  take(rowsMax: number = this.count): Buffer | Promise<Buffer> {
+    this.throwIfReleased();
+    const places = this.#places;
+    const endMax = Math.min(this.count, this.taken + rowsMax);
+    let end = this.taken + 1;
+    let size = places[3 * end - 1] as number;
+    for (; end < endMax; end++) {
+      const more = places[3 * end + 2] as number;
+      if (size + more > PART_BYTES) break;
+      size += more;
     }
-    const bytes = this.#room(size);
-    let to = 0;
-    for (let row = from; row < end; row++) {
-      const [begin, stop] = [this.#from[row] as number, this.#end[row] as number];
-      this.#partAt(row).bytes.copy(bytes, to, begin, stop);
-      to += stop - begin;
-      this.#left(row, 1);
-    }
-    return { bytes, end };
+    const buffer = takeBuffer(size);
+    for (let to = 0; this.taken < end;) to = this.#takeInto(buffer, to, end);
+    this.takenBytes += size;
+    const loading = this.filed?.finish() ?? null;
+    if (this.isTaken) this.release();
+    const part = buffer.subarray(0, size);
+    return loading === null ? part : loading.then(() => part);
   }
 
-  /** The rows of the part from `from` on, as they were read. */
-  #takeWhole(
-    { bytes, ends, wholeFrom }: Part,
-    from: number,
-    endMax: number,
-  ): { readonly bytes: Uint8Array; readonly end: number } {
-    const end = Math.min(endMax, wholeFrom + ends.length);
-    const begin = from === wholeFrom ? 0 : ends[from - wholeFrom - 1];
-    this.#left(from, end - from);
-    return { bytes: bytes.subarray(begin, ends[end - wholeFrom - 1]), end };
+  /** Frees the memory and the pin. Must be called unless there are rows and all are taken. */
+  release(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    this.filed?.release();
+    this.filed = null;
+    for (const block of this.#blocks.splice(0)) if (block !== null) giveBuffer(block.bytes);
+    if (this.#places !== NO_PLACES) giveBuffer(this.#places);
+    this.#places = NO_PLACES;
+    this.open = NO_BYTES;
+    this.#hold(-this.heldBytes);
   }
 
-  /** Memory for a chunk. New memory would cost a page fault for every 4 KiB, and make V8 collect garbage more often. */
-  #room(size: number): Buffer {
-    for (let free = this.#free.pop(); free !== undefined; free = this.#free.pop()) {
-      if (free.length < size) continue;
-      this.#free.push(free.subarray(size));
-      return free.subarray(0, size);
+  /** Writes the next row at `to`, and those before `end` that follow it in its block. Returns the offset after them. */
+  #takeInto(buffer: Buffer, to: number, end: number): number {
+    const places = this.#places;
+    const first = this.taken;
+    const number = places[3 * first] as number;
+    const from = places[3 * first + 1] as number;
+    let size = places[3 * first + 2] as number;
+    let row = first + 1;
+    if (number === FILED) {
+      this.filed?.read(buffer, writeHead(buffer, to, from));
+      this.taken = row;
+      return to + size;
     }
-    return Buffer.allocUnsafeSlow(size);
-  }
-
-  #partAt(row: number): Part {
-    return this.#parts[(this.#partOf[row] as number) - 1] as Part;
-  }
-
-  #left(row: number, count: number): void {
-    const part = this.#partAt(row);
-    if (part.left > count) {
-      part.left -= count;
-      return;
+    for (; row < end && places[3 * row] === number && places[3 * row + 1] === from + size; row++) {
+      size += places[3 * row + 2] as number;
     }
-    this.#parts[(this.#partOf[row] as number) - 1] = null;
-    // The socket may still have to send rows that were not copied.
-    if (part.wholeFrom < 0) this.#free.push(part.bytes);
-    this.#onHeld(-part.bytes.buffer.byteLength);
+    this.taken = row;
+    const block = this.#blocks[number] as Block;
+    block.bytes.copy(buffer, to, from, from + size);
+    block.left -= row - first;
+    if (block.left === 0) {
+      this.#blocks[number] = null;
+      this.#hold(-block.bytes.buffer.byteLength);
+      giveBuffer(block.bytes);
+    }
+    return to + size;
+  }
+
+  #set(row: number, block: number, from: number, size: number): void {
+    const places = this.#places;
+    places[3 * row] = block;
+    places[3 * row + 1] = from;
+    places[3 * row + 2] = size;
+    this.bytes += size;
+  }
+
+  #openNext(size: number): void {
+    this.throwIfReleased();
+    this.open = takeBuffer(Math.max(size, Math.min(4 * this.open.length, PART_BYTES)));
+    this.#openAt = 0;
+    this.#openBlock = this.#blocks.push({ bytes: this.open, left: 0 }) - 1;
+    this.#hold(this.open.length);
+  }
+
+  #grow(): void {
+    this.throwIfReleased();
+    const shorter = this.#places;
+    this.#places = new Uint32Array(takeBuffer(2 * shorter.byteLength).buffer);
+    this.#places.set(shorter);
+    const added = this.#places.byteLength - shorter.byteLength;
+    if (shorter !== NO_PLACES) giveBuffer(shorter);
+    this.#hold(added + (this.filed === null ? 0 : this.count * FILED_ROW_BYTES));
+  }
+
+  #hold(bytes: number): void {
+    this.heldBytes += bytes;
+    this.#onHeld(bytes);
   }
 }
 
-function grown(column: Uint32Array, length: number): Uint32Array {
-  const longer = new Uint32Array(length);
-  longer.set(column);
-  return longer;
+/** Writes the tag and the length of a field, and returns the offset after them. */
+function writeHead(bytes: Buffer, at: number, size: number): number {
+  bytes[at] = TAG_KVS;
+  return writeVarint(bytes, at + 1, size);
 }
 
-/** The key of the last of these fields, of which there is at least one. */
-export function lastKeyIn(fields: Uint8Array): Key {
-  let record = fields;
-  for (let at = 0; at < fields.length; at += record.length) {
+/** Adds the records in these fields to `records`, as views. */
+export function splitFields(fields: Uint8Array, records: Uint8Array[] = []): Uint8Array[] {
+  for (let at = 0; at < fields.length;) {
     let length = 0;
     let byte = 0x80;
     at++;
@@ -192,7 +219,8 @@ export function lastKeyIn(fields: Uint8Array): Key {
       byte = fields[at++] as number;
       length += (byte & 0x7f) * shift;
     }
-    record = fields.subarray(at, at + length);
+    records.push(fields.subarray(at, at + length));
+    at += length;
   }
-  return keyOf(record);
+  return records;
 }

@@ -1,44 +1,69 @@
-/** Sorts, limits and encodes selected rows as the query demands. */
-import { compareBytes } from "../base/bytes.ts";
-import { isIndexed, isSorted, type RangeQuery, type Selection } from "./range.ts";
-import { valueOf, withoutValue } from "./record.ts";
+/** Collects the rows of a range that asks for another order than ascending keys, and sorts them. */
+import { compareBytes, type Key } from "../base/bytes.ts";
+import type { RangeQuery, RowTarget } from "./range.ts";
+import { valueOf } from "./record.ts";
+import type { Leaf } from "./tree-node.ts";
+import type { CachedRecord } from "./value-cache.ts";
+import { Version } from "./version.ts";
 
-/** To sort by value, all records must be loaded. */
-export function sortAndLimit(query: RangeQuery, selection: Selection): Selection {
-  let sorted = selection;
-  if (isSorted(query)) {
-    const places = Array.from({ length: selection.count }, (_, at) => at);
-    const compare = comparator(query, selection);
+export interface SelectedRow {
+  readonly key: Key;
+  readonly main: number;
+  readonly sub: number;
+  readonly create: number;
+  readonly version: number;
+  /** Null if it is not in memory. */
+  readonly record: Uint8Array | null;
+}
+
+export class Selection implements RowTarget {
+  /** In key order. */
+  readonly versions: Version[] = [];
+
+  select(
+    leaf: Leaf,
+    slot: number,
+    main: number,
+    sub: number,
+    create: number,
+    version: number,
+    cached: CachedRecord | null,
+  ): void {
+    this.versions.push(new Version(leaf.keyAt(slot), create, main, sub, version, cached));
+  }
+
+  /** The rows within the limit, in the query's order. To sort by value, `records` must have the record of each version. */
+  sorted(query: RangeQuery, records: readonly Uint8Array[] | null): SelectedRow[] {
+    const places = this.versions.map((_, at) => at);
+    const compare = this.#comparator(query, records ?? []);
     places.sort(query.sortOrder === "descend" ? (a, b) => compare(b, a) : compare);
     if (query.limit > 0 && places.length > query.limit) places.length = query.limit;
-    sorted = selection.permute(places);
+    return places.map((at) => {
+      const row = this.versions[at] as Version;
+      if (records === null) return row;
+      const { key, main, sub, create, version } = row;
+      return { key, main, sub, create, version, record: records[at] ?? null };
+    });
   }
-  if (query.limit > 0) sorted.cut(query.limit);
-  return sorted;
-}
 
-function comparator(query: RangeQuery, selection: Selection): (a: number, b: number) => number {
-  const byNumber = (column: readonly number[]) => (a: number, b: number) =>
-    (column[a] as number) - (column[b] as number);
-  switch (query.sortTarget) {
-    case "key":
-      return (a, b) => a - b; // The rows were selected in key order.
-    case "version":
-      return byNumber(selection.versions);
-    case "create":
-      return byNumber(selection.creates);
-    case "mod":
-      return byNumber(selection.mains);
-    case "value": {
-      const values = selection.records.map((record) => valueOf(record as Uint8Array));
-      return (a, b) => compareBytes(values[a] as Uint8Array, values[b] as Uint8Array);
+  #comparator(query: RangeQuery, records: readonly Uint8Array[]): (a: number, b: number) => number {
+    const by = (numberOf: (row: Version) => number): ((a: number, b: number) => number) => {
+      const column = this.versions.map(numberOf);
+      return (a, b) => (column[a] as number) - (column[b] as number);
+    };
+    switch (query.sortTarget) {
+      case "key":
+        return (a, b) => a - b;
+      case "version":
+        return by(({ version }) => version);
+      case "create":
+        return by(({ create }) => create);
+      case "mod":
+        return by(({ main }) => main);
+      case "value": {
+        const values = records.map((record) => valueOf(record));
+        return (a, b) => compareBytes(values[a] as Uint8Array, values[b] as Uint8Array);
+      }
     }
   }
-}
-
-/** The rows of the response. The records that the query needs must be loaded. */
-export function encodeRows(query: RangeQuery, selection: Selection): Uint8Array[] {
-  if (isIndexed(query)) return selection.encodeIndexed();
-  const records = selection.records as Uint8Array[];
-  return query.keysOnly ? records.map((record) => withoutValue(record)) : records;
 }

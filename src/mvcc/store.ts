@@ -25,15 +25,7 @@ import { SUB_MAX } from "./key-index.ts";
 import { slotVersionAt } from "./leaf-slot.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Pin, Position } from "./pins.ts";
-import type {
-  RangeOutcome,
-  RangePage,
-  RangeQuery,
-  RevisionError,
-  RangeRows,
-  RangeSummary,
-} from "./range.ts";
-import { LongReader } from "./long-reader.ts";
+import type { RangeOutcome, RangeQuery, RevisionError, RangeRows, RangeSummary } from "./range.ts";
 import { Reader } from "./reader.ts";
 import type { RowFields } from "./row-fields.ts";
 import { type Rebuilt, rebuildIndex } from "./rebuild.ts";
@@ -66,7 +58,6 @@ export interface StoreOptions {
 export class Store implements History {
   readonly #core: Core;
   readonly #reader: Reader;
-  readonly #longReader: LongReader;
   readonly #recentHashes = new RecentHashes();
   /** The checkpoint from which the index was loaded; null if all records were read and checked instead. */
   readonly loadedCheckpoint: CheckpointHeader | null;
@@ -115,7 +106,6 @@ export class Store implements History {
     this.#leases = found.leases;
     this.loadedCheckpoint = found.loadedCheckpoint;
     this.#reader = new Reader(core);
-    this.#longReader = new LongReader(core);
     this.#compactor = new Compactor(core, this.#recentHashes, progress, {
       slices: {
         rowsMax: options.compactionRowsMax ?? 1000,
@@ -234,39 +224,32 @@ export class Store implements History {
     return this.#core.index.countLive(key, end);
   }
 
-  /** Returns a short range in memory immediately, and others as a promise, which may reject with "corruption". */
-  range(query: RangeQuery): RangeOutcome | Promise<RangeOutcome> {
-    return this.#reader.range(query);
+  /**
+   * Returns a short range that needs no disk immediately, valid until the next write, and others as a promise, which may reject with
+   * "corruption". The record of a single key may be read into `scratch`.
+   */
+  range(
+    query: RangeQuery,
+    scratch: Uint8Array | null = null,
+  ): RangeOutcome | Promise<RangeOutcome> {
+    return this.#reader.range(query, scratch);
   }
 
   /** Like `range`, at a position that the caller has pinned or has just got. Ignores `query.revision`. */
   rangeAt(query: RangeQuery, position: Position): RangeRows | Promise<RangeRows> {
-    return this.#reader.rangeAt(query, position);
+    return this.#reader.rangeAt(query, position, null);
   }
 
   /**
-   * Adds the rows of a range of any size to `rows`, without blocking the event loop. Rejects with the signal's reason if
-   * aborted.
+   * Adds the rows of a range of any size to `rows`, without blocking the event loop. Releasing them ends the read. Unless
+   * `counted`, it stops at the limit, and tells the next key instead of the count.
    */
-  async rangeInto(
+  rangeInto(
     query: RangeQuery,
     rows: RowFields,
-    signal: AbortSignal,
-  ): Promise<RangeSummary | RevisionError> {
-    this.#core.counts.ranges++;
-    return (
-      this.revisionError(query.revision) ?? (await this.#longReader.range(query, rows, signal))
-    );
-  }
-
-  /** Like `rangeInto` for the first `query.limit` rows, without counting the others. */
-  async page(
-    query: RangeQuery,
-    rows: RowFields,
-    signal: AbortSignal,
-  ): Promise<RangePage | RevisionError> {
-    this.#core.counts.ranges++;
-    return this.revisionError(query.revision) ?? (await this.#longReader.page(query, rows, signal));
+    counted: boolean = true,
+  ): RangeSummary | RevisionError | Promise<RangeSummary> {
+    return this.#reader.rangeInto(query, rows, counted);
   }
 
   readChanges(from: Revision, end: Revision, revisionsMax: number): Promise<ChangeSlice> {

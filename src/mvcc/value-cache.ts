@@ -54,6 +54,11 @@ export class CachedRecord {
     return this.isGone ? null : this.#cache.copy(this);
   }
 
+  /** Copies the record of an entry that was not removed to the offset `at` of `target`. */
+  copyTo(target: Uint8Array, at: number): void {
+    this.#cache.copyTo(this, target, at);
+  }
+
   /** The encoded KeyValue without a copy, valid until the cache changes. */
   get view(): Uint8Array {
     assert(this.live, "an entry on a slot is in the ring");
@@ -118,10 +123,14 @@ export class ValueCache {
     this.#count--;
   }
 
-  copy({ at, size }: CachedRecord): Buffer {
-    const bytes = this.#slabs.take(size);
-    this.#ring?.copy(bytes, 0, at, at + size);
+  copy(entry: CachedRecord): Buffer {
+    const bytes = this.#slabs.take(entry.size);
+    this.copyTo(entry, bytes, 0);
     return bytes;
+  }
+
+  copyTo({ at, size }: CachedRecord, target: Uint8Array, to: number): void {
+    this.#ring?.copy(target, to, at, at + size);
   }
 
   view({ at, size }: CachedRecord): Uint8Array {

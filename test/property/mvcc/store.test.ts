@@ -208,12 +208,12 @@ class Pair {
     const expected = this.#model.range(full);
     assert.deepEqual(showOutcome(await store.range(full)), expected);
     const fields = new RowFields();
-    const summary = await store.rangeInto(full, fields, AbortSignal.timeout(60_000));
+    const summary = await store.rangeInto(full, fields);
     if (summary.kind !== "rows") {
       assert.deepEqual(summary, expected);
       return;
     }
-    const rows = decodeRows(takeAll(fields)).map(show);
+    const rows = decodeRows(await takeAll(fields)).map(show);
     assert.deepEqual({ count: summary.count, more: summary.more, rows }, expected);
   }
 

@@ -9,8 +9,9 @@ import { MemberClient } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
 import { AuthMember } from "../../../unit/node/auth/auth-member.ts";
 
-const KEYS = 2_000;
-const VALUE_BYTES = 4_000;
+const KEYS = 8_000;
+/** Too small for value files, so a reply has all its rows in memory. */
+const VALUE_BYTES = 1_000;
 const ALL = { key: Buffer.from("k"), rangeEnd: Buffer.from("l") };
 
 let member: AuthMember;
@@ -91,7 +92,7 @@ describe("ResponseBudget", () => {
     };
     leave("reads", Number.POSITIVE_INFINITY);
     leave("does not", performance.now());
-    await budget.enter(0);
+    await new Promise<void>((resolve) => budget.onRoom(resolve));
     assert.deepEqual(given, ["does not"]);
     assert.equal(budget.bytes, 60);
   });

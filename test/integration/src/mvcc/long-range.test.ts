@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { decodeRangeResponse } from "../../../../src/api/gen/kv.ts";
 import { plainQuery } from "../../../../src/mvcc/range.ts";
-import { RowFields } from "../../../../src/mvcc/row-fields.ts";
+import { RowFields, RowsReleased } from "../../../../src/mvcc/row-fields.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
 import { Fixture, k, takeAll } from "../../../unit/src/mvcc/fixture.ts";
 
@@ -14,13 +14,11 @@ const STEP = 4_001;
 const keyOf = (place: number): string => `k${String(place).padStart(5, "0")}`;
 
 /** The rows of a range as "key=value". */
-async function read(fixture: Fixture, signal: AbortSignal | null = null): Promise<string[]> {
-  const rows = new RowFields();
-  const never = new AbortController().signal;
+async function read(fixture: Fixture, rows: RowFields = new RowFields()): Promise<string[]> {
   const all = plainQuery(k("k"), OPEN_END);
-  const outcome = await fixture.store.rangeInto(all, rows, signal ?? never);
+  const outcome = await fixture.store.rangeInto(all, rows);
   assert.equal(outcome.kind, "rows");
-  return decodeRangeResponse(takeAll(rows)).kvs.map(
+  return decodeRangeResponse(await takeAll(rows)).kvs.map(
     ({ key, value }) => `${Buffer.from(key).toString()}=${Buffer.from(value).toString()}`,
   );
 }
@@ -39,10 +37,10 @@ describe("a long range of scattered keys", () => {
       place === 7 ? `${keyOf(7)}=again` : `${keyOf(place)}=v${place}`,
     ).filter((_, place) => place !== 8);
     assert.deepEqual(await read(fixture), expected);
-    const abort = new AbortController();
-    const givenUp = assert.rejects(read(fixture, abort.signal));
+    const aborted = new RowFields();
+    const givenUp = assert.rejects(read(fixture, aborted), RowsReleased);
     const beside = Promise.all([read(fixture), read(fixture)]);
-    setImmediate(() => abort.abort());
+    setImmediate(() => aborted.release());
     await givenUp;
     for (const rows of await beside) assert.deepEqual(rows, expected);
     assert.deepEqual(await read(fixture), expected);

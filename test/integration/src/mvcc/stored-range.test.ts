@@ -1,4 +1,4 @@
-/** Long ranges over the store on disk, which returns most rows in their stored layout. */
+/** Long ranges over the store on disk, with most rows in the tables of LevelDB, and large ones in value files. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,20 +7,29 @@ import { after, before, describe, it } from "node:test";
 import { decodeRangeResponse } from "../../../../src/api/gen/kv.ts";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { openStore } from "../../../../src/backend/open-store.ts";
+import { SUB_MAX } from "../../../../src/mvcc/key-index.ts";
 import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
 import { RowFields } from "../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
-import { bytes, k, takeAll, testScheduler } from "../../../unit/src/mvcc/fixture.ts";
+import { bytes, k, show, takeAll, testScheduler } from "../../../unit/src/mvcc/fixture.ts";
 
 const KEYS = 12_000;
 /** Has no common factor with `KEYS`, so that steps of this size visit all keys, each far from the last. */
 const STEP = 5_003;
+/** More than all live values in value files have together. */
+const FILED_BYTES_MAX = 1_500_000;
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-stored-range-"));
 const keyOf = (place: number): string => `k${String(place).padStart(5, "0")}`;
 const valueOf = (place: number, edit: number): string =>
-  `${place}/${edit} `.repeat(20 + (place % 50));
+  `${place}/${edit} `.repeat(repeatsOf(place));
+
+/** Some values are in value files, alone and next to each other, and two are larger than a part of a reply. */
+function repeatsOf(place: number): number {
+  if (place % 6_000 === 77) return 40_000;
+  return place % 97 === 0 || place < 50 ? 400 + (place % 500) : 20 + (place % 50);
+}
 
 let backend: Awaited<ReturnType<typeof openStore>>;
 let buffer: BackendBuffer;
@@ -46,19 +55,28 @@ async function read(set: Partial<RangeQuery> = {}): Promise<string[]> {
   let held = 0;
   const rows = new RowFields((change) => (held += change));
   const query = { ...plainQuery(k("k"), OPEN_END), ...set };
-  const outcome = await store.rangeInto(query, rows, AbortSignal.timeout(30_000));
+  const outcome = await store.rangeInto(query, rows);
   assert.equal(outcome.kind, "rows");
-  assert.ok(held >= rows.bytes && held <= 1.5 * rows.bytes, "it tells what it holds");
-  const all = takeAll(rows);
+  const loaded = rows.bytes - (rows.filed === null ? 0 : FILED_BYTES_MAX);
+  assert.ok(held >= loaded && held <= 1.5 * rows.bytes, "it tells what it holds");
+  const all = await takeAll(rows);
   assert.equal(all.length, rows.bytes, "and what it will give");
   assert.equal(held, 0);
-  return decodeRangeResponse(all).kvs.map(
+  return shown(all);
+}
+
+function showRecord(record: Uint8Array): string {
+  return show(record).replace(/ [\d/]+$/, "");
+}
+
+function shown(fields: Uint8Array): string[] {
+  return decodeRangeResponse(fields).kvs.map(
     ({ key, value }) => `${Buffer.from(key).toString()}=${Buffer.from(value).toString()}`,
   );
 }
 
 before(async () => {
-  backend = await openStore(directory);
+  backend = await openStore(directory, { separates: true, valueFileBytes: 256 * 1024 });
   buffer = BackendBuffer.open(backend);
   store = await Store.open({
     backend,
@@ -106,5 +124,52 @@ describe("a long range on disk", () => {
     await compacting;
     if (outcome.kind === "scheduled") await outcome.done;
     assert.deepEqual(await read(), expected());
+  });
+
+  it("delivers the rows that it has planned, although they are compacted or moved before they are taken", async () => {
+    await buffer.drain();
+    const before = expected();
+    const rows = new RowFields();
+    await store.rangeInto(plainQuery(k("k"), OPEN_END), rows);
+    for (let place = 0; place < 50; place++) put(place, 4);
+    const outcome = store.compact(store.revision);
+    buffer.seal(++index, 1);
+    await buffer.drain();
+    assert.equal(rows.filed?.delaysCompaction, true);
+    backend.values.separates = false;
+    const [during] = await Promise.all([read(), backend.tidy()]);
+    assert.deepEqual(during, expected());
+    assert.deepEqual(shown(await takeAll(rows)), before);
+    if (outcome.kind === "scheduled") await outcome.done;
+    backend.values.separates = true;
+    const [back] = await Promise.all([read(), backend.tidy()]);
+    assert.deepEqual(back, expected());
+    assert.equal(store.pinCount, 0);
+  });
+
+  it("reads a single key and the rows of a transaction from value files, without a promise for the key", async (t) => {
+    t.mock.method(performance, "now", () => 1e12);
+    const position = { main: store.revision, sub: SUB_MAX };
+    for (const scratch of [null, Buffer.alloc(8), Buffer.alloc(65_536)]) {
+      const found = store.range(plainQuery(k(keyOf(97)), null), scratch);
+      assert.ok(!(found instanceof Promise) && found.kind === "rows");
+      assert.deepEqual(found.rows.map(showRecord), [`${keyOf(97)}=${model.get(keyOf(97))}`]);
+    }
+    const { rows } = await store.rangeAt(plainQuery(k("k"), k(keyOf(100))), position);
+    assert.deepEqual(rows.map(showRecord), expected().slice(0, 100));
+  });
+
+  it("leaves the reads to the thread pool while the disk is slow", async (t) => {
+    let nowMs = 2e12;
+    t.mock.method(performance, "now", () => (nowMs += 1));
+    const rows = new RowFields();
+    await store.rangeInto(plainQuery(k("k"), k(keyOf(50))), rows);
+    const first = rows.take();
+    assert.ok(first instanceof Promise);
+    const all = Buffer.concat([await first, await takeAll(rows)]);
+    assert.deepEqual(shown(all), expected().slice(0, 50));
+    assert.ok(store.range(plainQuery(k(keyOf(97)), null), Buffer.alloc(65_536)) instanceof Promise);
+    assert.deepEqual(await read(), expected());
+    assert.equal(store.pinCount, 0);
   });
 });

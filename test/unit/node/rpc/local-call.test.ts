@@ -107,11 +107,11 @@ describe("LocalCalls.unary", () => {
     const parts = [bytes("one "), bytes("message")];
     const { local } = calls({
       "/a/b": unary((call) =>
-        call.replyParts(
-          11,
-          () => parts.shift() ?? null,
-          () => {},
-        ),
+        call.replyParts(11, {
+          next: async () => parts.shift() ?? null,
+          onSent: () => {},
+          onDropped: assert.fail,
+        }),
       ),
     });
     const reply = await local.unaryBytes(CALLER, "/a/b", new Uint8Array(0), NEVER);

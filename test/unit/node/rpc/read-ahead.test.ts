@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { type Batch, ReadAhead, type ReadPage } from "../../../../node/rpc/read-ahead.ts";
+import {
+  type Batch,
+  freeBatch,
+  ReadAhead,
+  type ReadPage,
+} from "../../../../node/rpc/read-ahead.ts";
 import { RowFields } from "../../../../src/mvcc/row-fields.ts";
 import { Fixture, query, takeAll } from "../../src/mvcc/fixture.ts";
 
@@ -12,7 +17,6 @@ const STEP = 1_301;
 const SMALL = "v".repeat(300);
 const LARGE = "v".repeat(20_000);
 const keyOf = (place: number): string => `k${String(place).padStart(4, "0")}`;
-const never = new AbortController().signal;
 
 async function filled(valueOf: (place: number) => string): Promise<Fixture> {
   const fixture = await Fixture.open({ cacheBytesMax: 4096 });
@@ -26,8 +30,8 @@ async function filled(valueOf: (place: number) => string): Promise<Fixture> {
 
 const pages =
   (fixture: Fixture): ReadPage =>
-  (page, rows) =>
-    fixture.store.page(page, rows, never);
+  async (page, rows) =>
+    await fixture.store.rangeInto(page, rows, false);
 
 /** Takes all rows and returns their fields. */
 async function takeRows(
@@ -66,7 +70,7 @@ describe("a range that is read ahead", () => {
       fc.asyncProperty(input, async ([steps, limit]) => {
         const all = query("k", "l", { limit });
         const expected = new RowFields();
-        await fixture.store.rangeInto(all, expected, never);
+        await fixture.store.rangeInto(all, expected);
         let held = 0;
         const reader = new ReadAhead(all, pages(fixture), (bytes) => (held += bytes));
         let at = 0;
@@ -78,12 +82,12 @@ describe("a range that is read ahead", () => {
             if (at === 0) fixture.put(keyOf(KEYS - 1), "new");
             const { sent, pause } = steps[at++ % steps.length] ?? { sent: false, pause: false };
             unsent.push(batch);
-            if (sent) for (const each of unsent.splice(0)) reader.free(each);
+            if (sent) for (const each of unsent.splice(0)) freeBatch(each);
             if (pause) reader.release();
           },
         );
         assert.equal(taken.rows, expected.count);
-        assert.ok(taken.fields.equals(takeAll(expected)));
+        assert.ok(taken.fields.equals(await takeAll(expected)));
         assert.equal(taken.rest !== null, limit > 0 && limit < KEYS);
         reader.release();
         assert.equal(held, 0);

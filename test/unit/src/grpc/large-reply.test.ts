@@ -42,7 +42,11 @@ describe("a large reply", () => {
         left--;
         return Buffer.alloc(PART_BYTES);
       };
-      open(socket, resolve).writeParts(PARTS * PART_BYTES, next, () => {});
+      open(socket, resolve).writeParts(PARTS * PART_BYTES, {
+        next,
+        onSent: () => {},
+        onDropped: assert.fail,
+      });
     });
     assert.equal(left, 0);
     assert.ok(most <= PARTS / 5, `${most} parts in one turn`);
@@ -60,16 +64,19 @@ describe("a large reply", () => {
       },
     });
     const stream = open(socket, () => {});
-    const next = (): Buffer => {
-      const part = Buffer.alloc(PART_BYTES, FILLED);
-      const onSent = (): void => {
+    let made = 0;
+    stream.writeParts(PARTS * PART_BYTES, {
+      next: () => {
+        const part = Buffer.alloc(PART_BYTES, FILLED);
+        // Some parts have to wait for the disk.
+        return made++ % 3 === 0 ? new Promise((resolve) => setImmediate(resolve, part)) : part;
+      },
+      onSent: (part) => {
         part.fill(0);
         reported++;
-      };
-      queueMicrotask(() => stream.onSent(onSent));
-      return part;
-    };
-    stream.writeParts(PARTS * PART_BYTES, next, assert.fail);
+      },
+      onDropped: assert.fail,
+    });
     await until("all parts are reported", 20_000, () => reported === PARTS);
     assert.ok(written >= PARTS * PART_BYTES, `${written} bytes were sent unchanged`);
   });

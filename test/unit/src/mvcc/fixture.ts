@@ -5,6 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import type { Backend } from "../../../../src/backend/backend.ts";
 import { BackendBuffer } from "../../../../src/backend/buffer.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { giveBuffer } from "../../../../src/base/buffer-pool.ts";
 import { type Key, toKey } from "../../../../src/base/bytes.ts";
 import type { EventRecord } from "../../../../src/mvcc/change.ts";
 import type { CompactionObserver, CompactOutcome } from "../../../../src/mvcc/compaction.ts";
@@ -138,13 +139,14 @@ export function query(key: string, end: string | null, set: Partial<RangeQuery> 
 }
 
 /** The rows of a long range as in an encoded RangeResponse. */
-export function takeAll(rows: RowFields): Buffer {
+export async function takeAll(rows: RowFields): Promise<Buffer> {
   const parts: Uint8Array[] = [];
-  for (let from = 0; from < rows.count;) {
-    const { bytes: part, end } = rows.take(from);
-    parts.push(part);
-    from = end;
+  while (!rows.isTaken) {
+    const part = await rows.take();
+    parts.push(Buffer.from(part));
+    giveBuffer(part);
   }
+  rows.release();
   return Buffer.concat(parts);
 }
 

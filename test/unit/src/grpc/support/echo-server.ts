@@ -87,11 +87,11 @@ function methods(events: string[], held: UnaryCall[]): Map<string, Method> {
         handle: (call, message) => {
           const count = readUint32(message, 0);
           let left = count;
-          call.replyParts(
-            count * PART.length,
-            () => (left-- > 0 ? PART : null),
-            () => {},
-          );
+          call.replyParts(count * PART.length, {
+            next: () => (left-- > 0 ? PART : null),
+            onSent: () => {},
+            onDropped: () => {},
+          });
         },
         onCancel: null,
       },

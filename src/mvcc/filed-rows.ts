@@ -1,0 +1,80 @@
+/** The rows of a range that are in value files. Their sizes are known, so each is read only when its place in a message is. */
+import type { ValueRead } from "../backend/backend.ts";
+import type { Core } from "./core.ts";
+import type { Pin, Position } from "./pins.ts";
+
+/** Like `Values.readInto`, and reports damage. */
+export function readFiled(
+  core: Core,
+  main: number,
+  sub: number,
+  into: Uint8Array,
+  at: number,
+): void {
+  try {
+    core.backend.values.readInto(main, sub, into, at);
+  } catch (error) {
+    core.onDamage(error);
+    throw error;
+  }
+}
+
+/** Keeps the position of the rows pinned until `release`. */
+export class FiledRows {
+  readonly #core: Core;
+  readonly #pin: Pin;
+  readonly #mains: number[] = [];
+  readonly #subs: number[] = [];
+  /** The row that is read next. */
+  #next = 0;
+  /** The reads that `read` has left to `finish`. */
+  #late: ValueRead[] = [];
+
+  constructor(core: Core, { main, sub }: Position) {
+    this.#core = core;
+    this.#pin = core.pins.pin(main, sub);
+  }
+
+  /** Whether a compaction waits for these rows to be read. */
+  get delaysCompaction(): boolean {
+    return this.#pin.floor < this.#core.compactRevision;
+  }
+
+  push(main: number, sub: number): void {
+    this.#mains.push(main);
+    this.#subs.push(sub);
+  }
+
+  /** Reads the next record into `into`, or leaves that to `finish` if it would wait for the disk. */
+  read(into: Uint8Array, at: number): void {
+    const main = this.#mains[this.#next] as number;
+    const sub = this.#subs[this.#next++] as number;
+    if (this.#core.backend.values.isFast) readFiled(this.#core, main, sub, into, at);
+    else this.#late.push({ main, sub, into, at });
+  }
+
+  /** Completes the reads so far. Null if they are complete. */
+  finish(): Promise<void> | null {
+    return this.#late.length === 0 ? null : this.#readLate();
+  }
+
+  release(): void {
+    this.#pin.release();
+  }
+
+  async #readLate(): Promise<void> {
+    const core = this.#core;
+    const late = this.#late;
+    this.#late = [];
+    // `release` may be called before the reads have ended.
+    const pin = core.pins.pin(this.#pin.main, this.#pin.sub);
+    try {
+      await core.backend.values.readMany(late);
+    } catch (error) {
+      core.onDamage(error);
+      throw error;
+    } finally {
+      pin.release();
+    }
+  }
+}

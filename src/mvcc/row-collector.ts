@@ -1,0 +1,188 @@
+/**
+ * Turns the rows that a walk selects into fields. Those in memory are copied at once, and those in value files are left there. The
+ * others are loaded afterwards in the order of revisions, which is their order in the store, so that each block is read once.
+ */
+import { EMPTY, type Key } from "../base/bytes.ts";
+import type { Core } from "./core.ts";
+import { FiledRows } from "./filed-rows.ts";
+import { MissingRows } from "./missing-rows.ts";
+import type { Position } from "./pins.ts";
+import { isIndexed, type RangeQuery, type RowTarget, STEP_SLOTS } from "./range.ts";
+import { encodeRecord, headSize, withoutValue, writeHeadAround } from "./record.ts";
+import { PART_BYTES, type RowFields, TAG_KVS } from "./row-fields.ts";
+import type { SelectedRow } from "./sort-rows.ts";
+import type { StoredFields } from "./stored-records.ts";
+import type { Leaf } from "./tree-node.ts";
+import type { CachedRecord } from "./value-cache.ts";
+
+/** Rows loaded at a time, which take a few milliseconds of the event loop. */
+export const LOAD_ROWS_MAX = 2_048;
+/** Loads of more rows do not enter the cache, since they would evict everything else. */
+const CACHE_ROWS_MAX = 128;
+/** Number of loads that run ahead while the rows of an earlier one are added. */
+const LOADS_AHEAD = 2;
+/** Bytes of records that are copied in one turn of the event loop. */
+const TURN_BYTES = 8 * PART_BYTES;
+
+export class RowCollector implements RowTarget {
+  readonly #core: Core;
+  readonly #position: Position;
+  readonly #rows: RowFields;
+  readonly #isIndexed: boolean;
+  readonly #keysOnly: boolean;
+  /** Null until a row must be loaded. */
+  #missing: MissingRows | null = null;
+  /** Keys of the first `CACHE_ROWS_MAX` missing rows. If there are no more, their records are cached. */
+  readonly #missingKeys: Key[] = [];
+
+  constructor(core: Core, query: RangeQuery, position: Position, rows: RowFields) {
+    this.#core = core;
+    this.#position = position;
+    this.#rows = rows;
+    this.#isIndexed = isIndexed(query);
+    this.#keysOnly = query.keysOnly;
+  }
+
+  /** Whether `load` has nothing to do. */
+  get isComplete(): boolean {
+    return this.#missing === null;
+  }
+
+  select(
+    leaf: Leaf,
+    slot: number,
+    main: number,
+    sub: number,
+    create: number,
+    version: number,
+    cached: CachedRecord | null,
+  ): void {
+    const rows = this.#rows;
+    if (this.#isIndexed) {
+      const keySize = leaf.keys.sizeAt(slot);
+      const at = rows.place(rows.extend(), headSize(keySize, create, main, version));
+      const keyAt = writeHeadAround(rows.open, at, keySize, create, main, version);
+      leaf.keys.copyTo(slot, rows.open, keyAt);
+    } else if (cached !== null) {
+      const at = rows.place(rows.extend(), cached.size);
+      cached.copyTo(rows.open, at);
+    } else if (!this.#addUncached(main, sub) && this.#missingKeys.length < CACHE_ROWS_MAX) {
+      this.#missingKeys.push(leaf.keyAt(slot));
+    }
+  }
+
+  /** Like `select`, for a row that was sorted first. */
+  add({ key, main, sub, create, version, record }: SelectedRow): void {
+    const rows = this.#rows;
+    if (this.#isIndexed) {
+      rows.copy(rows.extend(), encodeRecord({ key, create, mod: main, version, lease: 0n }, EMPTY));
+    } else if (record !== null) {
+      rows.copy(rows.extend(), this.#keysOnly ? withoutValue(record) : record);
+    } else if (!this.#addUncached(main, sub) && this.#missingKeys.length < CACHE_ROWS_MAX) {
+      this.#missingKeys.push(key);
+    }
+  }
+
+  /** Like `add` for any number of rows. The position must be pinned. */
+  async addAll(sorted: readonly SelectedRow[]): Promise<void> {
+    const rows = this.#rows;
+    rows.throwIfReleased();
+    let until = TURN_BYTES;
+    for (const row of sorted) {
+      if (rows.bytes > until || (rows.count + 1) % STEP_SLOTS === 0) {
+        until = rows.bytes + TURN_BYTES;
+        await this.turn();
+      }
+      this.add(row);
+    }
+  }
+
+  /** Yields to the event loop. Rejects if the rows were released meanwhile. */
+  readonly turn = async (): Promise<void> => {
+    await this.#core.scheduler.turn();
+    this.#rows.throwIfReleased();
+  };
+
+  /** Loads the missing records. The position must be pinned. */
+  async load(): Promise<void> {
+    const missing = this.#missing;
+    if (missing === null) return;
+    if (missing.count > CACHE_ROWS_MAX) {
+      await this.#loadMany(await missing.byRevision(this.turn));
+      return;
+    }
+    const records = await this.#loadEach(missing, [...this.#missingKeys.keys()]);
+    for (const [at, key] of this.#missingKeys.entries()) {
+      const [main, sub] = [missing.mains[at] as number, missing.subs[at] as number];
+      this.#core.index.cacheRead(key, main, sub, records[at] as Uint8Array);
+    }
+  }
+
+  /** False if the record must be loaded. */
+  #addUncached(main: number, sub: number): boolean {
+    const core = this.#core;
+    const rows = this.#rows;
+    const size = core.backend.values.sizeOf(main, sub);
+    if (size >= 0) {
+      (rows.filed ??= new FiledRows(core, this.#position)).push(main, sub);
+      rows.extendFiled(size);
+      return true;
+    }
+    const row = rows.extend();
+    const pending = main < core.pending.firstMain ? undefined : core.pending.record(main, sub);
+    if (pending !== undefined) rows.copy(row, pending);
+    else (this.#missing ??= new MissingRows()).push(row, main, sub);
+    return pending !== undefined;
+  }
+
+  /** The next loads run while the rows of the last one are added. */
+  async #loadMany(ordered: MissingRows): Promise<void> {
+    const rows = this.#rows;
+    const ahead: Promise<StoredFields>[] = [];
+    for (let from = 0, asked = 0; from < ordered.count; from += LOAD_ROWS_MAX) {
+      if (from > 0) await this.turn();
+      for (; asked < ordered.count && ahead.length <= LOADS_AHEAD; asked += LOAD_ROWS_MAX) {
+        ahead.push(this.#loadFields(ordered, asked));
+      }
+      const { order, parts } = (await ahead.shift()) as StoredFields;
+      const places = new Uint32Array(order.length);
+      for (let at = 0; at < order.length; at++) {
+        places[at] = ordered.rows[from + (order[at] as number)] as number;
+      }
+      rows.throwIfReleased();
+      for (const part of parts) rows.add(places, part);
+      const left: number[] = [];
+      for (let at = from; at < from + order.length; at++) {
+        if (!rows.has(ordered.rows[at] as number)) left.push(at);
+      }
+      if (left.length > 0) await this.#loadEach(ordered, left);
+    }
+  }
+
+  #loadFields({ mains, subs, count }: MissingRows, from: number): Promise<StoredFields> {
+    const end = Math.min(from + LOAD_ROWS_MAX, count);
+    const { storedRecords: stored } = this.#core;
+    const loaded = stored.loadFields(mains.subarray(from, end), subs.subarray(from, end), TAG_KVS);
+    // The promise is awaited in a later turn, or never if another load fails.
+    loaded.catch(() => {});
+    return loaded;
+  }
+
+  /** Loads the missing rows at `places` one record at a time. */
+  async #loadEach(missing: MissingRows, places: readonly number[]): Promise<readonly Uint8Array[]> {
+    const records = await this.#core.storedRecords.load(
+      places.map((at) => missing.mains[at] as number),
+      places.map((at) => missing.subs[at] as number),
+    );
+    let copied = 0;
+    for (const [at, record] of records.entries()) {
+      if (copied > TURN_BYTES) {
+        copied = 0;
+        await this.turn();
+      }
+      this.#rows.copy(missing.rows[places[at] as number] as number, record);
+      copied += record.length;
+    }
+    return records;
+  }
+}
