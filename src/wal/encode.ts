@@ -15,12 +15,15 @@ import {
   VERSION,
 } from "./format.ts";
 
+/** From this size on `fill` copies faster than `set`, which writes to memory that threads share byte by byte. */
+const FILL_BYTES_MIN = 256;
+
 /**
  * Builds a batch in a given buffer: call `begin`, `metadata` if the batch opens a segment, `append` as often as needed, then
  * `finish`. The buffer must have room for everything, rounded up to whole blocks.
  */
 export class BatchEncoder {
-  #bytes: Uint8Array = new Uint8Array(0);
+  #bytes: Buffer = Buffer.alloc(0);
   #view: DataView = new DataView(new ArrayBuffer(0));
   #end = HEADER_SIZE;
   #count = 0;
@@ -34,7 +37,7 @@ export class BatchEncoder {
 
   /** Sets the buffer for the next batches. */
   use(bytes: Uint8Array): void {
-    this.#bytes = bytes;
+    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
@@ -72,7 +75,8 @@ export class BatchEncoder {
         this.#runs.push({ first: index, term });
       }
       view.setUint32(at, data.length, true);
-      bytes.set(data, at + 4);
+      if (data.length < FILL_BYTES_MIN) bytes.set(data, at + 4);
+      else bytes.fill(data, at + 4, at + 4 + data.length);
       at += 4 + data.length;
       this.#count += 1;
     }
