@@ -6,8 +6,8 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { syncDirectory } from "../../src/process/sync-directory.ts";
 
-/** LevelDB writes these files once and later only deletes them, so a hard link is as good as a copy. */
-const WRITTEN_ONCE = /\.(?:ldb|sst)$/;
+/** Only the process that creates one of these files writes to it, so a hard link is as good as a copy. */
+const WRITTEN_ONCE = /\.(?:ldb|sst|values)$/;
 /** LevelDB files that a copy does not need: the lock belongs to one directory, and the `.log` files are never read. */
 const NOT_COPIED = /^(?:LOCK|LOG(?:\.old)?|\d+\.log)$/;
 /** Files of the member's directory that are copied. */

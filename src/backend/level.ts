@@ -34,7 +34,8 @@ import { scanTables } from "./level/scan.ts";
 import { verifyFiles } from "./level/verify.ts";
 import { requiredPayload } from "./record.ts";
 import { scanView } from "./scan.ts";
-import { DRAFT, VALUE_FILE } from "./values/files.ts";
+import { DRAFT } from "./values/file.ts";
+import { VALUE_FILE } from "./values/files.ts";
 
 type Level = ClassicLevel<Uint8Array, Uint8Array>;
 type Snapshot = ReturnType<Level["snapshot"]>;

@@ -1,10 +1,12 @@
 /** One value file. Only the process that creates it appends to it. */
 import { readSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import { copyFile, type FileHandle, open, rename } from "node:fs/promises";
+import { dirname } from "node:path";
 import { crc32 } from "node:zlib";
 
 import { equalBytes } from "../../base/bytes.ts";
 import { QuorateError } from "../../base/errors.ts";
+import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";
 import { CRC_BYTES, corruption, crcOf, crcOfKey } from "../record.ts";
 import {
@@ -19,6 +21,8 @@ import { PUT_KEY_BYTES } from "./summary.ts";
 
 /** Size of one read of many records: less than a millisecond of work. */
 export const CHUNK_BYTES: number = 512 * 1024;
+/** The ending of a rewritten file until it is complete. */
+export const DRAFT = ".draft";
 
 const scratchKey = Buffer.alloc(PUT_KEY_BYTES);
 
@@ -31,7 +35,7 @@ export class ValueFile {
   deadBytes = 0;
   /** Whether `deadBytes` has all of them. It is not stored, so it must be counted again after a start. */
   isCounted = false;
-  readonly #handle: FileHandle;
+  #handle: FileHandle;
   /** The store, and each view that may need the file. */
   #holders = 1;
 
@@ -102,8 +106,21 @@ export class ValueFile {
   async cut(count: number): Promise<void> {
     this.index.resize(count);
     this.isSealed = false;
+    if ((await this.#handle.stat()).nlink > 1) await this.#unshare();
     await this.#handle.truncate(this.index.bytes);
     await this.sync();
+  }
+
+  /** A copy of the store links to this file, and may need all of it. */
+  async #unshare(): Promise<void> {
+    const draft = `${this.path}${DRAFT}`;
+    await copyFile(this.path, draft);
+    const shared = this.#handle;
+    this.#handle = await open(draft, "r+");
+    await shared.close();
+    await this.sync();
+    await rename(draft, this.path);
+    await syncDirectory(dirname(this.path));
   }
 
   /** Fills `into` from the payload of the record number `at` on. Nothing is checked yet. Throws "corruption" if the file ends. */

@@ -7,15 +7,13 @@ import type { BackendRow } from "../backend.ts";
 import { storageError } from "../level/errors.ts";
 import { corruption } from "../record.ts";
 import { type Position, positionOf } from "./file-index.ts";
-import { ValueFile } from "./file.ts";
+import { DRAFT, ValueFile } from "./file.ts";
 import { TaskQueue } from "./task-queue.ts";
 import type { Summary } from "./summary.ts";
 
 /** A file is sealed when it has reached this size. A rewrite needs as much free space. */
 export const FILE_BYTES: number = 16 * 1024 * 1024;
 export const VALUE_FILE = /^(\d+)\.values$/;
-/** The ending of a rewritten file until it is complete. */
-export const DRAFT = ".draft";
 
 /** A record in a file. */
 export interface Place {

@@ -7,8 +7,8 @@ import { syncDirectory } from "../../process/sync-directory.ts";
 import type { Records } from "../backend.ts";
 import { Bucket } from "../buckets.ts";
 import { type Position, positionOf, recordKeyAt } from "./file-index.ts";
-import { ValueFile } from "./file.ts";
-import { byRevision, DRAFT, findIn, VALUE_FILE, ValueFiles } from "./files.ts";
+import { DRAFT, ValueFile } from "./file.ts";
+import { byRevision, findIn, VALUE_FILE, ValueFiles } from "./files.ts";
 import { summaryOf } from "./summary.ts";
 
 /** Nothing may be written to `records` meanwhile. Throws "corruption" if a file is damaged before a record that is needed. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import {
   cpSync,
+  linkSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -11,7 +12,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { after, describe, it } from "node:test";
 
 import type { Backend, BackendOperation, RecordsView } from "../../../../src/backend/backend.ts";
@@ -195,6 +196,29 @@ describe("value files", () => {
     assert.ok(store.values.sizeOf(6, 0) > 0);
     await assertHolds(store, model);
     await store.close();
+  });
+
+  it("keep all records for a store that shares them by hard links", async () => {
+    const [directory, copy] = [fresh(), fresh()];
+    const first = await open(directory);
+    const model = await fill(first, 5);
+    await first.close();
+    cpSync(directory, copy, { recursive: true, filter: (path) => !path.endsWith(".values") });
+    for (const path of filesOf(directory)) linkSync(path, join(copy, basename(path)));
+    const shorter = new Map(model);
+    const second = await open(copy);
+    await second.commit([del(shorter, 5)]);
+    await second.flush();
+    await second.close();
+    for (const [path, expected] of [
+      [copy, shorter],
+      [directory, model],
+      [copy, shorter],
+    ] as const) {
+      const store = await open(path);
+      await assertHolds(store, expected);
+      await store.close();
+    }
   });
 
   it("are synced in time: LevelDB writes no table on its own until it says that it may", async () => {
