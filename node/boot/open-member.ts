@@ -197,6 +197,8 @@ async function openNew(attempt: Attempt): Promise<Data> {
     options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
   if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
   dataDir.dropUnfinished();
+  // A member that joins may do so in the middle of an upgrade, so only a new cluster has no release to go back to.
+  if (members !== null && options.config.storeFormat !== "1") dataDir.writeStoreFormat(2);
   const data = await openLogAndStore(attempt, identity);
   if (members !== null) {
     data.machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
@@ -249,7 +251,7 @@ async function openLogAndStore(
   const openMachine = machineOpener(options, requestIds, dataDir.space);
   if (dataDir.hasMember) await lastRun.checkStore(dataDir.storePath(), logger);
   const storeBegan = performance.now();
-  const backend = await openStore(dataDir.storePath(), { ...config, separates: true });
+  const backend = await openOwnStore(config, dataDir.storePath());
   const storeMs = msSince(storeBegan);
   const indexBegan = performance.now();
   const checkpoint = await openCheckpoint(dataDir.storePath());
@@ -293,9 +295,7 @@ export async function createMember(
   await using undo = new AsyncDisposableStack();
   const requestIds = new RequestIds(identity.memberId, Date.now());
   const openMachine = machineOpener(options, requestIds);
-  const machine = await openMachine(
-    await openStore(dataDir.storePath(), { ...options.config, separates: true }),
-  );
+  const machine = await openMachine(await openOwnStore(options.config, dataDir.storePath()));
   undo.defer(ignoreErrors(() => machine.close()));
   const { wal, recovery } = await openWal(options, dataDir, identity);
   undo.defer(ignoreErrors(() => wal.close()));
@@ -306,6 +306,12 @@ export async function createMember(
   await wal.close();
   dataDir.writeIdentity(identity);
   return revision;
+}
+
+/** Opens a store of the data directory that `config` names, in the format that is recorded there. */
+async function openOwnStore(config: Config, path: string): Promise<Backend> {
+  const format = new DataDir(config.dataDir, config.walDir).readStoreFormat();
+  return await openStore(path, { ...config, separates: format === 2 });
 }
 
 /** Ignores errors while closing after a failure, since the failure itself is the one to report. */
@@ -356,10 +362,7 @@ export async function openStateMachine(
   const openMachine = machineOpener(options, new RequestIds(memberId, Date.now()));
   const checkpoint = await openCheckpoint(path);
   try {
-    return await openMachine(
-      await openStore(path, { ...options.config, separates: true }),
-      checkpoint,
-    );
+    return await openMachine(await openOwnStore(options.config, path), checkpoint);
   } finally {
     await checkpoint?.close();
   }

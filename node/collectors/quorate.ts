@@ -226,6 +226,14 @@ function exposeStore(registry: Registry, member: Member): void {
   gauge("compaction_running", "1 while a compaction deletes old revisions.", () =>
     member.machine.store.isCompacting ? 1 : 0,
   );
+  gauge(
+    "store_format",
+    "The store format that a release must read to open this member's data directory.",
+    () => member.storeFormat.format,
+  );
+  gauge("store_converting", "1 while the store is being converted to another format.", () =>
+    member.storeFormat.isConverting ? 1 : 0,
+  );
   gauge("leases", "Current leases.", () => member.machine.lessor.size);
   gauge(
     "watch_queued_bytes",

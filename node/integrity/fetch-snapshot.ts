@@ -100,8 +100,9 @@ class FetchTarget implements SnapshotTarget {
   }
 
   async open(): Promise<{ readonly backend: Backend; readonly path: string }> {
-    const path = this.#parts.dataDir.createIncomingStore();
-    return { path, backend: await openStore(path) };
+    const { dataDir } = this.#parts;
+    const path = dataDir.createIncomingStore();
+    return { path, backend: await openStore(path, { separates: dataDir.readStoreFormat() === 2 }) };
   }
 
   async complete(_header: SnapshotHeader, path: string, backend: Backend): Promise<void> {

@@ -46,6 +46,7 @@ import { DiskReads } from "../rpc/disk-reads.ts";
 import { ResponseBudget } from "../rpc/response-budget.ts";
 import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
+import { FormatKeeper } from "./store-format.ts";
 import { PeriodicTasks } from "./periodic-tasks.ts";
 import type { Opened } from "../boot/open-member.ts";
 
@@ -88,6 +89,7 @@ export class Member {
   readonly logTimes: LogTimes;
   readonly snapshots: SnapshotTransfer;
   readonly space: StoreSpace;
+  readonly storeFormat: FormatKeeper;
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
   readonly integrity: Integrity;
@@ -136,6 +138,7 @@ export class Member {
     );
     this.snapshots = new SnapshotTransfer(this);
     this.space = new StoreSpace(() => this.#machine);
+    this.storeFormat = new FormatKeeper(this);
     this.#selfRemoval = new SelfRemoval(this, options.onEnd);
     this.admission = new Admission(this, opened.recollection, options.dial, options.onFatal);
     this.links = this.#buildLinks();

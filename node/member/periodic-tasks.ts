@@ -40,8 +40,9 @@ export class PeriodicTasks {
   }
 
   start(): void {
-    const { config, space } = this.#context;
+    const { config, space, storeFormat } = this.#context;
     this.#lastTickMs = performance.now();
+    storeFormat.tick(this.#lastTickMs);
     this.#timers.push(setInterval(() => this.#tick(), config.heartbeatMs));
     this.#timers.push(setInterval(() => this.#everySecond(), SECOND_MS));
     void space.sample();
@@ -77,7 +78,8 @@ export class PeriodicTasks {
   }
 
   #everySecond(): void {
-    const { links, authenticator } = this.#context;
+    const { links, authenticator, storeFormat } = this.#context;
+    storeFormat.tick(performance.now());
     void this.#tendStore();
     authenticator.tick(this.#context.machine.auth, performance.now());
     links.probe();

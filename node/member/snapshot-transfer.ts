@@ -143,8 +143,10 @@ export class SnapshotTransfer implements SnapshotTarget {
     const from = (header.handshake?.from ?? 0n) as MemberId;
     this.#received = this.#context.stats.received.begin(from, performance.now());
     try {
-      const path = this.#context.dataDir.createIncomingStore();
-      return { path, backend: await openStore(path, { ...this.#context.config, separates: true }) };
+      const { config, dataDir, machine } = this.#context;
+      const { separates } = machine.backend.values;
+      const path = dataDir.createIncomingStore();
+      return { path, backend: await openStore(path, { ...config, separates }) };
     } catch (error) {
       // The disk may be full. The leader tries again.
       this.#ended(false, 0);

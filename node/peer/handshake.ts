@@ -5,7 +5,10 @@ import type { Identity } from "../storage/data-dir.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
 
-/** The versions of the peer protocol that this release speaks, both inclusive. See node/consensus/entry-rules.ts. */
+/**
+ * The versions of the peer protocol that this release speaks, both inclusive. For what they stand for, see
+ * node/consensus/entry-rules.ts and node/member/store-format.ts.
+ */
 export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 4;
 

@@ -1,6 +1,6 @@
 /**
- * Maintenance.Downgrade: announces a downgrade of the cluster by one minor version, or cancels it. It changes the reported
- * cluster version only; the format of stored data does not depend on it.
+ * Maintenance.Downgrade: announces a downgrade of the cluster by one minor version, or cancels it. It lowers the cluster
+ * version, and members convert their stores to the format that the older release reads (node/member/store-format.ts).
  */
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";

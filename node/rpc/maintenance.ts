@@ -21,7 +21,7 @@ import type { Reply } from "../../src/state-machine/reply.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
-import { ETCD_VERSION } from "../runtime/version.ts";
+import { CLUSTER_VERSION, ETCD_VERSION } from "../runtime/version.ts";
 import { fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
@@ -56,13 +56,19 @@ export function status(context: MemberContext, call: UnaryCall): void {
       errors,
       dbSizeInUse: machine.buffer.liveBytes,
       isLearner: context.isLearner(),
-      storageVersion: clusterVersionOf(machine),
+      storageVersion: storageVersionOf(context),
       dbSizeQuota: Number.isFinite(context.config.quotaBytes)
         ? context.config.quotaBytes
         : NO_QUOTA,
       downgradeInfo: machine.versions.downgrade,
     }),
   );
+}
+
+/** As in etcd, it shows the target of a downgrade only once the older release can open this member's data. */
+function storageVersionOf({ machine, storeFormat }: MemberContext): string {
+  const isBehind = machine.versions.downgrade.enabled && storeFormat.format > 1;
+  return isBehind ? CLUSTER_VERSION : clusterVersionOf(machine);
 }
 
 export const alarm: Unary = (context, call, message, principal) => {

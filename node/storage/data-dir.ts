@@ -8,7 +8,7 @@
  *   REMOVED                 only after the member was removed from the cluster: it never starts again (under an operator)
  *   LOCK/                   held by the process that uses the directory (a LevelDB lock, released when the process ends)
  *   STORE                   name of the store directory in use: changes when a snapshot of a peer is installed
- *   store.<n>/              LevelDB
+ *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
  *   times                   when the member had applied which entry of the log (log-times.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
@@ -49,8 +49,11 @@ import {
   syncPathNow,
 } from "../../src/process/sync-directory.ts";
 
-/** The formats that this release writes. It reads all lower ones, too. */
-export const FORMATS = { log: 1, store: 1, snapshot: 1 } as const;
+/** The newest formats that this release reads. It reads all lower ones, too. */
+const FORMATS = { log: 1, store: 2, snapshot: 1 } as const;
+
+/** In format 1, LevelDB has all records. In format 2, any store of the directory may have value files. */
+export type StoreFormat = 1 | 2;
 
 const MEMBER_ENTRY =
   /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|times)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
@@ -143,6 +146,16 @@ export class DataDir {
     }
   }
 
+  /** 1 if none is recorded yet. */
+  readStoreFormat(): StoreFormat {
+    const path = join(this.member, "FORMAT");
+    return isThere(path) && readJson(path)["store"] === 2 ? 2 : 1;
+  }
+
+  writeStoreFormat(store: StoreFormat): void {
+    this.#write("FORMAT", JSON.stringify({ ...FORMATS, store }));
+  }
+
   readIdentity(): Identity {
     const path = join(this.member, "IDENTITY");
     const found = readJson(path);
@@ -163,7 +176,7 @@ export class DataDir {
 
   /** Completes the first start. Until then, the directory counts as empty. */
   writeIdentity(identity: Identity): void {
-    this.#write("FORMAT", JSON.stringify(FORMATS));
+    if (!isThere(join(this.member, "FORMAT"))) this.writeStoreFormat(1);
     this.#write(
       "IDENTITY",
       JSON.stringify({
@@ -185,6 +198,11 @@ export class DataDir {
     const [only, another] = entriesOf(this.member).filter((entry) => STORE.test(entry.name));
     if (only !== undefined && another === undefined) return join(this.member, only.name);
     throw new QuorateError("corruption", `${pointer} is damaged: it names no store`);
+  }
+
+  /** Whether there is a store beside the one in use: a snapshot that is being received, or the store that one has replaced. */
+  get hasOtherStores(): boolean {
+    return entriesOf(this.member).filter(({ name }) => STORE.test(name)).length > 1;
   }
 
   /** Creates an empty directory for a snapshot of a peer, and deletes an incomplete earlier one. */

@@ -67,7 +67,8 @@ describe("members that go back without a downgrade", { skip: NO_RELEASED_BUILD }
       await UpgradeCluster.with(release, async (cluster) => {
         // upgrade.test.ts has the upgrade from the first release. So here that one meets data which this build has created.
         const isUpgraded = release !== "ca9daa4";
-        await cluster.begin(isUpgraded ? "released" : "current");
+        if (isUpgraded) await cluster.begin("released");
+        else await cluster.begin("current", ["--store-format=1"]);
         const first = { endpoints: [cluster.member(0).endpoint], ...PATIENT };
         await using anybody = new Client(first);
         await prepare(anybody);

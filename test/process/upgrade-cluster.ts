@@ -23,13 +23,14 @@ export class UpgradeCluster {
   readonly #ports: readonly number[];
   readonly #members: Member[];
 
-  /** `release` is the released build. */
+  /** `release` is the released build, and `current` the command that starts this one. */
   static async with(
     release: Release,
     body: (cluster: UpgradeCluster) => Promise<void>,
+    current: readonly string[] = commandOf("quorate"),
   ): Promise<void> {
     const released = unpackReleasedBuild(release);
-    const commands = { released: released.command, current: commandOf("quorate") };
+    const commands = { released: released.command, current };
     const cluster = new UpgradeCluster(commands, await freePorts(2 * PLACES));
     let keep = true;
     try {
@@ -73,24 +74,29 @@ export class UpgradeCluster {
   }
 
   /** Starts a new cluster with all voters. */
-  async begin(build: Build): Promise<void> {
+  async begin(build: Build, flags: readonly string[] = []): Promise<void> {
     for (let at = 0; at < VOTERS; at++) {
       this.#members[at] = this.#make(at, build);
-      this.member(at).start(this.#initial(VOTERS), "new", QUICK);
+      this.member(at).start(this.#initial(VOTERS), "new", [...QUICK, ...flags]);
     }
     await Promise.all(this.voters.map((member) => member.awaitHealthy(60_000)));
   }
 
   /** Stops a member with SIGTERM, and starts it with this build. */
-  async restart(at: number, build: Build): Promise<void> {
+  async restart(at: number, build: Build, flags: readonly string[] = []): Promise<void> {
     await this.member(at).stop("SIGTERM");
     this.#members[at] = this.#make(at, build);
-    this.member(at).start(this.#initial(VOTERS), "new", QUICK);
+    this.member(at).start(this.#initial(VOTERS), "new", [...QUICK, ...flags]);
     await this.member(at).awaitHealthy(60_000);
   }
 
-  /** A new member with this build gets a snapshot from the leader. It is removed once it has `key`. */
-  async joinForAWhile(build: Build, client: Client, key: string): Promise<void> {
+  /** A new member with this build gets a snapshot from the leader. It is removed once it has `key`, and `check` has passed. */
+  async joinForAWhile(
+    build: Build,
+    client: Client,
+    key: string,
+    check: (member: Member) => Promise<void> = async () => {},
+  ): Promise<void> {
     this.#members[VOTERS] = this.#make(VOTERS, build);
     const member = this.member(VOTERS);
     const id = await addLearner(client, member.peerUrl);
@@ -107,6 +113,7 @@ export class UpgradeCluster {
       const found = await client.kv.range(key, here).catch(() => null);
       return found !== null && found.rows.length === 1;
     });
+    await check(member);
     await client.cluster.remove(id);
     await member.stop("SIGKILL");
     rmSync(member.dataDir, { recursive: true });

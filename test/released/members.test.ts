@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { Client, ClientError } from "../../src/client/client.ts";
+import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
 import { type History, KEYS, LARGE, LEASE, READER, ROOT_USER, startMembers } from "./members.ts";
 import { offlineHash, quorate } from "./programs.ts";
 import { fileOf, jsonOf, RELEASES, unpack } from "./releases.ts";
@@ -16,12 +17,18 @@ for (const release of RELEASES)
     const folder = mkdtempSync(join(tmpdir(), "released-"));
     after(() => rmSync(folder, { recursive: true }));
 
-    it("of three members have every key, lease and user, and the members serve them", async () => {
+    it("of three members have every key, lease and user, and the members serve them in both store formats", async () => {
       unpack(release, "members.tar.gz", folder);
-      const members = await startMembers(folder);
+      const members = await startMembers(folder, (name) =>
+        name === "a" ? [] : ["--store-format=2"],
+      );
       const reach = { endpoints: members.endpoints, timeoutMs: 60_000, attemptTimeoutMs: 20_000 };
       try {
         await using root = new Client({ ...reach, user: ROOT_USER });
+        for (const endpoint of members.endpoints.slice(1))
+          await awaitFormat(`http://${endpoint}`, 2);
+        assertFormat1(join(folder, "a"));
+        assert.notDeepEqual(valueFiles(join(folder, "b")), []);
         for (const endpoint of members.endpoints) {
           const found = await root.maintenance.hashKv({ revision: history.hashRevision, endpoint });
           assert.equal(found.hash, history.hash);
@@ -53,6 +60,7 @@ for (const release of RELEASES)
       const target = join(folder, "restored");
       await quorate("snapshot", "restore", file, `--data-dir=${target}`);
       assert.equal(await offlineHash("--data-dir", target), history.hash);
+      assertFormat1(target);
     });
   });
 

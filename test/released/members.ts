@@ -23,15 +23,17 @@ export interface History {
 }
 
 /** Starts the members with the data in `folder`, and waits until all of them serve. */
-export async function startMembers(folder: string): Promise<Members> {
+export async function startMembers(
+  folder: string,
+  flagsOf: (name: string) => readonly string[] = () => [],
+): Promise<Members> {
   const ports = await freePorts(NAMES.length);
   const cluster = NAMES.map((name, at) => `${name}=${PEERS[at]}`).join(",");
-  const flags = [`--initial-cluster=${cluster}`];
   const places = NAMES.map((name, at) => ({
     name,
     port: ports[at] ?? 0,
     peerUrl: PEERS[at] ?? "",
-    flags,
+    flags: [`--initial-cluster=${cluster}`, ...flagsOf(name)],
   }));
   return await startAll(folder, places);
 }

@@ -6,7 +6,7 @@ import { silentLogger } from "../../../src/base/ports.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
 import type { Bootstrap } from "../../boot/bootstrap.ts";
 import type { Config } from "../../config/config.ts";
-import { DataDir } from "../../storage/data-dir.ts";
+import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
 import { beginRestore, endRestore, unfinishedLog } from "../../storage/unfinished-restore.ts";
 import { createMember, takeLock } from "../../boot/open-member.ts";
 import { quietOptions } from "./quiet-options.ts";
@@ -15,6 +15,8 @@ import { quietOptions } from "./quiet-options.ts";
 export interface MemberSource {
   /** Sources with different data have different digests. */
   readonly digest: Buffer;
+  /** The format of the store that `fill` copies. Other sources write format 1, which the release before an upgrade can open. */
+  readonly storeFormat?: StoreFormat;
   /**
    * Fills the empty store in `path`, with these as the only members. `bump` is added to the last revision; if it is not 0, all
    * older revisions are compacted. The store is durable when this resolves.
@@ -45,6 +47,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
     try {
       if (unfinished !== null) dataDir.dropUnfinished();
       beginRestore(dataDir);
+      dataDir.writeStoreFormat(source.storeFormat ?? 1);
       await source.fill(dataDir.storePath(), bootstrap.members ?? [], bump);
       const { options: quiet, failed } = quietOptions(config);
       const revision = await Promise.race([

@@ -12,7 +12,7 @@ import { copyStore } from "../../boot/copy-aside.ts";
 import { openStateMachine, takeLock } from "../../boot/open-member.ts";
 import type { Config } from "../../config/config.ts";
 import { bump as bumpRevision } from "../../etcd-database/bump.ts";
-import { DataDir, type Identity } from "../../storage/data-dir.ts";
+import { DataDir, type Identity, type StoreFormat } from "../../storage/data-dir.ts";
 import { ReadOnlyLog } from "../../storage/read-only-log.ts";
 import { replayWholeLog } from "../../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../storage/unfinished-restore.ts";
@@ -22,6 +22,7 @@ import { quietOptions } from "./quiet-options.ts";
 
 export class DirectorySource implements MemberSource {
   readonly digest: Buffer;
+  readonly storeFormat: StoreFormat;
   readonly #dataDir: DataDir;
   readonly #identity: Identity;
   readonly #log: ReadOnlyLog;
@@ -51,6 +52,7 @@ export class DirectorySource implements MemberSource {
     unlock: () => Promise<void>,
   ) {
     this.#dataDir = dataDir;
+    this.storeFormat = dataDir.readStoreFormat();
     this.#identity = dataDir.readIdentity();
     this.#log = new ReadOnlyLog(dataDir.wal, this.#identity);
     this.#io = io;

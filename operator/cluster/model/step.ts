@@ -11,7 +11,7 @@ import {
 import type { ClusterView } from "./cluster-view.ts";
 
 /** A step that takes longer is reported as stalled. It continues all the same. */
-const STEP_MS = 600_000;
+export const STEP_MS = 600_000;
 
 /** The properties of a new operation that its type adds. */
 export type OperationStart = Operation extends infer One

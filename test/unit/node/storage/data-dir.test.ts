@@ -54,13 +54,25 @@ describe("the data directory", () => {
     assert.equal(new DataDir(directory.path, null).isRemoved, true);
   });
 
+  it("has store format 1 unless another is recorded, and keeps it when its identity changes", () => {
+    using directory = scratch();
+    const dir = new DataDir(directory.path, null);
+    dir.prepare(silentLogger);
+    dir.writeIdentity(identity);
+    const text = readFileSync(join(dir.member, "FORMAT"), "utf8");
+    assert.equal(text, '{"log":1,"store":1,"snapshot":1}\n', "as older releases wrote it");
+    dir.writeStoreFormat(2);
+    dir.writeIdentity({ ...identity, clusterId: 7n });
+    assert.equal(dir.readStoreFormat(), 2);
+  });
+
   it("is rejected if it has a newer format", () => {
     using directory = scratch();
     const dir = new DataDir(directory.path, null);
     dir.prepare(silentLogger);
     const path = join(dir.member, "FORMAT");
-    writeFileSync(path, JSON.stringify({ log: 1, store: 2, snapshot: 1 }));
-    assert.throws(() => dir.checkFormat(), /has store format 2, but this release reads up to 1/);
+    writeFileSync(path, JSON.stringify({ log: 1, store: 3, snapshot: 1 }));
+    assert.throws(() => dir.checkFormat(), /has store format 3, but this release reads up to 2/);
     writeFileSync(path, JSON.stringify({ log: 1, snapshot: 1 }));
     assert.throws(() => dir.checkFormat(), /store format undefined/);
     for (const text of ["{", "3", "null"]) {

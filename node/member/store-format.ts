@@ -1,0 +1,124 @@
+/**
+ * Decides which format the store has, and keeps the file FORMAT in step with it. Older releases cannot read format 2, so a member
+ * adopts it only once a rollback is no longer expected. Each member decides for itself: nothing of this is in the log.
+ */
+import type { Logger } from "../../src/base/ports.ts";
+import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
+import type { Config } from "../config/config.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import type { StoreFormat } from "../storage/data-dir.ts";
+import { isDiskFull } from "../storage/disk-error.ts";
+
+/** The first version of the peer protocol whose members read format 2. */
+const FORMAT_2_PROTOCOL = 4;
+/** Well above the ten minutes after which every release of the operator gives up on a pod and rolls it back. */
+export const SETTLE_MS = 1_800_000;
+
+export interface FormatFacts {
+  readonly flag: Config["storeFormat"];
+  readonly current: StoreFormat;
+  readonly isDowngrading: boolean;
+  /** A member runs a release that reads only format 1, or did when it was last connected. */
+  readonly hasOlderMember: boolean;
+  /** For how long the cluster has had a leader, and all its members have been connected and able to read format 2. */
+  readonly settledMs: number;
+}
+
+export function planStoreFormat(facts: FormatFacts): StoreFormat {
+  if (facts.flag === "1" || facts.isDowngrading) return 1;
+  if (facts.flag === "2") return 2;
+  if (facts.hasOlderMember) return 1;
+  return facts.settledMs >= SETTLE_MS ? 2 : facts.current;
+}
+
+export type FormatContext = Pick<
+  MemberContext,
+  "config" | "dataDir" | "identity" | "links" | "machine" | "leader"
+> & { readonly logger: Logger };
+
+export class FormatKeeper {
+  readonly #context: FormatContext;
+  #format: StoreFormat;
+  /** Whether FORMAT durably says `#format`. After a failed write it may say either. */
+  #isRecorded = true;
+  /** The format to which records are being converted; null if there is nothing to do. */
+  #target: StoreFormat | null = null;
+  #settledSinceMs: number | null = null;
+
+  constructor(context: FormatContext) {
+    this.#context = context;
+    this.#format = context.dataDir.readStoreFormat();
+  }
+
+  /** A release must read this format to open the directory. */
+  get format(): StoreFormat {
+    return this.#format;
+  }
+
+  get isConverting(): boolean {
+    return this.#target !== null;
+  }
+
+  /** Called at the start, and then once a second. */
+  tick(nowMs: number): void {
+    const { dataDir, machine } = this.#context;
+    const { values } = machine.backend;
+    const before = this.#format;
+    const wanted = planStoreFormat(this.#observe(nowMs));
+    // FORMAT says 2 before the first value file exists, and until the last one is gone.
+    values.separates = wanted === 2 && this.#record(2);
+    if (wanted === 1) {
+      // A snapshot that is being received may have value files, too.
+      const mayHaveFiles = values.isUsed || (before === 2 && dataDir.hasOtherStores);
+      this.#record(mayHaveFiles ? 2 : 1);
+    }
+    const isDone = this.#format === wanted && values.isConverted;
+    if (this.#target !== wanted && (!isDone || before !== wanted)) this.#onBegin(wanted);
+    if (this.#target !== null && isDone) this.#onEnd(wanted);
+  }
+
+  #observe(nowMs: number): FormatFacts {
+    const context = this.#context;
+    const { config, identity, links, machine } = context;
+    const members = machine.members.list().map(({ id }) => id as MemberId);
+    const peers = members.filter((id) => id !== identity.memberId);
+    const protocols = peers.map((id) => links.protocolOf(id));
+    const hasOlderMember = protocols.some((each) => each > 0 && each < FORMAT_2_PROTOCOL);
+    const isDowngrading = machine.versions.downgrade.enabled;
+    // A member that joins has no member list before its snapshot.
+    const isWhole = members.length > 0 && peers.every((id) => links.activeSinceMs(id) !== null);
+    const isSettled =
+      isWhole && context.leader() !== NO_MEMBER && !hasOlderMember && !isDowngrading;
+    this.#settledSinceMs = isSettled ? (this.#settledSinceMs ?? nowMs) : null;
+    const settledMs = nowMs - (this.#settledSinceMs ?? nowMs);
+    // A conversion goes on in its direction, also if the member that caused it has left.
+    const current = this.#target ?? this.#format;
+    return { flag: config.storeFormat, current, isDowngrading, hasOlderMember, settledMs };
+  }
+
+  /** False if the disk is full. The next tick tries again. */
+  #record(format: StoreFormat): boolean {
+    if (this.#isRecorded && this.#format === format) return true;
+    try {
+      this.#context.dataDir.writeStoreFormat(format);
+      this.#format = format;
+      this.#isRecorded = true;
+    } catch (error) {
+      if (!isDiskFull(error)) throw error;
+      if (this.#isRecorded)
+        this.#context.logger.warn({ format }, "cannot record the store format: the disk is full");
+      this.#isRecorded = false;
+    }
+    return this.#isRecorded;
+  }
+
+  #onBegin(format: StoreFormat): void {
+    this.#target = format;
+    this.#context.logger.info({ format }, "converting the store to another format");
+  }
+
+  #onEnd(format: StoreFormat): void {
+    this.#target = null;
+    this.#context.logger.info({ format }, "converted the store");
+  }
+}

@@ -1,0 +1,99 @@
+/** When the members of an upgraded cluster adopt store format 2, and when they leave it. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { Client } from "../../src/client/client.ts";
+import { findLeader } from "../support/client.ts";
+import type { Member } from "../support/cluster.ts";
+import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
+import { until } from "../support/tools.ts";
+import { NO_RELEASED_BUILD } from "./released-build.ts";
+import { UpgradeCluster } from "./upgrade-cluster.ts";
+
+const PRELOAD = fileURLToPath(new URL("quick-settle.ts", import.meta.url));
+const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
+const SETTLE_MS = 500;
+/** Members decide once a second. */
+const DECIDED_MS = SETTLE_MS + 2_000;
+const PATIENT = { timeoutMs: 60_000, attemptTimeoutMs: 20_000 };
+
+async function write(client: Client): Promise<void> {
+  const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
+  await Promise.all(keys.map((key) => client.kv.put(key, randomBytes(4_000))));
+}
+
+async function assertSameHash(client: Client, members: readonly Member[]): Promise<void> {
+  const { revision } = await client.kv.range("k0");
+  const hashes = new Set<number>();
+  for (const { endpoint } of members) {
+    await until(`${endpoint} has revision ${revision}`, PATIENT.timeoutMs, async () => {
+      return (await client.kv.range("k0", { endpoint, serializable: true })).revision >= revision;
+    });
+    hashes.add((await client.maintenance.hashKv({ endpoint, revision })).hash);
+  }
+  assert.equal(hashes.size, 1);
+}
+
+async function makeLeader(cluster: UpgradeCluster, client: Client, target: Member): Promise<void> {
+  const { endpoint } = await findLeader(cluster.voters);
+  const { header } = await client.maintenance.status({ endpoint: target.endpoint });
+  await client.maintenance.moveLeader(header?.memberId ?? 0n, { endpoint });
+}
+
+/** Two of three members are upgraded, and one of them at once to format 2. A member that joins now can still go back. */
+async function upgradeHalf(cluster: UpgradeCluster, client: Client): Promise<void> {
+  await cluster.restart(0, "current", ["--store-format=2"]);
+  await cluster.restart(1, "current");
+  await awaitFormat(cluster.member(0).clientUrl, 2);
+  await cluster.joinForAWhile("current", client, "k0", async (joined) => {
+    await write(client);
+    await sleep(DECIDED_MS);
+    for (const { dataDir } of [cluster.member(1), joined]) assertFormat1(dataDir);
+    await assertSameHash(client, [...cluster.voters, joined]);
+  });
+}
+
+describe("an upgraded cluster", { skip: NO_RELEASED_BUILD }, () => {
+  it("adopts store format 2 once all members read it, and leaves it for an older member or a downgrade", async () => {
+    process.env["QUORATE_TEST_SETTLE_MS"] = `${SETTLE_MS}`;
+    const run = async (cluster: UpgradeCluster): Promise<void> => {
+      await cluster.begin("released");
+      await using client = new Client({ endpoints: [cluster.member(0).endpoint], ...PATIENT });
+      await write(client);
+      await upgradeHalf(cluster, client);
+
+      // After a restart, a member does not know what a peer that is down runs.
+      await cluster.member(2).stop("SIGTERM");
+      await cluster.restart(1, "current");
+      await sleep(DECIDED_MS);
+      assertFormat1(cluster.member(1).dataDir);
+
+      await cluster.restart(2, "current");
+      for (const { clientUrl, dataDir } of cluster.voters) {
+        await awaitFormat(clientUrl, 2);
+        assert.notDeepEqual(valueFiles(dataDir), []);
+      }
+
+      // Only the first member stays in format 2, and it sends the snapshot.
+      await makeLeader(cluster, client, cluster.member(0));
+      await cluster.joinForAWhile("released", client, "k0", async (joined) => {
+        await write(client);
+        for (const at of [1, 2]) await awaitFormat(cluster.member(at).clientUrl, 1);
+        await assertSameHash(client, [...cluster.voters, joined]);
+      });
+
+      await client.maintenance.downgrade("enable", "3.6");
+      for (const { endpoint, dataDir } of cluster.voters) {
+        await until(`${endpoint} has storage version 3.6`, PATIENT.timeoutMs, async () => {
+          return (await client.maintenance.status({ endpoint })).storageVersion === "3.6.0";
+        });
+        assertFormat1(dataDir);
+      }
+      await cluster.restart(0, "released");
+      await assertSameHash(client, cluster.voters);
+    };
+    await UpgradeCluster.with("9eda67a4", run, [process.execPath, `--import=${PRELOAD}`, MAIN]);
+  });
+});
