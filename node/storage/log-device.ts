@@ -13,6 +13,7 @@ import { codeOf, QuorateError } from "../../src/base/errors.ts";
 import type { LogDevice } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
 import { writeDurably } from "./log-writer-thread.ts";
+import { dropFromCache } from "./page-cache.ts";
 import {
   makeDirectoryNow,
   syncDirectory,
@@ -151,6 +152,8 @@ export class FileLogDevice implements LogDevice {
       }
       const file = this.#file(recycled);
       assert(file.size === size, "a recycled file keeps its size");
+      // Its folios have the bounds of the old batches, so each new batch would share one with the next: see `#fill`.
+      await dropFromCache(file.fd, size);
       await rename(join(this.#directory, recycled), path);
       this.#files.delete(recycled);
       this.#files.set(name, file);

@@ -23,6 +23,7 @@ const REPLACED: Readonly<Record<string, string>> = {
   "src/backend/level.ts": "level.ts",
   "src/backend/level/verify.ts": "verify-files.ts",
   "node/storage/log-thread.ts": "log-thread.ts",
+  "node/storage/page-cache.ts": "page-cache.ts",
   "node/storage/write-thread-choice.ts": "write-thread-choice.ts",
   "node/auth/passwords.ts": "passwords.ts",
   "node/peer/grpc-js.ts": "grpc-js.ts",

@@ -8,6 +8,7 @@ import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { FileLogDevice } from "../../../../node/storage/log-device.ts";
 import { WriteThreadChoice } from "../../../../node/storage/write-thread-choice.ts";
+import { collectGarbage } from "../../../../src/process/collect-garbage.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { Index } from "../../../../src/raft/types.ts";
 import { Wal } from "../../../../src/wal/wal.ts";
@@ -85,18 +86,25 @@ function chargedBytes(): number {
 }
 
 describe("FileLogDevice", () => {
-  it("dirties no more of a new file than it writes", async () => {
-    using directory = scratch();
-    const device = FileLogDevice.open({ directory: directory.path, sync: true });
-    await device.create("one", 1024 * 1024, null, () => 1);
-    const before = chargedBytes();
-    for (let block = 0; block < 16; block++)
-      await device.write("one", block * 4096, pattern(4096, block));
-    const charged = chargedBytes() - before;
-    await device.close();
-    // Pages have up to 64 KiB, and the file's time is written too.
-    assert.ok(charged < 4 * 1024 * 1024, `${charged} bytes`);
-  });
+  for (const recycled of [null, "old"]) {
+    it(`dirties no more of a ${recycled === null ? "new" : "reused"} file than it writes`, async () => {
+      using directory = scratch();
+      const size = 1024 * 1024;
+      if (recycled !== null)
+        fs.writeFileSync(join(directory.path, recycled), new Uint8Array(size), { flush: true });
+      const device = FileLogDevice.open({ directory: directory.path, sync: true });
+      await device.create("one", size, recycled, () => 1);
+      // Whatever has used the descriptor must not close it.
+      collectGarbage();
+      const before = chargedBytes();
+      for (let block = 0; block < 16; block++)
+        await device.write("one", block * 4096, pattern(4096, block));
+      const charged = chargedBytes() - before;
+      await device.close();
+      // Pages have up to 64 KiB, and the file's time is written too.
+      assert.ok(charged < 4 * size, `${charged} bytes`);
+    });
+  }
 
   it("creates its directory with access for the owner only, and writes from any memory", async () => {
     using directory = scratch();

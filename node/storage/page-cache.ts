@@ -1,0 +1,36 @@
+/** Evicts a file from the page cache. Node offers `posix_fadvise` only as a function of WASI, which needs no module to be called. */
+import { setImmediate as turn } from "node:timers/promises";
+
+/** Node's type declarations lack it. */
+declare const WebAssembly: {
+  readonly Memory: new (pages: { initial: number; maximum: number }) => object;
+};
+
+type Advise = (descriptor: number, offset: bigint, length: bigint, advice: number) => number;
+
+/** WASI's numbers for its standard input, and for POSIX_FADV_DONTNEED. */
+const INPUT = 0;
+const DONT_NEED = 4;
+/** The kernel frees this much in about half a millisecond, for which the event loop waits. */
+const STEP_BYTES = 4 * 1024 * 1024;
+
+/** Only advice: changes nothing in the file, and does nothing where it is not available. `fd` must stay open meanwhile. */
+export async function dropFromCache(fd: number, size: number): Promise<void> {
+  const advise = adviserOf(fd);
+  if (advise === null) return;
+  for (let at = 0; at < size; at += STEP_BYTES) {
+    advise(INPUT, BigInt(at), BigInt(STEP_BYTES), DONT_NEED);
+    await turn();
+  }
+}
+
+function adviserOf(fd: number): Advise | null {
+  try {
+    const { WASI } = process.getBuiltinModule("node:wasi");
+    const wasi = new WASI({ version: "preview1", stdin: fd, stdout: fd, stderr: fd });
+    wasi.initialize({ exports: { memory: new WebAssembly.Memory({ initial: 0, maximum: 0 }) } });
+    return wasi.wasiImport["fd_advise"] as Advise;
+  } catch {
+    return null;
+  }
+}
