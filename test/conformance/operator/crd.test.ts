@@ -1,9 +1,9 @@
 /** The custom resources on a real API server: what it accepts and rejects, and its error messages. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { parse } from "yaml";
+import { parseAllDocuments } from "yaml";
 import {
   withBackupDefaults,
   withDefaults,
@@ -150,14 +150,11 @@ describe("samples", () => {
         path,
       );
       assert.equal(code, 0, stderr);
-      const { kind, metadata } = parse(readFileSync(path, "utf8")) as {
-        kind: string;
-        metadata: { name: string };
-      };
-      assert.ok(
-        stdout.includes(`${kind.toLowerCase()}.quorate.io/${metadata.name} created`),
-        stdout,
-      );
+      for (const document of parseAllDocuments(readFileSync(path, "utf8"))) {
+        const { apiVersion, kind, metadata } = document.toJS() as KubeObject;
+        const name = `${kind.toLowerCase()}.${dirname(apiVersion)}/${metadata.name}`;
+        assert.ok(stdout.includes(`${name} created`), stdout);
+      }
     });
 });
 
