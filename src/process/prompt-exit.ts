@@ -13,7 +13,7 @@ export function ensurePromptExit(): void {
 }
 
 /**
- * A name lookup cannot be canceled, and takes many seconds if DNS is down. Node has no `_exit`, but `execve` ends all threads too.
+ * A name lookup cannot be canceled, and takes many seconds if DNS is down. Node has no `_exit`, but `execve` ends all threads.
  * It is not the usual way out, because it does not restore the modes of the standard streams. Returns if it is not possible.
  */
 function abandonThreads(code: number): void {

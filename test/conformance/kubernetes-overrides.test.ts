@@ -1,4 +1,4 @@
-/** A real kube-apiserver on three clusters, with the flags of the sample and the certificates of docs/kubernetes-applications.md. */
+/** A real kube-apiserver on three clusters, with the sample's flags and the certificates of docs/kubernetes-applications.md. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
