@@ -5,7 +5,7 @@
  * | --- | --- | --- |
  * | is short, and needs no disk | at once | the backpressure of its connection |
  * | is short, and needs the disk | after one read | the same, and `DiskReads` |
- * | is larger than `PART_BYTES` | in parts of one message (range-reply.ts) | backpressure, and `ResponseBudget`, for which it waits |
+ * | is larger than `PART_BYTES` | in parts of one message (range-reply.ts) | backpressure and `ResponseBudget` |
  * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | `ResponseBudget`, which shrinks them |
  * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | backpressure, if it only reads |
  */

@@ -58,7 +58,7 @@ export class ResponseBudget {
     return Math.max(0, Math.min(AHEAD_BYTES_MAX, free / 4));
   }
 
-  /** Calls back once, in turn, when another response may start. It must `take` its bytes at once, or all that wait would start. */
+  /** Calls back once, in turn, when a response may start. It must `take` its bytes at once, or all that wait would start. */
   onRoom(callback: () => void): void {
     this.#waiting.push(callback);
     this.#timer ??= setInterval(() => this.#abortStalled(), this.#stallMs / 4);

@@ -13,6 +13,7 @@ import {
 import { findRejection, keepAccepted, parseCertificates } from "../x509/chain.ts";
 import type { Crowding } from "./crowding.ts";
 import { addressOf } from "./peer.ts";
+import { joinLargeWrites } from "./send/joined-writes.ts";
 
 /** What a check of a client needs to know. */
 export interface SecureSocket {
@@ -138,6 +139,7 @@ export function createTlsListener(
       if (reason !== undefined) return reject(socket, reason);
       socket.authorized = true;
     }
+    joinLargeWrites(socket);
     admitClient(tls, deadlineMs, socket, onSocket, reject);
   });
   listener.on("tlsClientError", (error, socket) => reject(socket, reasonOf(error, socket)));
