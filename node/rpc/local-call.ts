@@ -207,7 +207,12 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   replyParts(size: number, source: ReplySource): void {
     if (this.ended || this.#rejectsReply(size)) source.onDropped();
-    else void this.#collect(size, source);
+    else {
+      this.#collect(size, source).catch(() => {
+        source.onDropped();
+        this.end(Status.internal, "internal server error");
+      });
+    }
   }
 
   #rejectsReply(size: number): boolean {

@@ -7,7 +7,6 @@ import type { ReplySource, UnaryCall } from "../../src/grpc/service.ts";
 import type { RangeSummary } from "../../src/mvcc/range.ts";
 import { RowFields } from "../../src/mvcc/row-fields.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { failWith } from "../consensus/propose.ts";
 import type { OutgoingReply } from "./response-budget.ts";
 
 /** Up to this size it is cheaper to copy a reply than to have the socket read its parts. */
@@ -54,7 +53,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     return null;
   }
 
-  next(): Buffer | null | Promise<Buffer | null> {
+  next(): Part | null {
     if (this.#isReleased) return null;
     this.takenAtMs = performance.now();
     try {
@@ -144,7 +143,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     if (rows.filed?.delaysCompaction !== true) return;
     this.#compactionWaitMs += CHECK_MS;
     if (rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes) {
-      this.#readRest().catch((error: unknown) => this.#onFailed(error));
+      this.#readRest().catch(() => {});
     } else if (this.#compactionWaitMs >= COMPACTION_WAIT_MS_MAX) this.abort();
   }
 
@@ -153,20 +152,28 @@ export class RangeReply implements OutgoingReply, ReplySource {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#expectedBytes = this.#counted + rows.bytes - rows.takenBytes;
     this.#count();
-    while (!this.#isReleased && !rows.isTaken) {
-      const part = this.#take();
-      this.#ahead.push(part);
-      await part;
-      await new Promise((resolve) => setImmediate(resolve));
+    try {
+      while (!this.#isReleased && !rows.isTaken) {
+        const part = this.#take();
+        this.#ahead.push(part);
+        await part;
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    } catch (error) {
+      this.#onFailed(error);
     }
     this.#expectedBytes = 0;
     this.#count();
   }
 
-  #onFailed(error: unknown): null {
+  /** The reply has begun, so the client learns only that it has failed. */
+  #onFailed(error: unknown): never {
+    this.#context.logger.error(
+      { reason: String(error) },
+      "a range failed in the middle of its reply",
+    );
     this.abort();
-    failWith(this.#call, error);
-    return null;
+    throw error;
   }
 
   #count(): void {

@@ -71,8 +71,8 @@ export interface ServerCall {
 /** Makes the parts of a reply. */
 export interface ReplySource {
   /**
-   * Called for each part when the client has window for it. The part must not change until `onSent`. Null, before the reply is
-   * complete, resets the stream. Must neither throw nor reject.
+   * Called for each part when the client has window for it. The part must not change until `onSent`. Null gives the reply up
+   * for lack of resources, and an error because it has failed. Both reset the stream.
    */
   next(): Uint8Array | null | Promise<Uint8Array | null>;
   /** The memory of the part may be reused: see `ServerCall.onSent`. */

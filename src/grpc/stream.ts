@@ -294,18 +294,25 @@ export class Stream {
     let piece = this.#queue?.pieceBytes ?? 0;
     while (piece === 0 && this.#source !== null && !this.#awaitsPart) {
       if (this.sendWindow <= 0 || this.host.sendWindow <= 0 || this.host.congested) return 0;
-      const part = this.#source.next();
-      if (part instanceof Promise) void this.#awaitPart(part);
-      else piece = this.#queuePart(part);
+      try {
+        const part = this.#source.next();
+        if (part instanceof Promise) void this.#awaitPart(part);
+        else piece = this.#queuePart(part);
+      } catch {
+        this.reset(ErrorCode.internalError);
+      }
     }
     return piece;
   }
 
   async #awaitPart(promised: Promise<Uint8Array | null>): Promise<void> {
     this.#awaitsPart = true;
-    const part = await promised;
+    try {
+      this.#queuePart(await promised);
+    } catch {
+      this.reset(ErrorCode.internalError);
+    }
     this.#awaitsPart = false;
-    this.#queuePart(part);
     if (!this.pump(Number.POSITIVE_INFINITY)) this.host.onBlocked(this);
   }
 

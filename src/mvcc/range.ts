@@ -197,8 +197,8 @@ export class RangeWalk {
   }
 
   /**
-   * Counts the keys in the slots [from, to), and returns the work that this took. Each page of a list counts all keys after it, so
-   * this starts from the leaf's own count, and looks only at the keys that were changed after the position.
+   * Counts the keys in the slots [from, to), and returns the work that this took. Each page of a list counts all keys after it,
+   * so this starts from the leaf's own count, and looks only at the keys that were changed after the position.
    */
   #countRest(leaf: Leaf, from: number, to: number): number {
     const { mains } = leaf;

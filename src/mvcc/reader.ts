@@ -1,6 +1,6 @@
 /**
- * Reads a single key, or lists the rows of an interval into `RowFields`. Both return without a promise if there is little to do and
- * nothing to wait for. Longer work pins its position, and runs in slices of a few milliseconds.
+ * Reads a single key, or lists the rows of an interval into `RowFields`. Both return without a promise if there is little to do
+ * and nothing to wait for. Longer work pins its position, and runs in slices of a few milliseconds.
  */
 import { giveBuffer } from "../base/buffer-pool.ts";
 import type { Key } from "../base/bytes.ts";

@@ -1,6 +1,6 @@
 /**
- * Turns the rows that a walk selects into fields. Those in memory are copied at once, and those in value files are left there. The
- * others are loaded afterwards in the order of revisions, which is their order in the store, so that each block is read once.
+ * Turns the rows that a walk selects into fields. Those in memory are copied at once, and those in value files are left there.
+ * The others are loaded afterward in the order of revisions, which is their order in the store, so that each block is read once.
  */
 import { EMPTY, type Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";

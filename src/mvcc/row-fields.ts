@@ -1,6 +1,6 @@
 /**
  * The rows of a range as encoded `kvs` fields of a RangeResponse. They are added in any order, and taken in the order of the
- * response, a part at a time, as the client reads them. A row in a value file takes no memory until then: it is read into the part.
+ * response, a part at a time, as the client reads them. A row in a value file takes no memory until it is read into its part.
  */
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
@@ -107,8 +107,8 @@ export class RowFields {
   }
 
   /**
-   * The fields of the next rows, at least one and at most `rowsMax`, in a buffer for `giveBuffer`. No field may be missing. A promise
-   * if the disk is slow; the next rows may be taken before it settles. The last row releases the rest.
+   * The fields of the next rows, at least one and at most `rowsMax`, in a buffer for `giveBuffer`. No field may be missing.
+   * A promise if the disk is slow; the next rows may be taken before it settles. The last row releases the rest.
    */
   take(rowsMax: number = this.count): Buffer | Promise<Buffer> {
     this.throwIfReleased();

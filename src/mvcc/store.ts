@@ -225,8 +225,8 @@ export class Store implements History {
   }
 
   /**
-   * Returns a short range that needs no disk immediately, valid until the next write, and others as a promise, which may reject with
-   * "corruption". The record of a single key may be read into `scratch`.
+   * Returns a short range that needs no disk immediately, valid until the next write, and others as a promise, which may reject
+   * with "corruption". The record of a single key may be read into `scratch`.
    */
   range(
     query: RangeQuery,

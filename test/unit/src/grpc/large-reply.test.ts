@@ -5,6 +5,7 @@ import { Writable } from "node:stream";
 import { describe, it } from "node:test";
 import { PingPolicy } from "../../../../src/grpc/abuse.ts";
 import { Engine } from "../../../../src/grpc/engine.ts";
+import { ErrorCode } from "../../../../src/grpc/frame.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { ConnectionWriter } from "../../../../src/grpc/send/connection-writer.ts";
 import { Stream } from "../../../../src/grpc/stream.ts";
@@ -16,7 +17,10 @@ const PARTS = 200;
 const FILLED = 0xa5;
 
 /** A stream over `socket` with enough window for the reply. */
-function open(socket: Writable, onFinished: () => void): Stream {
+function open(
+  socket: Writable,
+  onFinished: (stream: Stream, reset: ErrorCode | null) => void,
+): Stream {
   const engine = new Engine({
     router: new Map(),
     http: null,
@@ -42,7 +46,7 @@ describe("a large reply", () => {
         left--;
         return Buffer.alloc(PART_BYTES);
       };
-      open(socket, resolve).writeParts(PARTS * PART_BYTES, {
+      open(socket, () => resolve()).writeParts(PARTS * PART_BYTES, {
         next,
         onSent: () => {},
         onDropped: assert.fail,
@@ -79,5 +83,21 @@ describe("a large reply", () => {
     });
     await until("all parts are reported", 20_000, () => reported === PARTS);
     assert.ok(written >= PARTS * PART_BYTES, `${written} bytes were sent unchanged`);
+  });
+
+  it("is reset with an internal error if a part cannot be made", async () => {
+    const error = new Error("the disk has failed");
+    const throwing = (): never => {
+      throw error;
+    };
+    for (const next of [throwing, () => Promise.reject(error)]) {
+      const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
+      let dropped = 0;
+      const code = await new Promise((resolve) => {
+        const source = { next, onSent: () => {}, onDropped: () => dropped++ };
+        open(socket, (_stream, reset) => resolve(reset)).writeParts(PART_BYTES, source);
+      });
+      assert.deepEqual([code, dropped], [ErrorCode.internalError, 1]);
+    }
   });
 });
