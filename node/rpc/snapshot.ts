@@ -29,8 +29,8 @@ import { failWith } from "../consensus/propose.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 
-/** Size of a message, as in etcd. */
-const BLOB_BYTES = 32 * 1024;
+/** Leaves room for the other fields in a message of 32 KiB. For each larger one, grpc-go clears a buffer of 1 MiB. */
+const BLOB_BYTES = 32 * 1024 - 64;
 /** Bytes that may be queued for a slow client. */
 const QUEUED_BYTES_MAX = 1024 * 1024;
 const STALL_MS = 60_000;
