@@ -1,7 +1,20 @@
-/** Watchers of one stream. Only memory limits them. */
+/** Watchers of one stream, which only memory limits, and watchers of a long history. */
+import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { until } from "../support/tools.ts";
-import { withScene } from "./scene.ts";
+import { inParallel, withScene } from "./scene.ts";
+
+const MIB = 1024 * 1024;
+
+interface KeyValue {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly version: unknown;
+}
+
+interface WatchResponse {
+  readonly events: readonly { readonly kv: KeyValue; readonly prevKv: KeyValue | null }[];
+}
 
 describe("watchers of a stream", () => {
   it("cost the same each, however many there are", async () => {
@@ -24,6 +37,52 @@ describe("watchers of a stream", () => {
         await until("an event for each", 30_000, () => events === count / 2);
         return () => stream.cancel();
       });
+    });
+  });
+});
+
+describe("watchers of a long history in value files", () => {
+  it("cost little memory while their clients do not read, and get every value afterwards", async () => {
+    const [keys, versions] = [4, 60];
+    const valueOf = (key: Buffer, version: number): Buffer =>
+      Buffer.alloc(100_000, `${key.toString()}:${version},`);
+    const isRight = ({ key, value, version }: KeyValue): boolean =>
+      value.equals(valueOf(key, Number(version)));
+    await withScene({}, async (scene) => {
+      await inParallel(keys, keys, async (at) => {
+        const key = Buffer.from(`pods/${at}`);
+        for (let version = 1; version <= versions; version++)
+          await scene.client.call("KV/Put", { key, value: valueOf(key, version) });
+      });
+      const streams = [0, 1].map(() => scene.client.open("Watch/Watch"));
+      const { bytes } = await scene.cost("watchers that do not read", async () => {
+        for (const stream of streams) {
+          stream.on("error", () => {});
+          const range = { key: Buffer.from("pods/"), rangeEnd: Buffer.from("pods0") };
+          stream.write({ createRequest: { ...range, startRevision: 1, prevKv: true } });
+          stream.read(0); // Reads until its own buffer is full.
+        }
+        await until("full streams", 30_000, () =>
+          streams.every((stream) => stream.readableLength >= stream.readableHighWaterMark),
+        );
+      });
+      assert.ok(bytes < 24 * MIB, `${bytes} bytes for 96 MB of events`);
+      const got = { events: 0, right: 0, previous: 0 };
+      await scene.cost("watchers that catch up", async () => {
+        for (const stream of streams) {
+          stream.on("data", ({ events }: WatchResponse) => {
+            got.events += events.length;
+            got.right += events.filter(({ kv }) => isRight(kv)).length;
+            got.previous += events.filter(
+              ({ prevKv }) => prevKv !== null && isRight(prevKv),
+            ).length;
+          });
+        }
+        await until("all events", 60_000, () => got.events >= 2 * keys * versions);
+      });
+      const events = 2 * keys * versions;
+      assert.deepEqual(got, { events, right: events, previous: events - 2 * keys });
+      for (const stream of streams) stream.cancel();
     });
   });
 });
