@@ -318,6 +318,7 @@ export class Member {
       installSnapshot: (mark) => this.#installSnapshot(mark),
       endOfTurn: (applied) => {
         this.#maybeCampaign(applied);
+        if (this.watch.hasUnreadRecords) this.#clients?.flush();
         this.watch.flush();
         this.logReaders.onTurn();
         this.#clients?.flush();

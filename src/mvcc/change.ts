@@ -57,6 +57,6 @@ export interface History {
    * of these, and no compaction has reached `from` since they were found.
    */
   readRecords(reads: readonly ValueRead[], from: number): Promise<void>;
-  /** Reads a record that was just found, or returns false if that might wait for the disk. */
+  /** Reads a record that was found in this turn of the event loop, or returns false if that might wait for the disk. */
   readRecordNow(read: ValueRead): boolean;
 }

@@ -143,7 +143,7 @@ export function readRecordNow(core: Core, { main, sub, into, at }: ValueRead): b
     values.readInto(main, sub, into, at);
     return true;
   } catch {
-    // This runs while an entry is applied. The watcher reads the record again from the history, which reports the error.
+    // The watcher reads the record again from the history, which reports the error.
     return false;
   }
 }

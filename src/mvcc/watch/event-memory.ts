@@ -18,6 +18,10 @@ export class EventMemory {
     return this.#takenBytes;
   }
 
+  get hasUnread(): boolean {
+    return this.#reads.length > 0;
+  }
+
   /** Whether `readNow` may be used for an event of this size. That bounds the time for which it blocks the event loop. */
   hasRoom(bytes: number): boolean {
     return this.#takenBytes + bytes <= BLOCK_BYTES;

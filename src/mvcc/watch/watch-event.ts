@@ -21,7 +21,7 @@ export class WatchEvent {
   #withPrevious: Uint8Array | null = null;
   /** Null until it was looked up. */
   #previous: EventRecord | undefined | null = null;
-  /** Whether `withPreviousNow` has failed. */
+  /** Whether `withPreviousNow` has found that the previous record must be loaded. */
   #isOnDisk = false;
 
   constructor(change: Change<EventRecord>) {
@@ -57,21 +57,20 @@ export class WatchEvent {
     return (this.#withPrevious ??= encodeEvent(this.change, previous, memory));
   }
 
-  /** For a change that was just written: the complete event with prev_kv, or null if that would have to wait for the disk. */
+  /** For a change that was just written: the event with prev_kv, or null if `EventMemory.readNow` cannot get that. */
   withPreviousNow(history: History, memory: EventMemory): Uint8Array | null {
     if (this.#withPrevious !== null) return this.#withPrevious;
-    if (this.#isOnDisk) return null;
-    // The store reports a failed load itself.
-    const load = this.findPrevious(history)?.catch(() => {});
-    const previous = this.#previous ?? undefined;
-    const isInMemory = previous === undefined || previous instanceof Uint8Array;
-    if (load === undefined && (isInMemory || memory.hasRoom(eventSize(this.change, previous)))) {
-      const bytes = this.withPrevious(memory);
-      if (isInMemory || memory.readNow(history)) return bytes;
+    const load = this.#isOnDisk ? null : this.findPrevious(history);
+    if (load !== null) {
+      this.#isOnDisk = true;
+      load.catch(() => {}); // The store reports the error itself.
     }
-    this.#withPrevious = null;
-    this.#isOnDisk = true;
-    return null;
+    const previous = this.#previous;
+    if (previous === null) return null;
+    const isInMemory = previous === undefined || previous instanceof Uint8Array;
+    return isInMemory || memory.hasRoom(eventSize(this.change, previous))
+      ? this.withPrevious(memory)
+      : null;
   }
 
   /** Drops the encoded event, whose memory will be reset. */

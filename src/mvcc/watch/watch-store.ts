@@ -133,13 +133,18 @@ export class WatchStore {
     return this.#eventsDelivered;
   }
 
+  /** Whether `flush` has to read records, for which replies should not wait. */
+  get hasUnreadRecords(): boolean {
+    return this.#memory.hasUnread;
+  }
+
   /** Visits all streams, and all watchers if some are unsynced. Only for metrics. */
   backlog(): WatchBacklog {
     let pendingEvents = 0;
     let queuedBytes = 0;
     let least = this.#revision + 1;
     const behind = this.slowWatcherCount > 0;
-    for (const dirty of [this.#dirty, ...Array.from(this.#crowds, (set) => set.dirty ?? [])])
+    for (const dirty of this.#dirtyLists())
       for (const watcher of dirty) pendingEvents += watcher.pending?.length ?? 0;
     for (const stream of this.#streams) {
       queuedBytes += stream.sink.queuedBytes;
@@ -227,6 +232,7 @@ export class WatchStore {
    * of a crowd that rests wait for a later turn.
    */
   flush(): void {
+    this.#readPending();
     this.#deliverPending(this.#dirty);
     if (this.#crowds.size > 0) this.#deliverRested();
     if (this.#crowds.size === 0) this.#memory.reset();
@@ -302,9 +308,23 @@ export class WatchStore {
 
   /** Also delivers the events of crowds that rest, because a response without events must not overtake them (watch-4). */
   #flushAll(): void {
+    this.#readPending();
     this.#deliverPending(this.#dirty);
     for (const set of this.#crowds) this.#deliverCrowd(set, this.#options.scheduler.now());
     this.#memory.reset();
+  }
+
+  /** Completes the pending events with their prev_kv. If that would have to wait for the disk, their watchers fall behind. */
+  #readPending(): void {
+    if (!this.#memory.hasUnread || this.#memory.readNow(this.#history)) return;
+    for (const watcher of this.#dirtyLists().flat()) {
+      if (watcher.prevKv && watcher.pending !== null)
+        this.#fallBehind(watcher, watcher.pendingFrom);
+    }
+  }
+
+  #dirtyLists(): readonly Watcher[][] {
+    return [this.#dirty, ...Array.from(this.#crowds, (set) => set.dirty ?? [])];
   }
 
   #deliverCrowd(set: WatcherSet, now: number): void {

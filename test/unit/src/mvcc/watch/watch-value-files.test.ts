@@ -24,7 +24,9 @@ describe("a synced watcher with prev_kv in a value file", () => {
     const setup = setupWith("fast");
     setup.turn(["a", "1"], ["b", "2"]);
     for (let at = 0; at < 2; at++) setup.watch("a", { ...end("c"), prevKv: true });
-    setup.turn(["a", "3"], ["b", null]);
+    setup.write(["a", "3"], ["b", null]);
+    assert.ok(setup.store.hasUnreadRecords);
+    setup.store.flush();
     assert.equal(setup.store.slowWatcherCount, 0);
     for (const id of [0, 1]) assert.deepEqual(eventsOf(setup, id), ["a=3@3<a=1@2", "-b@3<b=2@2"]);
     assert.deepEqual(setup.history.recordsRead, [2, 2]);
@@ -34,11 +36,25 @@ describe("a synced watcher with prev_kv in a value file", () => {
     const setup = setupWith("slow");
     setup.turn(["a", "1"]);
     for (let at = 0; at < 2; at++) setup.watch("a", { prevKv: true });
+    setup.watch("a");
     setup.turn(["a", "2"]);
     assert.deepEqual(setup.history.recordsRead, []);
+    assert.deepEqual(
+      [0, 1, 2].map((id) => eventsOf(setup, id)),
+      [[], [], ["a=2@3"]],
+    );
     await settled();
     for (const id of [0, 1]) assert.deepEqual(eventsOf(setup, id), ["a=2@3<a=1@2"]);
     assert.equal(setup.store.slowWatcherCount, 0);
+  });
+
+  it("gets the complete event before a progress notification", () => {
+    const setup = setupWith("fast");
+    setup.turn(["a", "1"]);
+    setup.watch("a", { prevKv: true });
+    setup.write(["a", "2"]);
+    setup.store.requestProgress(setup.stream);
+    assert.deepEqual(setup.sink.take().slice(1), ["0 events a=2@3<a=1@2", "-1 progress 3"]);
   });
 
   it("reads at most 2 MiB in one turn, and as much again in the next", async () => {
