@@ -46,7 +46,8 @@ export class EchoServer {
 
   static async start(): Promise<EchoServer> {
     const running = new Running([process.execPath, ECHO], { timeoutMs: 3_600_000 });
-    await until("the echo server listens", 10_000, () => running.stdout.includes("\n"));
+    process.once("exit", () => running.child.kill());
+    await until("the echo server listens", 90_000, () => running.stdout.includes("\n"));
     return new EchoServer(running);
   }
 

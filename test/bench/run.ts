@@ -45,6 +45,8 @@ const sides = { a: values.a, b: values.b };
 const rounds = Number(values.rounds);
 const folder = mkdtempSync(join(tmpdir(), "bench-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
+// Ctrl-C also ends the members and the client. This process stays, to remove their files.
+process.on("SIGINT", () => {});
 const secure = { tls: new Pki(folder), httpApart: true };
 
 const DISK_DELAY_MS = 2;
