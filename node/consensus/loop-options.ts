@@ -38,8 +38,8 @@ export interface LoopOptions {
   readonly events: LoopEvents;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Runs a turn after all sockets that are ready have been read. */
-  readonly soon: (turn: () => void) => void;
+  /** Runs a turn after all sockets that are ready have been read, or with `atOnce` after the current callback. */
+  readonly soon: (turn: () => void, atOnce: boolean) => void;
   /** Ends the process. */
   readonly onFatal: (error: unknown) => void;
   readonly applied: Index;

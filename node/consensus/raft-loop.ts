@@ -58,6 +58,8 @@ export class RaftLoop {
   #applySinceMs = 0;
   #applySinceIndex = 0;
   #applied: Index;
+  /** Index of the last entry that was given to the log, if it came without others; else 0. */
+  #loneIndex = 0;
   #softState: SoftState = NO_SOFT_STATE;
   /** The newest hard state in which only `commit` moved. It is written together with the next entries. */
   #lazyHardState: HardState | null = null;
@@ -134,12 +136,20 @@ export class RaftLoop {
       // The caller would only fail one stream or transfer, and the member would go on serving.
       return this.#options.onFatal(error);
     }
-    this.schedule();
+    const { kind } = message;
+    if (kind === "append" || kind === "appendReply" || kind === "propose") this.#scheduleWrite();
+    else this.schedule();
   }
 
   /** Queues a command. If it is rejected, its `onFailure` is called before this returns. */
   propose(proposal: Proposal): void {
-    if (this.proposals.add(proposal, this.#options.clock.now())) this.schedule();
+    if (this.proposals.add(proposal, this.#options.clock.now())) this.#scheduleWrite();
+  }
+
+  /** Schedules the next step of a write. One that is alone, as the one before it was, has no others to wait for. */
+  #scheduleWrite(): void {
+    const isAlone = this.#loneIndex > 0 && this.#loneIndex - this.#applied <= 1;
+    this.schedule(isAlone && this.proposals.count <= 1 && !this.#inTurn);
   }
 
   /** Calls the waiter once everything that is committed now has been applied. */
@@ -181,10 +191,10 @@ export class RaftLoop {
     this.schedule();
   }
 
-  schedule(): void {
+  schedule(atOnce: boolean = false): void {
     if (this.#turnDue || this.#stopped) return;
     this.#turnDue = true;
-    this.#options.soon(this.#turn);
+    this.#options.soon(this.#turn, atOnce);
   }
 
   /** Ends the loop. Everything that waits fails with "server stopped". */
@@ -282,7 +292,10 @@ export class RaftLoop {
     }
     this.#lazyHardState = null;
     const last = append.at(-1);
-    if (last !== undefined) this.timeline.appended.add(last.index, now);
+    if (last !== undefined) {
+      this.#loneIndex = append.length === 1 ? last.index : 0;
+      this.timeline.appended.add(last.index, now);
+    }
     this.#options.log.append(append, hardState, () => {
       if (this.#stopped) return;
       if (last !== undefined) {

@@ -331,7 +331,7 @@ export class Member {
       events,
       clock: performance,
       logger: this.logger,
-      soon: (turn) => setImmediate(turn),
+      soon: (turn, atOnce) => (atOnce ? queueMicrotask(turn) : setImmediate(turn)),
       onFatal: this.#options.onFatal,
       applied: this.#machine.appliedIndex as Index,
       hardState: this.#options.opened.hardState,

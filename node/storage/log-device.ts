@@ -187,6 +187,7 @@ export class FileLogDevice implements LogDevice {
   }
 
   async #fillWith(flags: number, path: string, size: number, needed: () => number): Promise<void> {
+    const isCached = (flags & fs.constants.O_DIRECT) === 0;
     const file = await open(path, flags, 0o600);
     try {
       for (let done = 0; done < size;) {
@@ -194,7 +195,7 @@ export class FileLogDevice implements LogDevice {
         const length = Math.min(isEarly ? BACKGROUND_STEP_SIZE : ZEROS_SIZE, size - done);
         const { bytesWritten } = await file.write(ZEROS, 0, length, done);
         done += bytesWritten;
-        if (this.#sync) await file.datasync();
+        if (this.#sync && isCached) await file.datasync();
         if (isEarly && done < size) await sleep(BACKGROUND_PAUSE_MS);
       }
       if (this.#sync) await file.sync();

@@ -23,6 +23,19 @@ describe("the Raft loop of a single member", () => {
     await cluster.close();
   });
 
+  it("lets a write wait for others only if the last one had company", async () => {
+    const cluster = await Cluster.of(1);
+    const only = await cluster.elect(0);
+    const atOnce: boolean[] = [];
+    for (const count of [1, 3, 1, 1]) {
+      for (let at = 0; at < count; at++) only.put(`k${at}`);
+      atOnce.push(only.isDueAtOnce);
+      await cluster.settle();
+    }
+    assert.deepEqual(atOnce, [true, true, false, true]);
+    await cluster.close();
+  });
+
   it("counts slow applies, and records when each entry was durable, committed and applied", async () => {
     const cluster = await Cluster.of(1);
     const member = await cluster.elect(0);

@@ -130,6 +130,8 @@ export class Member {
   turns = 0;
   /** The most entries that were applied in one turn. */
   appliedInTurnMax = 0;
+  /** Whether the last turn that was scheduled was not to wait for other requests. */
+  isDueAtOnce = false;
   #appliedBefore = 1;
   readonly #due: (() => void)[] = [];
   #sequence: number;
@@ -207,7 +209,10 @@ export class Member {
       onFatal: (error) => {
         throw error;
       },
-      soon: (turn) => this.#due.push(turn),
+      soon: (turn, atOnce) => {
+        this.#due.push(turn);
+        this.isDueAtOnce = atOnce;
+      },
       applied: 1 as Index,
       hardState: cluster.initial,
       proposalBudgetBytes: 10_000,
