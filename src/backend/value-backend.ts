@@ -1,4 +1,4 @@
-/** The store of a member: LevelDB for small records, and value files for large ones. DESIGN.md explains how they work together. */
+/** The store of a member: LevelDB for small records, and value files for large ones. DESIGN.md explains the design. */
 import { readdir } from "node:fs/promises";
 
 import { QuorateError } from "../base/errors.ts";

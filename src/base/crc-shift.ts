@@ -7,7 +7,7 @@ const POWERS = 24;
 const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
 export const TABLE: number = 4 * 256;
 
-/** At `power * TABLE + position * 256 + byte` is a CRC with `byte` at `position` and zeros elsewhere, shifted by 2^power bytes. */
+/** At `power * TABLE + position * 256 + byte` is a CRC that has only `byte` at `position`, shifted by 2^power bytes. */
 export function buildShiftTables(polynomial: number): Int32Array {
   const built = new Int32Array(POWERS * TABLE);
   for (let at = 0; at < TABLE; at++) {

@@ -1,6 +1,6 @@
 /**
- * What a compaction has kept, as runs of neighboring records with their share of the hash. The next compaction reads only the runs
- * from which it removes something, so its cost follows the writes instead of the size of the store.
+ * What a compaction has kept, as runs of neighboring records with their share of the hash. The next compaction reads only the
+ * runs from which it removes something, so its cost follows the writes instead of the size of the store.
  */
 import { joinCrc32c } from "../base/checksum.ts";
 import type { HashPart } from "./hash.ts";

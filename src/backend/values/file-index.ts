@@ -4,10 +4,10 @@
  * ```
  * file    = (header | record value)* | index, once the file is sealed
  * header  = main (8) | sub (4) | size of the payload (4) | CRC of these (4)
- * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | number of records (4) | CRC of all this (4) | "QVF1"
+ * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | count (4) | CRC of all this (4) | "QVF1"
  * ```
- * Numbers are little-endian, and revisions ascend. Only a file without a valid index needs the headers. A change needs a new version
- * of the store's format.
+ * Numbers are little-endian, and revisions ascend. Only a file without a valid index needs the headers. A change needs a new
+ * version of the store's format.
  */
 import { crc32 } from "node:zlib";
 

@@ -1,4 +1,4 @@
-/** The value files of a store, in the order of their revisions. No two of them overlap, so a revision is enough to find a record. */
+/** The value files of a store, in the order of their revisions. No two overlap, so a revision finds its record. */
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -151,8 +151,8 @@ export class ValueFiles {
   }
 
   /**
-   * Puts a sealed and synced draft in the place of `old`, or nothing. It must have all of their records to which LevelDB can still
-   * refer, even after a crash. A start that finds both keeps the newer file.
+   * Puts a sealed and synced draft in the place of `old`, or nothing. It must have all of their records to which LevelDB can
+   * still refer, even after a crash. A start that finds both keeps the newer file.
    */
   async replace(old: readonly ValueFile[], draft: ValueFile | null): Promise<void> {
     if (draft !== null) {

@@ -5,8 +5,8 @@
  * ```
  * summary = 00 | size of the payload (4) | its record CRC (4) | its CRC-32C (4) | KeyValue without the value | inverted CRC (4)
  * ```
- * Numbers are little-endian. The last CRC is that of any other record, with all bits inverted: code that does not expect a summary
- * finds a damaged record, and never returns it to a client. A change needs a new version of the store's format.
+ * Numbers are little-endian. The last CRC is that of any other record, with all bits inverted: code that does not expect a
+ * summary finds a damaged record, and never returns it to a client. A change needs a new version of the store's format.
  */
 import { crc32 } from "node:zlib";
 
@@ -95,7 +95,7 @@ interface Span {
   readonly end: number;
 }
 
-/** The field of a large value in a stored KeyValue, with its tag; null if there is none. The other fields before it are numbers. */
+/** The field of a large value in a stored KeyValue, with its tag; null if there is none. Only the key and numbers precede it. */
 function largeField(value: Uint8Array): Span | null {
   const limit = value.length - CRC_BYTES;
   if (value[0] !== TAG_KEY) return null;
