@@ -230,6 +230,7 @@ export class ValueBackend implements Backend, Values {
 
   async *verify(pause: () => Promise<void>): AsyncGenerator<number, void> {
     yield* this.#records.verify(pause);
+    await withStorageErrors("list the store", async () => this.#files.checkNames());
     for (const file of this.#files.all) {
       if (this.#closed.signal.aborted || !this.#files.all.includes(file)) continue;
       await using _ = file.hold();

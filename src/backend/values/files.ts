@@ -1,7 +1,8 @@
 /** The value files of a store, in the order of their revisions. No two overlap, so a revision finds its record. */
-import { rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { readdir, rename, rm } from "node:fs/promises";
+import { basename, join } from "node:path";
 
+import { QuorateError } from "../../base/errors.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";
 import { storageError } from "../level/errors.ts";
@@ -135,6 +136,14 @@ export class ValueFiles {
         if (hasNewName) await syncDirectory(this.directory);
       }),
     );
+  }
+
+  /** Throws "corruption" if another program has deleted a file. Its open descriptor would hide that until the next start. */
+  async checkNames(): Promise<void> {
+    const before = this.all;
+    const names = new Set(await readdir(this.directory));
+    const gone = before.find((file) => !names.has(basename(file.path)) && this.all.includes(file));
+    if (gone !== undefined) throw new QuorateError("corruption", `${gone.path} is missing`);
   }
 
   onDeleted(recordKey: Uint8Array): void {

@@ -34,7 +34,8 @@ export async function recoverFiles(
     }
     // The log writes later revisions again. Their first copies may never have been synced.
     for (const file of chosen) {
-      if (needed(file) < file.index.count || (await file.hasRest())) await file.cut(needed(file));
+      // A start that failed may have cut a file without a sync. If its end came back, it would overlap the next file.
+      if (needed(file) < file.index.count || !file.isSealed) await file.cut(needed(file));
     }
     const unused = [
       ...opened.filter((file) => !chosen.includes(file)).map(({ path }) => path),

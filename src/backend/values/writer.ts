@@ -1,4 +1,5 @@
 /** Writes to LevelDB and to the value files in such an order that no crash leaves a summary without its record (backend-8). */
+import { QuorateError } from "../../base/errors.ts";
 import type { BackendOperation, BackendRow, Records } from "../backend.ts";
 import { type Position, positionOf } from "./file-index.ts";
 import type { ValueFiles } from "./files.ts";
@@ -13,6 +14,8 @@ export class ValueWriter {
   readonly #records: Records;
   readonly #queue = new TaskQueue();
   #flushes = 0;
+  /** The engine takes no batch after one has failed. A member survives a failed conversion, so its next commit must report that. */
+  #failure: QuorateError | null = null;
 
   constructor(files: ValueFiles, records: Records, separates: boolean) {
     this.#files = files;
@@ -79,8 +82,13 @@ export class ValueWriter {
   }
 
   async #write(operations: readonly BackendOperation[]): Promise<void> {
+    if (this.#failure !== null) throw this.#failure;
     if (this.#flushes > 0 || this.#records.mayFlushAfter(operations)) await this.#files.sync();
-    await this.#records.commit(operations);
+    try {
+      await this.#records.commit(operations);
+    } catch (error) {
+      throw (this.#failure = QuorateError.from(error));
+    }
   }
 }
 

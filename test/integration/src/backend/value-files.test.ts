@@ -11,6 +11,7 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import { type FileHandle, open as openFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -19,11 +20,14 @@ import type { Backend, BackendOperation, RecordsView } from "../../../../src/bac
 import { LevelBackend } from "../../../../src/backend/level.ts";
 import { openStore } from "../../../../src/backend/open-store.ts";
 import { toRecordValue } from "../../../../src/backend/record.ts";
+import { ValueBackend } from "../../../../src/backend/value-backend.ts";
 import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
 import { summaryOf } from "../../../../src/backend/values/summary.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
+import { QuorateError } from "../../../../src/base/errors.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { encodeRecord } from "../../../../src/mvcc/record.ts";
+import { MemoryBackend } from "../../../support/memory-backend.ts";
 
 const root = mkdtempSync(join(tmpdir(), "value-files-"));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -327,6 +331,45 @@ describe("value files", () => {
     flip(path, 2);
     truncateSync(path, damaged.length - 1);
     await assert.rejects(open(directory), { code: "corruption" });
+  });
+
+  it("are missed by `verify` while they are still open", async () => {
+    const directory = fresh();
+    const store = await open(directory);
+    await fill(store, 30);
+    rmSync(filesOf(directory)[1] as string);
+    await assert.rejects(verify(store), {
+      code: "corruption",
+      message: /000002\.values is missing/,
+    });
+    await store.close();
+  });
+
+  it("are cut again after a start that could not sync its cut", async ({ mock }) => {
+    const directory = fresh();
+    const first = await open(directory);
+    await fill(first, 3);
+    await first.commit([put(new Map(), 4)]);
+    await first.close();
+    await using handle = await openFile(directory);
+    const sync = mock.method(Object.getPrototypeOf(handle) as FileHandle, "datasync");
+    sync.mock.mockImplementationOnce(() => Promise.reject(new Error("EIO")));
+    await assert.rejects(open(directory), { code: "storage" });
+    await (await open(directory)).close();
+    assert.equal(sync.mock.callCount(), 2);
+  });
+
+  it("fail the next commit with the disk's error after LevelDB has failed in a conversion", async () => {
+    let failure: Error | null = null;
+    const disk = (work: string): Promise<void> =>
+      failure !== null && work === "commit" ? Promise.reject(failure) : Promise.resolve();
+    const store = await ValueBackend.open(fresh(), new MemoryBackend({ disk }));
+    const model = await fill(store, 3);
+    store.values.separates = true;
+    failure = new QuorateError("storage", "EIO");
+    await assert.rejects(store.tidy(), failure);
+    await assert.rejects(store.commit([put(model, 4)]), failure);
+    await store.close();
   });
 
   it("are missed when they are gone, and kept when LevelDB's files are", async () => {
