@@ -228,7 +228,8 @@ export class SnapshotTransfer implements SnapshotTarget {
       }
       loop.onSnapshotResult(to, true);
     } catch (error) {
-      const reason = QuorateError.from(error).message;
+      const { code, message: reason } = QuorateError.from(error);
+      if (code === "corruption") throw error;
       this.#catchingUp.delete(to);
       onEnd(performance.now(), false, 0);
       if (!signal.aborted) logger.warn({ peer: to, reason }, "could not send snapshot to peer");

@@ -7,6 +7,7 @@ import { Peer } from "../../src/api/gen/methods.ts";
 import { decodeSnapshotReply, encodeSnapshotChunk, snapshotChunk } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
 import type { BackendIterator, BackendView } from "../../src/backend/backend.ts";
+import { checkRecord } from "../../src/backend/record.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";
@@ -163,6 +164,8 @@ export class SnapshotSender {
       const began = performance.now();
       const slice = await rows.next(CHUNK_ROWS, CHUNK_BYTES);
       if (slice.length === 0) return;
+      // The peer would reject every attempt, and this member would not learn that it is the damaged one.
+      for (const [key, value] of slice) checkRecord(key, value);
       const data = packRows(slice);
       this.#hash.update(data);
       this.#send(snapshotChunk({ offset: this.#offset, data, checksum: crc32(data) }));

@@ -44,7 +44,11 @@ export class RebuildStream implements StreamReceiver {
     const request = decodeRebuildRequest(message);
     if (!this.#asked) {
       this.#asked = true;
-      void this.#serve(request).catch((error: unknown) => failWith(this.#call, error));
+      void this.#serve(request).catch((error: unknown) => {
+        failWith(this.#call, error);
+        // This member is damaged, too.
+        if (QuorateError.from(error).code === "corruption") throw error;
+      });
     } else if (request.reply !== null) {
       this.#sender?.onReply(request.reply);
     }

@@ -28,3 +28,11 @@ export function largestTable(store: string): string {
   assert.ok(first !== undefined, "the store has a table");
   return join(store, first.name);
 }
+
+export function firstValueFile(store: string): string {
+  const [first] = readdirSync(store)
+    .filter((name) => name.endsWith(".values"))
+    .toSorted();
+  assert.ok(first !== undefined, "the store has a value file");
+  return join(store, first);
+}

@@ -1,16 +1,17 @@
 /** A member with a damaged store or log is rebuilt from its peers, and keeps its id. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
 import { hashes } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { flip, largestTable, storeOf } from "./damage.ts";
+import { firstValueFile, flip, largestTable, storeOf } from "./damage.ts";
 import {
   awaitCaughtUp,
   awaitLeader,
+  changeMembers,
   putMany,
   readAll,
   withClient,
@@ -31,6 +32,14 @@ async function awaitRebuilt(
   assert.equal(new Set(await hashes(cluster.members.map(({ endpoint }) => endpoint))).size, 1);
 }
 
+/** Waits until the values have left the member's memory. A defragmentation commits and flushes them. */
+async function awaitStored(member: Member, written: ReadonlyMap<string, string>): Promise<void> {
+  await withClient(member, async (client) => {
+    assert.deepEqual(await readAll(client), written);
+    await client.call("Maintenance/Defragment", {}, 20_000);
+  });
+}
+
 describe("a damaged member", () => {
   it("with a damaged store is rebuilt when it starts", async () => {
     await withMembers(3, ["--corruption-repair"], async (cluster) => {
@@ -42,6 +51,49 @@ describe("a damaged member", () => {
       flip(largestTable(storeOf(member)), 5_000);
       cluster.restart(member);
       await awaitRebuilt(cluster, member, written);
+    });
+  });
+
+  it("with a changed, a shortened or a missing value file is rebuilt, and returns no wrong value", async () => {
+    await withMembers(3, ["--corruption-repair", "--scrub-interval=1s"], async (cluster) => {
+      const [changed, shortened, missing] = [
+        cluster.member(0),
+        cluster.member(1),
+        cluster.member(2),
+      ];
+      const written = await withClient(changed, (client) => putMany(client, "k", 100, 3_000));
+
+      await awaitStored(changed, written);
+      flip(firstValueFile(storeOf(changed)), 5_000);
+      assert.deepEqual(await withClient(changed, readAll).catch(() => written), written);
+      await awaitRebuilt(cluster, changed, written);
+
+      await awaitStored(shortened, written);
+      await shortened.stop("SIGTERM");
+      truncateSync(firstValueFile(storeOf(shortened)), 100_000);
+      cluster.restart(shortened);
+      await awaitRebuilt(cluster, shortened, written);
+
+      // Only the scrub can find this.
+      await awaitStored(missing, written);
+      rmSync(firstValueFile(storeOf(missing)));
+      await awaitRebuilt(cluster, missing, written);
+    });
+  });
+
+  it("that sends a snapshot finds its damage, and the peer gets the data from another", async () => {
+    const flags = ["--corruption-repair", "--scrub-interval=0", "--strict-reconfig-check=false"];
+    await withMembers(3, flags, async (cluster) => {
+      const leader = await awaitLeader(cluster);
+      const written = await withClient(leader, (client) => putMany(client, "k", 100, 3_000));
+      await awaitStored(leader, written);
+      flip(firstValueFile(storeOf(leader)), 5_000);
+      const added = await cluster.prepareMember();
+      await changeMembers(leader, "MemberAdd", { peerURLs: [added.peerUrl] });
+      cluster.join(added);
+      await added.awaitHealthy(60_000);
+      assert.deepEqual(await withClient(added, readAll), written);
+      await awaitRebuilt(cluster, leader, written);
     });
   });
 

@@ -16,6 +16,7 @@ import { Peer } from "../../../../src/api/gen/methods.ts";
 import { snapshotHeader, snapshotReply } from "../../../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../../../src/api/gen/peer.ts";
 import type { Backend, BackendRow } from "../../../../src/backend/backend.ts";
+import { CRC_BYTES, toRecordValue } from "../../../../src/backend/record.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
@@ -31,7 +32,7 @@ await source.commit(
   Array.from({ length: ROWS }, (_, at) => ({
     type: "put",
     key: Buffer.from([at]),
-    value: randomBytes(MIB / 16),
+    value: toRecordValue(Buffer.from([at]), randomBytes(MIB / 16 - CRC_BYTES)),
   })),
 );
 
