@@ -54,6 +54,8 @@ export class Requests {
   malformed = 0;
   /** Makes every value unique. */
   #values = 0;
+  /** Returns the least length of the next value. */
+  valueBytes: () => number = () => 0;
   readonly #record: (exchange: Exchange) => void;
 
   constructor(client: Client, history: History, record: (exchange: Exchange) => void = () => {}) {
@@ -63,7 +65,8 @@ export class Requests {
   }
 
   newValue(): string {
-    return `v${++this.#values}`;
+    const name = `v${++this.#values}`;
+    return name.padEnd(this.valueBytes(), `.${name}`);
   }
 
   /** Resolves with the revision; null without an answer. */

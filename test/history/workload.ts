@@ -36,6 +36,8 @@ export interface WorkloadOptions {
   readonly clockRateMax?: number;
   /** Whether some clients hold leases, whose keys vanish without a request. Default true. */
   readonly leases?: boolean;
+  /** Each value has at least one of these lengths. By default all are a few bytes long. */
+  readonly valueBytes?: readonly number[];
   /** Called after each request for keys. */
   readonly record?: (exchange: Exchange) => void;
 }
@@ -54,6 +56,8 @@ export class Workload {
     this.#options = options;
     this.#keys = Array.from({ length: options.keys }, (_, at) => `key/${at}`);
     this.requests = new Requests(client, this.history, options.record);
+    const { valueBytes } = options;
+    if (valueBytes !== undefined) this.requests.valueBytes = () => pick(random, valueBytes);
     const choose = (): Endpoint => pick(random, endpoints());
     this.leases = new LeaseHolders(
       client,
@@ -171,11 +175,13 @@ export class Workload {
       await requests.replace(pick(random, this.#options.endpoints()), key, found?.mod ?? 0);
     } else if (choice < 0.992) await requests.putAll(to, this.#manyKeys(random));
     else if (choice < 0.995) await requests.sendMalformed(to, key);
-    else {
-      // Watchers must not be compacted away, because they know the history.
-      const seen = Math.min(...this.watchers.map(({ next }) => next)) - 1;
-      if (seen > 2) await requests.compact(to, random.between(1, seen));
-    }
+    else if (this.seenRevision > 2)
+      await requests.compact(to, random.between(1, this.seenRevision));
+  }
+
+  /** A compaction must stay below it: watchers must not be compacted away, because they know the history. */
+  get seenRevision(): number {
+    return Math.min(...this.watchers.map(({ next }) => next)) - 1;
   }
 
   #manyKeys(random: Prng): readonly string[] {

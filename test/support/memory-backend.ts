@@ -23,6 +23,8 @@ import { scanView } from "../../src/backend/scan.ts";
 export interface MemoryBackendOptions {
   /** Awaited before a commit or flush takes effect. A simulation can delay the disk with it, or let it fail by rejecting. */
   readonly disk?: (work: "commit" | "flush") => Promise<void>;
+  /** Like LevelDB, it writes nothing on its own until this much was committed since the last flush. Default 0. */
+  readonly memtableBytes?: number;
 }
 
 export class MemoryBackend implements Backend {
@@ -35,16 +37,21 @@ export class MemoryBackend implements Backend {
     sizeOf: () => -1,
   };
   readonly #disk: (work: "commit" | "flush") => Promise<void>;
+  readonly #memtableBytes: number;
   #table: Table;
   /** The state that survives any crash. */
   #flushed: Table;
   /** Batches committed since the last flush, oldest first. */
   #unflushed: (readonly Change[])[] = [];
+  /** How many of them may have reached the disk. */
+  #keepable = 0;
+  #flushes = 0;
   #committing = false;
   #open = true;
 
   constructor(options: MemoryBackendOptions = {}, table: Table = new Table()) {
     this.#disk = options.disk ?? (() => Promise.resolve());
+    this.#memtableBytes = options.memtableBytes ?? 0;
     this.#table = table;
     this.#flushed = table.copy();
   }
@@ -52,6 +59,11 @@ export class MemoryBackend implements Backend {
   /** How many batches a crash could lose now. */
   get unflushedBatches(): number {
     return this.#unflushed.length;
+  }
+
+  /** How many of those it could keep. */
+  get keepableBatches(): number {
+    return this.#keepable;
   }
 
   /** Closes this store, and returns it as after a crash: with the flushed state and the first `batchesKept` batches after it. */
@@ -108,32 +120,43 @@ export class MemoryBackend implements Backend {
     this.#assertOpen();
     assert(!this.#committing, "one batch is committed at a time");
     this.#committing = true;
+    const mayFlush = this.mayFlushAfter(operations);
     await this.#disk("commit");
     this.#committing = false;
     if (!this.#open) return await never(); // After a crash there is no caller any more.
     const changes = operations.map(toChange);
     this.#table.apply(changes);
     this.#unflushed.push(changes);
+    if (mayFlush || this.#flushes > 0) this.#keepable = this.#unflushed.length;
   }
 
   async flush(): Promise<void> {
     this.#assertOpen();
-    const batches = this.#unflushed.length;
-    await this.#disk("flush");
+    const batches = new Set(this.#unflushed);
+    this.#keepable = batches.size;
+    this.#flushes++;
+    await this.#disk("flush").finally(() => this.#flushes--);
     if (!this.#open) return await never();
-    for (const batch of this.#unflushed.splice(0, batches)) this.#flushed.apply(batch);
+    // Another flush may have ended meanwhile.
+    const left = this.#unflushed.filter((batch) => batches.has(batch)).length;
+    for (const batch of this.#unflushed.splice(0, left)) this.#flushed.apply(batch);
+    this.#keepable -= left;
   }
 
-  /** A crash may keep any number of batches. */
-  mayFlushAfter(): boolean {
-    return true;
+  mayFlushAfter(operations: readonly BackendOperation[]): boolean {
+    let bytes = operations.reduce((sum, operation) => sum + bytesOf(operation), 0);
+    for (const batch of this.#unflushed) {
+      if (bytes >= this.#memtableBytes) break;
+      for (const { name, value } of batch) bytes += name.length + (value?.length ?? 0);
+    }
+    return bytes >= this.#memtableBytes;
   }
 
   async tidy(): Promise<void> {}
 
+  /** LevelDB begins with a flush, too. */
   async compact(): Promise<void> {
-    this.#assertOpen();
-    await Promise.resolve();
+    await this.flush();
   }
 
   async scan(
@@ -292,6 +315,10 @@ class Table {
 function toChange(operation: BackendOperation): Change {
   const value = operation.type === "put" ? Buffer.from(operation.value) : null;
   return { name: latin1(operation.key), value };
+}
+
+function bytesOf(operation: BackendOperation): number {
+  return operation.key.length + (operation.type === "put" ? operation.value.length : 0);
 }
 
 async function never(): Promise<void> {

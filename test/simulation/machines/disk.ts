@@ -123,6 +123,8 @@ export class Disk {
   bytesMax: number = Infinity;
   /** An error code with which all further writes and syncs fail; null for none. */
   failure: string | null = null;
+  /** Called before each change of a file or a name. */
+  onChange: ((operation: string, path: string) => void) | null = null;
   readonly #random: Prng;
   readonly #dirty = new Set<File>();
   /** Undo the changes of directories since the last sync of one. */
@@ -163,6 +165,7 @@ export class Disk {
     const parent = this.directory(posix.dirname(path), operation);
     const name = posix.basename(path);
     const before = parent.entries.get(name);
+    this.onChange?.(operation, path);
     put(parent, name, entry ?? undefined);
     this.#unsynced.push(() => put(parent, name, before));
   }
@@ -180,7 +183,8 @@ export class Disk {
     this.#dirty.add(file);
   }
 
-  truncate(file: File, size: number): void {
+  truncate(file: File, size: number, path: string): void {
+    this.onChange?.("ftruncate", path);
     this.#bytes += size - file.size;
     file.truncate(size);
     this.#dirty.add(file);
@@ -195,10 +199,10 @@ export class Disk {
     }
   }
 
-  /** Changes a bit or a sector in one of the files below `folder`, as a failing disk does. */
-  damage(folder: string, kind: "bit" | "sector"): void {
+  /** Changes a bit or a sector in one of the files whose paths match, as a failing disk does. */
+  damage(paths: RegExp, kind: "bit" | "sector"): void {
     const files = [...filesOf(this.root, "")].filter(
-      ([path, file]) => path.startsWith(`${folder}/`) && file.size > 0,
+      ([path, file]) => paths.test(path) && file.size > 0,
     );
     if (files.length === 0) return;
     const [, file] = files[this.#random.between(0, files.length)] as [string, File];
@@ -220,6 +224,7 @@ export class Disk {
   }
 
   #check(operation: string, path: string, growth: number): void {
+    this.onChange?.(operation, path);
     if (this.failure !== null) throw new DiskFailure(this.failure, operation, path);
     if (growth > 0 && this.#bytes + growth > this.bytesMax) {
       throw new DiskFailure("ENOSPC", operation, path);

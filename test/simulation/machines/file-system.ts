@@ -87,7 +87,7 @@ function build(machine: Machine) {
         machine.disk.set(path, entry, "open");
       } else if ((wanted & constants.O_EXCL) !== 0) throw new DiskFailure("EEXIST", "open", path);
       if ((wanted & constants.O_TRUNC) !== 0 && entry.kind === "file")
-        machine.disk.truncate(entry, 0);
+        machine.disk.truncate(entry, 0, path);
       const position =
         (wanted & constants.O_APPEND) !== 0 && entry.kind === "file" ? entry.size : 0;
       const isSynchronous = (wanted & constants.O_DSYNC) === constants.O_DSYNC;
@@ -233,7 +233,9 @@ function build(machine: Machine) {
       return this.write(Buffer.concat(parts), undefined, undefined, position);
     }
     truncate(size: number): Promise<void> {
-      return later(() => machine.disk.truncate(fileAt(this.fd, "ftruncate"), size));
+      return later(() =>
+        machine.disk.truncate(fileAt(this.fd, "ftruncate"), size, opened(this.fd).path),
+      );
     }
     writeFile(data: string | Uint8Array): Promise<void> {
       return later(() => sync.writeFileSync(this.fd, data));

@@ -23,6 +23,7 @@ import { drawSettings, type Part, type Settings } from "./settings.ts";
 import { Snapshots } from "./snapshots.ts";
 import { Standby } from "./standby.ts";
 import { User } from "./user.ts";
+import { ValueFaults } from "./value-faults.ts";
 
 export interface RunOptions {
   readonly seed: number;
@@ -218,11 +219,13 @@ class Cluster implements FaultTarget {
     const following = this.#standby?.run(() => this.#isQuiet) ?? Promise.resolve();
     const changingUsers = this.#authentication?.run(() => this.#isQuiet) ?? Promise.resolve();
     this.#faults.start();
+    const values = this.#strainValueFiles();
     this.#archive?.start();
     if (this.#settings.isUpgraded) this.#upgrade();
     await this.world.run(this.#settings.faultsMs);
     this.#isQuiet = true;
     this.#faults.stop();
+    values?.stop();
     this.#standby?.heal();
     this.#archive?.heal();
     for (const member of this.members()) member.start();
@@ -273,6 +276,11 @@ class Cluster implements FaultTarget {
       spare: this.#newMember(MEMBERS_MAX - 1),
     });
     return this.#mistakes;
+  }
+
+  #strainValueFiles(): ValueFaults | null {
+    if (!this.#settings.has("valueFiles")) return null;
+    return new ValueFaults(this.#scenarioParts("valueFiles"), this, this.#faults);
   }
 
   #asRoot(): SimulatedClient {

@@ -23,6 +23,7 @@ export const JWT_FLAG: string = `--auth-token=jwt,sign-method=HS256,priv-key=${J
 
 /** The last line of a member that must not start from its disk. It has to name the way out. */
 const REFUSAL = /(?=.*(?:cannot start|the process ends)).*(?:'member add'|add a new one)/;
+const DAMAGED_VALUES = /\.values(\.draft)? is damaged|missing from the value files/;
 
 export type Log = (line: string) => void;
 
@@ -46,7 +47,7 @@ export class Member implements ProcessOwner, Endpoint {
   /** The line with which it was refused last; null if there is none. */
   refusal: string | null = null;
   /** It may fail to rebuild itself, if the disk is full. Its supervisor tries again. */
-  #hasDamagedLog = false;
+  #isDamaged = false;
   args: readonly string[] = [];
   #initial: { readonly initialCluster: string; readonly state: "new" | "existing" } | null = null;
 
@@ -188,9 +189,16 @@ export class Member implements ProcessOwner, Endpoint {
   /** Changes a bit or a sector of the log, and ends the process, which then has to notice it. */
   damageLog(kind: "bit" | "sector"): void {
     this.#log(`${this.name} has a damaged log`);
-    this.#hasDamagedLog = true;
-    this.machine.disk.damage(`${DATA_DIR}/member/wal`, kind);
+    this.#isDamaged = true;
+    this.machine.disk.damage(/^\/data\/member\/wal\//, kind);
     this.kill(true);
+  }
+
+  /** The same in a value file, while the process goes on. */
+  damageValues(kind: "bit" | "sector"): void {
+    this.#log(`${this.name} has a damaged value file`);
+    this.#isDamaged = true;
+    this.machine.disk.damage(/\.values$/, kind);
   }
 
   /** The administrator ends the process of a member that was removed. */
@@ -202,12 +210,15 @@ export class Member implements ProcessOwner, Endpoint {
   onLog(line: string): void {
     if (this.mayBeRefused && REFUSAL.test(line)) this.refusal = line;
     this.#log(`${this.name} ${line}`);
+    // Its repair would hide the loss from all clients.
+    if (!this.#isDamaged && DAMAGED_VALUES.test(line))
+      this.machine.world.fail(new Violation(`no crash damages a value file: ${this.name} ${line}`));
   }
 
   /** A member that was removed ends with 0, like one that was asked to end. */
   onExit(code: number): void {
     this.#log(`${this.name} ends with code ${code}`);
-    const mayFail = this.hasFailingDisk || this.#hasDamagedLog || !this.#hasLog();
+    const mayFail = this.hasFailingDisk || this.#isDamaged || !this.#hasLog();
     if (code !== 0 && !mayFail && this.refusal === null) {
       const text = `a process ends by itself only if its disk fails: ${this.name}, code ${code}`;
       // The program may catch what is thrown here.

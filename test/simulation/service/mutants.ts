@@ -3,6 +3,7 @@ import type { SourceChange } from "../machines/program.ts";
 import { ARCHIVE_MUTANTS } from "./archive-mutants.ts";
 import { FAILOVER_MUTANTS } from "./failover-mutants.ts";
 import type { Part } from "./settings.ts";
+import { VALUE_MUTANTS } from "./value-mutants.ts";
 
 export interface Mutant extends SourceChange {
   /** The message with which a seed fails. */
@@ -16,6 +17,7 @@ export interface Mutant extends SourceChange {
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   ...ARCHIVE_MUTANTS,
   ...FAILOVER_MUTANTS,
+  ...VALUE_MUTANTS,
   "a member answers linearizable reads from its own state": {
     file: "node/rpc/kv.ts",
     find: "if (request.serializable)",

@@ -15,6 +15,10 @@ const THINK_MS_MAX = 500;
 const CLOCK_RATES = [0.7, 0.9, 1.1, 1.4];
 const SHORT_LOG = ["--experimental-snapshot-catchup-entries=5"];
 const DEFAULT_TIMEOUTS = ["--election-timeout=1000", "--heartbeat-interval=100"];
+/** On both sides of the size from which a value goes to a value file. */
+const VALUE_BYTES = [0, 1_023, 1_024, 1_500, 3_000];
+/** The scrub finds damage that no client happens to read. */
+const FREQUENT_SCRUB = ["--scrub-interval=1s"];
 
 /** What only some runs have, and its share of the runs that can have it. */
 const SHARES = {
@@ -28,6 +32,8 @@ const SHARES = {
   /** The members' wall clocks jump, whichever other faults the run has. */
   jumpingClocks: 0.05,
   failover: 0.4,
+  /** Large values, with faults that are aimed at their files. */
+  valueFiles: 0.25,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
@@ -53,7 +59,7 @@ export interface Settings {
   /** Whether the members run the release before, until each is restarted with this one. */
   readonly isUpgraded: boolean;
   readonly flags: readonly string[];
-  readonly load: Pick<WorkloadOptions, "clients" | "together" | "thinkMs" | "keys">;
+  readonly load: Pick<WorkloadOptions, "clients" | "together" | "thinkMs" | "keys" | "valueBytes">;
 }
 
 /** `needs` names the parts of the run. If it is null, the seed decides. */
@@ -92,8 +98,12 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
       ...drawFlags(random),
       ...(parts.has("hangs") ? SHORT_LOG : []),
       ...(parts.has("failover") ? DEFAULT_TIMEOUTS : []),
+      ...(parts.has("valueFiles") ? FREQUENT_SCRUB : []),
     ],
-    load: drawLoad(random, isArchived ? [10, 30] : [30, 100, 300]),
+    load: {
+      ...drawLoad(random, isArchived ? [10, 30] : [30, 100, 300]),
+      ...(parts.has("valueFiles") ? { valueBytes: VALUE_BYTES } : {}),
+    },
   };
 }
 

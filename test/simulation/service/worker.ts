@@ -57,7 +57,20 @@ const SMALL_PARTS = {
   find: "export const PART_BYTES: number = ",
   replace: "export const PART_BYTES: number = 4_096; export const SHIPPED_BYTES = ",
 };
-const SHRUNK = [SMALL_LOG_FILES, FREQUENT_TAILS, SHORT_QUIET, SMALL_PARTS];
+/** A few large values fill a value file, and a few files cause a flush. */
+const SMALL_VALUE_FILES = [
+  {
+    file: "src/backend/values/files.ts",
+    find: "export const FILE_BYTES: number = ",
+    replace: "export const FILE_BYTES: number = 12_288; export const SHIPPED_BYTES = ",
+  },
+  {
+    file: "src/backend/flush-policy.ts",
+    find: "export const FLUSH_BYTES: number = ",
+    replace: "export const FLUSH_BYTES: number = 49_152; export const SHIPPED_BYTES = ",
+  },
+];
+const SHRUNK = [SMALL_LOG_FILES, FREQUENT_TAILS, SHORT_QUIET, SMALL_PARTS, ...SMALL_VALUE_FILES];
 const build = <Exports>(
   entry: string,
   changes: readonly SourceChange[],

@@ -2,9 +2,12 @@
 import { machine } from "simulated:machine";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { pick } from "../../random.ts";
 
 /** The store in memory has no block cache. */
 export const CACHE_BYTES = 0;
+/** A start draws one of these sizes. With the last, only a flush makes anything durable. */
+const MEMTABLE_BYTES = [0, 2_048, 16_384, Infinity];
 
 /** Operations that LevelDB performs on threads of its own take as long as others of the disk. */
 function disk(): Promise<void> {
@@ -20,8 +23,9 @@ export const LevelBackend = {
     machine.fs.mkdirSync(path, { recursive: true });
     const directory = machine.disk.directory(path, "open");
     const before = directory.store;
-    const kept = before === null ? 0 : machine.random.between(0, before.unflushedBatches + 1);
-    directory.store = before === null ? new MemoryBackend({ disk }) : before.crash(kept, { disk });
+    const kept = before === null ? 0 : machine.random.between(0, before.keepableBatches + 1);
+    const options = { disk, memtableBytes: pick(machine.random, MEMTABLE_BYTES) };
+    directory.store = before === null ? new MemoryBackend(options) : before.crash(kept, options);
     return directory.store;
   },
 };
