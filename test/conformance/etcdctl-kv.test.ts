@@ -191,7 +191,8 @@ describe("etcdctl compaction", () => {
 describe("HashKV", () => {
   const history: Step[] = [];
   for (let n = 0; n < 12; n++) {
-    history.push(`put key-${n % 5} 'value ${n}'`);
+    // A compaction hashes the values in value files without reading them.
+    history.push(`put key-${n % 5} '${`value ${n}`.padEnd(n % 3 === 0 ? 0 : 1_019 + n * n, "x")}'`);
     if (n % 4 === 3) history.push(`del key-${n % 3}`);
   }
   const everywhere = (last: number): Step[] =>

@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 
 import fc from "fast-check";
 
+import type { Backend } from "../../../src/backend/backend.ts";
+import { ValueBackend } from "../../../src/backend/value-backend.ts";
 import type { Change, EventRecord } from "../../../src/mvcc/change.ts";
 import { plainQuery, type RangeQuery } from "../../../src/mvcc/range.ts";
 import { withoutValue } from "../../../src/mvcc/record.ts";
@@ -18,6 +23,7 @@ import {
   whole,
 } from "../../unit/src/mvcc/fixture.ts";
 import { type Entry, Model, showEntry, within } from "./model.ts";
+import { MemoryBackend } from "../../support/memory-backend.ts";
 import { runs } from "../../support/runs.ts";
 
 const RUNS = runs(150);
@@ -30,6 +36,7 @@ type Step =
   | { readonly kind: "hash"; readonly back: number }
   | { readonly kind: "changes"; readonly back: number; readonly revisionsMax: number }
   | { readonly kind: "land" }
+  | { readonly kind: "tidy"; readonly separates: boolean }
   | { readonly kind: "reopen" };
 
 type Op =
@@ -53,7 +60,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant("put" as const),
       key,
-      value: fc.constantFrom("", "x", "value", "v".repeat(300)),
+      value: fc.constantFrom("", "x", "value", "v".repeat(300), "w".repeat(1024), "xy".repeat(700)),
       lease: fc.constantFrom(0n, 0n, 1n, -1n, 0x7fffffffffffffffn),
     }),
   },
@@ -114,7 +121,50 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("land" as const) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("reopen" as const) }) },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constant("tidy" as const),
+      separates: fc.constantFrom(true, true, false),
+    }),
+  },
 );
+
+/** Value files of a few records each, which outlast the stores above them. */
+class Files {
+  readonly #directory = mkdtempSync(join(tmpdir(), "quorate-values-"));
+  #store: ValueBackend | null = null;
+  /** Goes on during the next steps. */
+  #tidying: Promise<unknown> = Promise.resolve();
+
+  async cover(backend: MemoryBackend): Promise<Backend> {
+    await this.#store?.close();
+    const options = { separates: true, valueFileBytes: 4096 };
+    return (this.#store = await ValueBackend.open(this.#directory, backend, options));
+  }
+
+  tidy(separates: boolean): void {
+    assert.ok(this.#store !== null);
+    this.#store.separates = separates;
+    this.#tidying = Promise.all([this.#tidying, this.#store.tidy()]);
+  }
+
+  read(record: EventRecord): Uint8Array {
+    if (record instanceof Uint8Array) return record;
+    const into = Buffer.alloc(record.length);
+    this.#store?.readInto(record.main, record.sub, into, 0);
+    return into;
+  }
+
+  async settle(): Promise<void> {
+    await this.#tidying;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#store?.close();
+    rmSync(this.#directory, { recursive: true });
+  }
+}
 
 /** The store and the reference model, which execute the same steps. */
 class Pair {
@@ -124,7 +174,10 @@ class Pair {
   /** All records, including compacted ones, for prev_kv. */
   readonly #everything = new Model();
 
-  constructor(fixture: Fixture, cacheBytesMax: number) {
+  readonly #files: Files | undefined;
+
+  constructor(fixture: Fixture, cacheBytesMax: number, files?: Files) {
+    this.#files = files;
     this.#fixture = fixture;
     this.#cacheBytesMax = cacheBytesMax;
   }
@@ -143,12 +196,15 @@ class Pair {
         return await this.#changes(this.#model.revision - of.back, of.revisionsMax);
       case "land":
         return await this.#fixture.buffer.drain();
+      case "tidy":
+        return this.#files?.tidy(of.separates);
       case "reopen":
         await this.#settle();
-        this.#fixture = await this.#fixture.reopened({
-          cacheBytesMax: this.#cacheBytesMax,
-          compactionRowsMax: 3,
-        });
+        await this.#files?.settle();
+        this.#fixture = await this.#fixture.reopened(
+          { cacheBytesMax: this.#cacheBytesMax, compactionRowsMax: 3 },
+          this.#files?.cover.bind(this.#files),
+        );
         assert.equal(this.#fixture.store.revision, this.#model.revision);
         assert.equal(this.#fixture.store.keyCount, this.#model.live(this.#model.revision).length);
     }
@@ -253,7 +309,8 @@ class Pair {
     const until = (model.revision + 1) as Revision;
     const { changes, next } = await this.#fixture.store.readChanges(from, until, revisionsMax);
     const expected = model.history.filter((entry) => entry.main >= from && entry.main < next);
-    assert.deepEqual(changes.map(showChange), expected.map(showEvent));
+    const read = changes.map((change) => ({ ...change, record: this.#read(change.record) }));
+    assert.deepEqual(read.map(showChange), expected.map(showEvent));
     const mains = new Set(expected.map((entry) => entry.main));
     assert.ok(mains.size <= revisionsMax);
     if (next < until) assert.equal(mains.size, revisionsMax);
@@ -265,10 +322,14 @@ class Pair {
     const record = await this.#fixture.store.previousRecord(change);
     const entry = this.#everything.live(before).find(({ key }) => key === change.key);
     if (before >= this.#model.compactRevision) {
-      assert.equal(record && show(whole(record)), entry && showEntry(entry));
+      assert.equal(record && show(this.#read(record)), entry && showEntry(entry));
     } else if (record !== undefined) {
-      assert.equal(show(whole(record)), entry && showEntry(entry));
+      assert.equal(show(this.#read(record)), entry && showEntry(entry));
     }
+  }
+
+  #read(record: EventRecord): Uint8Array {
+    return this.#files?.read(record) ?? whole(record);
   }
 
   /** Waits until background work has ended, and asserts that it did not fail. */
@@ -321,9 +382,9 @@ function compactionHash(model: Model, before: number, at: number): number {
   return seen.hash(at);
 }
 
-function showChange(change: Change<EventRecord>): string {
-  assert.equal(change.tombstone, show(whole(change.record)).includes(" 0/"));
-  return `${change.main}.${change.sub} ${show(whole(change.record))}`;
+function showChange(change: Change): string {
+  assert.equal(change.tombstone, show(change.record).includes(" 0/"));
+  return `${change.main}.${change.sub} ${show(change.record)}`;
 }
 
 function showEvent(entry: Entry): string {
@@ -364,6 +425,25 @@ describe("Store", () => {
       );
     });
   }
+
+  it("agrees with a list of all writes, over value files that are rewritten and converted meanwhile", async () => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 20, maxLength: 80, size: "max" }),
+        fc.constantFrom(1 << 20, 0),
+        async (steps, cacheBytesMax) => {
+          await using files = new Files();
+          const backend = new MemoryBackend();
+          const above = await files.cover(backend);
+          const options = { backend, above, cacheBytesMax, compactionRowsMax: 3 };
+          const pair = new Pair(await Fixture.open(options), cacheBytesMax, files);
+          for (const each of steps) await pair.run(each);
+          await pair.finish();
+        },
+      ),
+      { seed, numRuns: Math.ceil(RUNS / 5) },
+    );
+  });
 
   it("withoutValue keeps all other fields of a record", () => {
     const record = bytes("\x0a\x01k\x10\x02\x18\x03\x20\x04\x2a\x03abc\x30\x07");

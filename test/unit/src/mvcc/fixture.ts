@@ -110,13 +110,21 @@ export class Fixture {
     this.buffer.seal(this.#index, 1);
   }
 
-  /** Commits and flushes everything, and opens a new store over it. */
-  async reopened(options: FixtureOptions = {}): Promise<Fixture> {
+  /** Commits and flushes everything, and opens a new store over it. `cover` returns its `above`. */
+  async reopened(
+    options: FixtureOptions = {},
+    cover?: (backend: MemoryBackend) => Promise<Backend>,
+  ): Promise<Fixture> {
     await this.buffer.drain();
     await this.store.close();
     await this.buffer.drain();
     await this.buffer.flush();
-    return await Fixture.open({ ...options, backend: this.backend.crash(0) });
+    const backend = this.backend.crash(0);
+    return await Fixture.open({
+      ...options,
+      backend,
+      ...(cover && { above: await cover(backend) }),
+    });
   }
 }
 
