@@ -158,6 +158,33 @@ describe("a full disk that log and store share", () => {
       });
     }));
 
+  it("of kilobyte values is freed by deletes in all value files, which have to be rewritten", (context) =>
+    withSmallDisk(context, 1, (cluster) =>
+      withClient(cluster.member(0), async (client) => {
+        const value = VALUE.subarray(0, 8_000);
+        let kept = 0;
+        const putBoth = async (): Promise<void> => {
+          const success = Array.from({ length: 100 }, (_, at) => ({
+            requestPut: { key: Buffer.from(`${at % 5 < 3 ? "k" : "m"}${kept}/${at}`), value },
+          }));
+          await client.call("KV/Txn", { success }, 20_000);
+          kept += 40;
+        };
+        await assert.rejects(async () => {
+          while (kept < 20_000) await putBoth();
+        }, /database space exceeded/);
+        const { header } = await client.call("KV/DeleteRange", ALL, 20_000);
+        const { revision } = header as { revision: string };
+        await client.call("KV/Compact", { revision, physical: true }, 20_000);
+        await until("the space is used again", 60_000, async () => {
+          const { dbSize } = await client.call("Maintenance/Status", {}, 5_000);
+          assert.ok(Number(dbSize) > kept * value.length, "dbSize counts the value files");
+          return Number(dbSize) < 1.6 * kept * value.length && (await accepts(client)());
+        });
+        await client.call("Maintenance/HashKV", {}, 20_000);
+      }),
+    ));
+
   it("gets a few compacted megabytes back also while it does not quite count as full", (context) =>
     withSmallDisk(context, 1, (cluster) =>
       withClient(cluster.member(0), async (client) => {
