@@ -39,7 +39,7 @@ interface OpenFile {
 
 const TEMPORARY = ".tmp";
 const ZEROS_SIZE = 1024 * 1024;
-/** V8 maps a resizable buffer as whole pages. So it is aligned as direct I/O requires, and takes no memory while it is only read. */
+/** V8 maps a resizable buffer as whole pages: it is aligned for direct I/O, and takes no memory while it is only read. */
 const ZEROS = new Uint8Array(
   new ArrayBuffer(ZEROS_SIZE, { maxByteLength: ZEROS_SIZE }),
   0,
@@ -175,7 +175,7 @@ export class FileLogDevice implements LogDevice {
    * every later write to a part of it has to walk, and for which it is charged in full.
    */
   async #fill(path: string, size: number, needed: () => number): Promise<void> {
-    const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT = 0 } = fs.constants;
+    const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT } = fs.constants;
     const flags = O_WRONLY | O_CREAT | O_EXCL;
     try {
       await this.#fillWith(flags | O_DIRECT, path, size, needed);

@@ -1,4 +1,4 @@
-/** Evicts a file from the page cache. Node offers `posix_fadvise` only as a function of WASI, which needs no module to be called. */
+/** Evicts a file from the page cache. Node offers `posix_fadvise` only through WASI, which works without a module. */
 import { setImmediate as turn } from "node:timers/promises";
 
 /** Node's type declarations lack it. */

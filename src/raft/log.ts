@@ -237,7 +237,7 @@ export class Log {
     this.#tail.evict(this.#persisted, this.#cachedBytesMax);
   }
 
-  /** Drops durable and applied entries up to `through` until `bytesMax` are in memory. They are read from the storage if needed. */
+  /** Drops durable and applied entries up to `through` until `bytesMax` are in memory. The storage still has them. */
   trim(bytesMax: number, through: number = Infinity): void {
     this.#tail.evict(Math.min(this.#persisted, this.#applied, through) as Index, bytesMax);
   }

@@ -69,6 +69,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
     "node:zlib",
     "node:crypto",
   ],
+  "src/grpc/plain-socket.ts": ["node:fs", "node:net"],
   "src/grpc/threads/": [
     "src/base/",
     "node:net",
