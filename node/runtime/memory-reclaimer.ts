@@ -46,7 +46,7 @@ const GROWTH_BYTES_MIN_QUIET = 5 * MIB;
 /** Growth that is worth a collection despite recent load or writes. Only a burst leaves that much. */
 const GROWTH_BYTES_MIN_IN_USE = 96 * MIB;
 /** Load and writes are recent for this long. */
-const RECENT_MS = 10_000;
+const RECENT_MS = 30_000;
 /** Collections take at most `1 / TIME_PARTS` of the time. */
 const TIME_PARTS = 20;
 /** A collection takes at most `1 / ELECTION_PARTS` of an election timeout, unless other processes need the processors. */

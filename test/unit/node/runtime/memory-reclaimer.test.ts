@@ -88,8 +88,8 @@ describe("the memory reclaimer", () => {
       world.load = 0.6;
       world.ticks(100);
       world.load = 0.01;
-      assert.equal(world.ticks(19), 0);
-      assert.equal(world.ticks(1), 1, "after ten seconds the load has ended");
+      assert.equal(world.ticks(59), 0);
+      assert.equal(world.ticks(1), 1, "after 30 seconds the load has ended");
     }
   });
 
@@ -126,7 +126,7 @@ describe("the memory reclaimer", () => {
     world.garbageMiB = 90;
     assert.equal(world.ticks(1000), 0);
     world.writesEach = 0;
-    assert.equal(world.ticks(19), 0, "a pause of the writes is not their end");
+    assert.equal(world.ticks(59), 0, "a pause of the writes is not their end");
     assert.equal(world.ticks(1), 1);
     world.writesEach = 1;
     world.garbageMiB = 100;
