@@ -16,6 +16,9 @@ import { append, contents, METADATA, run, state } from "../../../unit/src/wal/ha
 import { Prng } from "../../../../src/base/prng.ts";
 import { until } from "../../../support/tools.ts";
 
+/** As in `node/main.ts`. Reusing a segment loads WASI, of which Node would warn. */
+const AS_MEMBER = "--disable-warning=ExperimentalWarning";
+
 /** A fresh directory, removed with all it holds when the scope ends. */
 function scratch(): { readonly path: string } & Disposable {
   const path = fs.mkdtempSync(join(tmpdir(), "quorate-storage-"));
@@ -272,7 +275,12 @@ describe("Wal on files", () => {
     );
     let durable = 0;
     for (let round = 0; round < 10; round++) {
-      const child = spawn(process.execPath, [script, directory.path, String(seed + round)]);
+      const child = spawn(process.execPath, [
+        AS_MEMBER,
+        script,
+        directory.path,
+        String(seed + round),
+      ]);
       let output = "";
       let errors = "";
       child.stderr.on("data", (chunk) => (errors += String(chunk)));
