@@ -24,16 +24,26 @@ async function write(client: Client): Promise<void> {
   await Promise.all(keys.map((key) => client.kv.put(key, randomBytes(4_000))));
 }
 
-async function assertSameHash(client: Client, members: readonly Member[]): Promise<void> {
-  const { revision } = await client.kv.range("k0");
-  const hashes = new Set<number>();
-  for (const { endpoint } of members) {
+/** A learner serves serializable reads, but no hash. */
+async function assertSameData(
+  client: Client,
+  voters: readonly Member[],
+  learner?: Member,
+): Promise<void> {
+  const { revision, rows } = await client.kv.range({ prefix: "k" });
+  for (const { endpoint } of learner === undefined ? voters : [...voters, learner]) {
+    const here = { endpoint, serializable: true };
     await until(`${endpoint} has revision ${revision}`, PATIENT.timeoutMs, async () => {
-      return (await client.kv.range("k0", { endpoint, serializable: true })).revision >= revision;
+      return (await client.kv.range("k0", here)).revision >= revision;
     });
-    hashes.add((await client.maintenance.hashKv({ endpoint, revision })).hash);
+    const found = await client.kv.range({ prefix: "k" }, here);
+    assert.deepEqual(
+      found.rows.map(({ value }) => value),
+      rows.map(({ value }) => value),
+    );
   }
-  assert.equal(hashes.size, 1);
+  const hashes = voters.map(({ endpoint }) => client.maintenance.hashKv({ endpoint, revision }));
+  assert.equal(new Set((await Promise.all(hashes)).map(({ hash }) => hash)).size, 1);
 }
 
 async function makeLeader(cluster: UpgradeCluster, client: Client, target: Member): Promise<void> {
@@ -51,7 +61,7 @@ async function upgradeHalf(cluster: UpgradeCluster, client: Client): Promise<voi
     await write(client);
     await sleep(DECIDED_MS);
     for (const { dataDir } of [cluster.member(1), joined]) assertFormat1(dataDir);
-    await assertSameHash(client, [...cluster.voters, joined]);
+    await assertSameData(client, cluster.voters, joined);
   });
 }
 
@@ -81,7 +91,7 @@ describe("an upgraded cluster", { skip: NO_RELEASED_BUILD }, () => {
       await cluster.joinForAWhile("released", client, "k0", async (joined) => {
         await write(client);
         for (const at of [1, 2]) await awaitFormat(cluster.member(at).clientUrl, 1);
-        await assertSameHash(client, [...cluster.voters, joined]);
+        await assertSameData(client, cluster.voters, joined);
       });
 
       await client.maintenance.downgrade("enable", "3.6");
@@ -92,7 +102,7 @@ describe("an upgraded cluster", { skip: NO_RELEASED_BUILD }, () => {
         assertFormat1(dataDir);
       }
       await cluster.restart(0, "released");
-      await assertSameHash(client, cluster.voters);
+      await assertSameData(client, cluster.voters);
     };
     await UpgradeCluster.with("9eda67a4", run, [process.execPath, `--import=${PRELOAD}`, MAIN]);
   });
