@@ -50,6 +50,14 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     cases: /:sync:.*wal:1:ENOSPC$/,
     failure: /broken invariant/,
   },
+  "unsynced-values": {
+    file: "src/backend/values/writer.ts",
+    find: "      await this.#files.sync();\n      await work();",
+    replace: "await work();",
+    phase: "shutdown",
+    cases: /:sync:.*:cut$/,
+    failure: /missing from the value files|\.values is damaged/,
+  },
   "unsynced-log": {
     file: "node/storage/log-device.ts",
     find: "O_RDWR | O_DSYNC",

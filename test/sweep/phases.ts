@@ -1,10 +1,12 @@
-/** The phases of a member's life in which faults are injected. They use only its API, so they hold for any format on disk. */
+/** The phases of a member's life in which faults are injected. They drive it only through its API and its flags. */
 import assert from "node:assert/strict";
+import { assertFormat1, recordedFormat, valueFiles } from "../support/store-format.ts";
 import type { Finished } from "../support/tools.ts";
+import { CHANGES } from "./faults.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import type { CallName } from "./trace.ts";
-import type { Workload } from "./workload.ts";
+import { LARGE_BYTES, type Workload } from "./workload.ts";
 
 const MIB = 1024 * 1024;
 /** A few hundred more records cause a checkpoint of the index, which needs a flush. */
@@ -14,6 +16,8 @@ const RECORDS_TO_COMPACT = 17_000;
 /** Longer than the pauses of background work. */
 const SETTLED_MS = 250;
 const RELEASE_LOG = ["--snapshot-catchup-entries=1"];
+/** What a rewrite or a conversion changes. */
+const CONVERTED_FILES = /\/FORMAT|store\.N(\/(N\.(values|ldb|log)|SEPARATED).*)?$/;
 
 /** The machines of one job, while they run a phase or its preparation. */
 export interface Scene {
@@ -44,6 +48,10 @@ export interface Phase {
   recover?(scene: Scene): Promise<void>;
   /** For a phase that mostly repeats the calls of others: the only ones that get faults, unless all cases are asked for. */
   readonly focus?: readonly CallName[];
+  /** The same for the kinds of files. */
+  readonly files?: RegExp;
+  /** Whether `--part` leaves it out. */
+  readonly isOnlyInFull?: boolean;
   /** Calls without which the workload has missed the phase. */
   readonly needs: readonly CallName[];
 }
@@ -77,6 +85,42 @@ async function restore(machine: Machine): Promise<Finished> {
   ];
   const target = [`--name=${name}`, `--data-dir=${machine.dataDir}`, ...cluster];
   return await machine.run(["snapshot", "restore", snapshotOf(machine), ...target]);
+}
+
+function conversion(name: string, from: number, to: number): Phase {
+  const awaitConverted = async (work: Workload): Promise<void> => {
+    await work.awaitMetric("quorate_store_format", (format) => format === to);
+    await work.awaitMetric("quorate_store_converting", (converting) => converting === 0);
+  };
+  return {
+    name,
+    isOnlyInFull: true,
+    prepare: async ({ victim, work, start }) => {
+      await start([`--store-format=${from}`]);
+      await work.put(7);
+      await victim.member.stop("SIGTERM");
+    },
+    run: async ({ work, start, arm }) => {
+      arm();
+      await start([`--store-format=${to}`]);
+      await work.put(2);
+      await awaitConverted(work);
+      await work.put(1);
+    },
+    recover: async ({ victim: { dataDir }, work, start }) => {
+      const isRefused = recordedFormat(dataDir) === 2;
+      assert.ok(
+        isRefused || valueFiles(dataDir).length === 0,
+        "an older release would open value files",
+      );
+      await start([`--store-format=${to}`]);
+      await awaitConverted(work);
+      if (to === 1) assertFormat1(dataDir);
+    },
+    focus: CHANGES,
+    files: CONVERTED_FILES,
+    needs: ["create", "write", "sync", "rename", "remove"],
+  };
 }
 
 export const PHASES: readonly Phase[] = [
@@ -165,6 +209,29 @@ export const PHASES: readonly Phase[] = [
     },
     needs: ["create", "write", "sync", "remove"],
   },
+  {
+    name: "value-rewrite",
+    isOnlyInFull: true,
+    prepare: runTwice,
+    // The file that grows is sealed and rewritten, together with that of an earlier run.
+    run: async ({ work, start, arm }) => {
+      await start();
+      await work.putMany(1, LARGE_BYTES);
+      await work.put(1);
+      await work.deleteMany();
+      await work.put(1);
+      await work.awaitQuiet();
+      arm();
+      await work.compact();
+      await work.defragment();
+      await work.put(1);
+    },
+    focus: CHANGES,
+    files: CONVERTED_FILES,
+    needs: ["create", "write", "sync", "rename", "remove"],
+  },
+  conversion("conversion", 1, 2),
+  conversion("way-back", 2, 1),
   {
     name: "snapshot-install",
     members: 3,

@@ -59,12 +59,16 @@ export function planCases(sites: readonly Site[], depth: Depth, seed: number): C
   }
   const focused = sites
     .filter(({ phase, call }) => phase.focus?.includes(call) ?? true)
+    .filter(({ phase, file }) => phase.files?.test(file) ?? true)
     .filter(({ call }) => depth === "full" || CHANGES.includes(call));
   // The order of the calls depends on the timing, and must not choose the cases.
   const ordered = focused.toSorted(
     (a, b) => CALL_NAMES.indexOf(a.call) - CALL_NAMES.indexOf(b.call),
   );
-  const pairs = [...Map.groupBy(ordered, pairOf).values()];
+  // In CI, the calls that only value files have are left to the simulation.
+  const pairs = [...Map.groupBy(ordered, pairOf).values()].filter(
+    (pair) => depth === "full" || pair.some(({ file }) => !file.includes(".values")),
+  );
   const regressions = REGRESSIONS.filter((one) =>
     sites.some((site) => pairOf(site) === pairOf(one) && site.file === one.file),
   );

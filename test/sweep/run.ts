@@ -123,7 +123,8 @@ function isChosen(one: Case): boolean {
 
 async function sweep(): Promise<void> {
   const depth = values.all || mutant !== null ? "all" : values.part ? "part" : "full";
-  for (const phase of phases ?? PHASES) {
+  for (const phase of phases ??
+    PHASES.filter((each) => depth !== "part" || each.isOnlyInFull !== true)) {
     const startedMs = performance.now();
     const coverage = await trace(phase);
     const { sites } = coverage;

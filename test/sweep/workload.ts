@@ -9,6 +9,8 @@ import type { Ledger, Writes } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 
 const MIB = 1024 * 1024;
+/** A value of this size goes to a value file. */
+export const LARGE_BYTES = 2_000;
 const TXN_OPERATIONS = 128;
 const POLL_MS = 10;
 /** A member that neither works nor ends for this long is stuck. */
@@ -52,15 +54,16 @@ export class Workload {
     await this.#call("KV/Range", { key: Buffer.from("none") });
   }
 
-  /** Puts new keys, one in each request. */
-  async put(count: number, valueBytes = 200): Promise<void> {
-    for (let at = 0; at < count; at++) await this.#putAll([this.#newKey()], valueBytes);
+  /** Puts new keys, one in each request. By default the first value and every second one go to a value file. */
+  async put(count: number, valueBytes?: number): Promise<void> {
+    for (let at = 0; at < count; at++)
+      await this.#putAll([this.#newKey()], valueBytes ?? (at % 2 === 0 ? LARGE_BYTES : 200));
   }
 
-  /** Writes at least `records` small values to the same keys below `many/`. */
-  async putMany(records: number): Promise<void> {
+  /** Writes at least `records` values to the same keys below `many/`. */
+  async putMany(records: number, valueBytes = 16): Promise<void> {
     const keys = Array.from({ length: TXN_OPERATIONS }, (_, at) => `many/${at}`);
-    for (let at = 0; at < records; at += keys.length) await this.#putAll(keys, 16);
+    for (let at = 0; at < records; at += keys.length) await this.#putAll(keys, valueBytes);
   }
 
   async deleteMany(): Promise<void> {
