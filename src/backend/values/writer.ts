@@ -14,7 +14,7 @@ export class ValueWriter {
   readonly #records: Records;
   readonly #queue = new TaskQueue();
   #flushes = 0;
-  /** The engine takes no batch after one has failed. A member survives a failed conversion, so its next commit must report that. */
+  /** The engine takes no batch after one has failed. A failed conversion is not fatal, so the next commit reports it. */
   #failure: QuorateError | null = null;
 
   constructor(files: ValueFiles, records: Records, separates: boolean) {

@@ -1,5 +1,5 @@
 /**
- * Keeps the value files of a run busy, and ends members in the middle of that work. A fault at a random time would hardly ever meet
+ * Keeps the value files of a run busy, and ends members in the middle of that work. A fault at a random time would rarely meet
  * the few milliseconds between two steps of a rewrite or a start.
  */
 import { Maintenance } from "../../../src/api/gen/methods.ts";
