@@ -2,9 +2,9 @@
  * The format of a value file, and the index of its records.
  *
  * ```
- * file    = (header | record value)* | index, once the file is sealed
+ * file    = salt (4) | (header | record value)* | index, once the file is sealed
  * header  = main (8) | sub (4) | size of the payload (4) | CRC of these (4)
- * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | count (4) | CRC of all this (4) | "QVF1"
+ * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | count (4) | CRC of all this (4) | salt (4)
  * ```
  * Numbers are little-endian, and revisions ascend. Only a file without a valid index needs the headers. A change needs a new
  * version of the store's format.
@@ -16,10 +16,11 @@ import { shortCrc } from "../crc.ts";
 import { CRC_BYTES, crcAt } from "../record.ts";
 import { PUT_KEY_BYTES } from "./summary.ts";
 
+/** The salt is random, so that a client's value at the end of a file cannot be mistaken for its index. */
+export const SALT_BYTES = 4;
 export const HEADER_BYTES = 20;
 export const TRAILER_BYTES = 12;
 const ENTRY_BYTES = 20;
-const MAGIC = Buffer.from("QVF1", "latin1").readUInt32LE();
 const U32 = 0x1_0000_0000;
 const CAPACITY_START = 64;
 
@@ -73,8 +74,8 @@ export function encodeHeader({ main, sub }: Position, size: number): Buffer {
 }
 
 /** The size of the index that ends with `trailer`; 0 if these bytes are no trailer. */
-export function indexBytesOf(trailer: Uint8Array): number {
-  return crcAt(trailer, 8) === MAGIC ? crcAt(trailer, 0) * ENTRY_BYTES + TRAILER_BYTES : 0;
+export function indexBytesOf(trailer: Uint8Array, salt: Uint8Array): number {
+  return crcAt(trailer, 8) === crcAt(salt, 0) ? crcAt(trailer, 0) * ENTRY_BYTES + TRAILER_BYTES : 0;
 }
 
 /** The records of one file, in parallel arrays: 20 bytes of memory for each. */
@@ -102,7 +103,7 @@ export class FileIndex {
   /** Follows the headers in the content of a file, up to the first record that is incomplete or has a damaged header. */
   static ofHeaders(bytes: Uint8Array): FileIndex {
     const index = new FileIndex();
-    for (let at = 0; at + HEADER_BYTES <= bytes.length; at = index.bytes) {
+    for (let at = SALT_BYTES; at + HEADER_BYTES <= bytes.length; at = index.bytes) {
       const headerEnd = at + HEADER_BYTES - CRC_BYTES;
       if (shortCrc(bytes, at, headerEnd) !== crcAt(bytes, headerEnd)) break;
       const entry = readEntry(bytes, at);
@@ -113,14 +114,14 @@ export class FileIndex {
     return index;
   }
 
-  /** Size of all records with their headers. */
+  /** Size of the file up to its index. */
   get bytes(): number {
     return this.offsetOf(this.count);
   }
 
   /** The offset of the header of the record number `at`. */
   offsetOf(at: number): number {
-    return at === 0 ? 0 : (this.#ends[at - 1] as number);
+    return at === 0 ? SALT_BYTES : (this.#ends[at - 1] as number);
   }
 
   /** Size of the payload. */
@@ -191,7 +192,7 @@ export class FileIndex {
     return this.count * ENTRY_BYTES + TRAILER_BYTES;
   }
 
-  encode(): Buffer {
+  encode(salt: Uint8Array): Buffer {
     const bytes = Buffer.allocUnsafe(this.encodedBytes);
     let to = 0;
     for (let at = 0; at < this.count; at++, to += ENTRY_BYTES) {
@@ -200,7 +201,7 @@ export class FileIndex {
     }
     bytes.writeUInt32LE(this.count, to);
     bytes.writeUInt32LE(crc32(bytes.subarray(0, to + 4)), to + 4);
-    bytes.writeUInt32LE(MAGIC, to + 8);
+    bytes.set(salt, to + 8);
     return bytes;
   }
 }

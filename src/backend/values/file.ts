@@ -1,4 +1,5 @@
 /** One value file. Only the process that creates it appends to it. */
+import { randomBytes } from "node:crypto";
 import { readSync } from "node:fs";
 import { copyFile, type FileHandle, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -15,6 +16,7 @@ import {
   HEADER_BYTES,
   indexBytesOf,
   positionOf,
+  SALT_BYTES,
   TRAILER_BYTES,
 } from "./file-index.ts";
 import { PUT_KEY_BYTES } from "./summary.ts";
@@ -26,6 +28,12 @@ export const DRAFT = ".draft";
 
 const scratchKey = Buffer.alloc(PUT_KEY_BYTES);
 
+interface Content {
+  readonly salt: Uint8Array;
+  readonly index: FileIndex;
+  readonly isSealed: boolean;
+}
+
 export class ValueFile {
   path: string;
   readonly index: FileIndex;
@@ -35,12 +43,18 @@ export class ValueFile {
   deadBytes = 0;
   /** Whether `deadBytes` has all of them. It is not stored, so it must be counted again after a start. */
   isCounted = false;
+  readonly #salt: Uint8Array;
   #handle: FileHandle;
   /** The store, and each view that may need the file. */
   #holders = 1;
 
   static async create(path: string): Promise<ValueFile> {
-    return new ValueFile(path, await open(path, "wx+", 0o600), new FileIndex(), false);
+    const handle = await open(path, "wx+", 0o600);
+    return new ValueFile(path, handle, {
+      salt: randomBytes(SALT_BYTES),
+      index: new FileIndex(),
+      isSealed: false,
+    });
   }
 
   /** Opens a file of an earlier process, which may have ended at any byte. */
@@ -48,16 +62,18 @@ export class ValueFile {
     const handle = await open(path, "r+");
     try {
       const { size } = await handle.stat();
-      const sealed = await readIndex(handle, size);
+      const salt = Uint8Array.from(await readAt(handle, 0, SALT_BYTES));
+      const sealed = await readIndex(handle, size, salt);
       const index = sealed ?? FileIndex.ofHeaders(await readAt(handle, 0, size));
-      return new ValueFile(path, handle, index, sealed !== null);
+      return new ValueFile(path, handle, { salt, index, isSealed: sealed !== null });
     } catch (error) {
       await handle.close();
       throw error;
     }
   }
 
-  private constructor(path: string, handle: FileHandle, index: FileIndex, isSealed: boolean) {
+  private constructor(path: string, handle: FileHandle, { salt, index, isSealed }: Content) {
+    this.#salt = salt;
     this.path = path;
     this.#handle = handle;
     this.index = index;
@@ -75,12 +91,13 @@ export class ValueFile {
   /** Writes whole records with ascending revisions, without a sync. They can be read when this resolves. */
   async append(rows: readonly BackendRow[]): Promise<void> {
     const positions = rows.map(([recordKey]) => positionOf(recordKey));
-    const parts: Uint8Array[] = [];
+    const isFirst = this.index.count === 0;
+    const parts: Uint8Array[] = isFirst ? [this.#salt] : [];
     for (const [at, position] of positions.entries()) {
       const [, value] = rows[at] as BackendRow;
       parts.push(encodeHeader(position, value.length - CRC_BYTES), value);
     }
-    await this.#write(parts);
+    await this.#write(parts, isFirst ? 0 : this.index.bytes);
     for (const [at, position] of positions.entries()) {
       const [, value] = rows[at] as BackendRow;
       this.index.push(position, value.length - CRC_BYTES, crcOf(value));
@@ -88,7 +105,7 @@ export class ValueFile {
   }
 
   async seal(): Promise<void> {
-    await this.#write([this.index.encode()]);
+    await this.#write([this.index.encode(this.#salt)], this.index.bytes);
     this.index.resize(this.index.count);
     this.isSealed = true;
   }
@@ -174,9 +191,11 @@ export class ValueFile {
       }
       yield bytes.length;
     }
+    if (!equalBytes(await readAt(this.#handle, 0, SALT_BYTES), this.#salt))
+      throw this.#damaged("its salt has changed");
     if (!isSealed) return;
     const stored = await readAt(this.#handle, index.bytes, index.encodedBytes);
-    if (!equalBytes(stored, index.encode())) throw this.#damaged("its index has changed");
+    if (!equalBytes(stored, index.encode(this.#salt))) throw this.#damaged("its index has changed");
   }
 
   /** Keeps the file open, even if it is deleted, until the result is disposed. */
@@ -202,8 +221,7 @@ export class ValueFile {
     return new QuorateError("corruption", `${this.path} is damaged: ${how}`);
   }
 
-  async #write(parts: readonly Uint8Array[]): Promise<void> {
-    const offset = this.index.bytes;
+  async #write(parts: readonly Uint8Array[], offset: number): Promise<void> {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
     let { bytesWritten: done } = await this.#handle.writev(parts, offset);
     // A short write hides its cause, which the next one reports.
@@ -215,9 +233,13 @@ export class ValueFile {
 }
 
 /** Null unless the file ends with a valid index of everything before it. */
-async function readIndex(handle: FileHandle, size: number): Promise<FileIndex | null> {
+async function readIndex(
+  handle: FileHandle,
+  size: number,
+  salt: Uint8Array,
+): Promise<FileIndex | null> {
   if (size < TRAILER_BYTES) return null;
-  const bytes = indexBytesOf(await readAt(handle, size - TRAILER_BYTES, TRAILER_BYTES));
+  const bytes = indexBytesOf(await readAt(handle, size - TRAILER_BYTES, TRAILER_BYTES), salt);
   if (bytes === 0 || bytes > size) return null;
   const index = FileIndex.decode(await readAt(handle, size - bytes, bytes));
   return index?.bytes === size - bytes ? index : null;

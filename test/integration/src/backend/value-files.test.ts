@@ -1,6 +1,7 @@
 /** The store with value files, on a real disk, against a map of what was written. */
 import assert from "node:assert/strict";
 import {
+  appendFileSync,
   cpSync,
   linkSync,
   mkdtempSync,
@@ -21,7 +22,7 @@ import { LevelBackend } from "../../../../src/backend/level.ts";
 import { openStore } from "../../../../src/backend/open-store.ts";
 import { toRecordValue } from "../../../../src/backend/record.ts";
 import { ValueBackend } from "../../../../src/backend/value-backend.ts";
-import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
+import { FileIndex, recordKeyAt } from "../../../../src/backend/values/file-index.ts";
 import { summaryOf } from "../../../../src/backend/values/summary.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
@@ -290,10 +291,11 @@ describe("value files", () => {
     const { size } = statSync(filesOf(original)[0]);
     for (const at of [
       0,
-      9,
+      4,
       13,
       17,
-      25,
+      21,
+      29,
       2000,
       size - 240,
       size - 100,
@@ -311,11 +313,29 @@ describe("value files", () => {
       const bytes = Buffer.concat([...model.keys()].map((main) => recordKeyAt(main, 0)));
       const readAll = () => again.getImmutable({ bytes, keyBytes: 17, count: model.size });
       // Headers and index stand in for each other.
-      if ([25, 2000, size - 240].includes(at))
+      if ([29, 2000, size - 240].includes(at))
         await assert.rejects(readAll, { code: "corruption" });
       else await assertHolds(again, model);
       await again.close();
     }
+  });
+
+  it("do not take the end of a client's value for their index", async () => {
+    const [directory, other] = [fresh(), fresh()];
+    const store = await open(directory);
+    const model = await fill(store, 5);
+    await store.close();
+    const [path] = filesOf(directory);
+    const sealed = await open(other);
+    await fill(sealed, 11);
+    await sealed.close();
+    // The index of one record that fills the file, as an interrupted write of a value could leave it.
+    const forged = new FileIndex();
+    forged.push({ main: 1, sub: 0 }, statSync(path).size - 28, 0);
+    appendFileSync(path, forged.encode(readFileSync(filesOf(other)[0]).subarray(-4)));
+    const again = await open(directory);
+    await assertHolds(again, model);
+    await again.close();
   });
 
   it("are not cut off where a needed record is damaged", async () => {
@@ -324,11 +344,11 @@ describe("value files", () => {
     await fill(store, 5);
     await store.close();
     const [path] = filesOf(directory);
-    flip(path, 2);
+    flip(path, 6);
     const damaged = readFileSync(path);
     await assert.rejects(open(directory), { code: "corruption", message: /000001\.values/ });
     assert.deepEqual(readFileSync(path), damaged);
-    flip(path, 2);
+    flip(path, 6);
     truncateSync(path, damaged.length - 1);
     await assert.rejects(open(directory), { code: "corruption" });
   });
