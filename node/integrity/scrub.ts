@@ -118,7 +118,8 @@ export class Scrub {
 
   /** Runs the steps of `work` with pauses, to stay below the processor share. */
   async #throttled(work: AsyncGenerator<number, void>): Promise<void> {
-    const { stats } = this.#context;
+    const { stats, machine } = this.#context;
+    const { values } = machine.backend;
     try {
       for (;;) {
         this.#stop.signal.throwIfAborted();
@@ -126,8 +127,9 @@ export class Scrub {
         const step = await work.next();
         if (step.done === true) return;
         this.bytes += step.value;
-        // A defragmentation waits for the scrub's view of the store.
-        const share = stats.defragmenting > 0 ? FAST_SHARE : this.#share;
+        // A defragmentation and a conversion to format 1 wait for the scrub's view of the store.
+        const isAwaited = stats.defragmenting > 0 || (!values.separates && values.isUsed);
+        const share = isAwaited ? FAST_SHARE : this.#share;
         await this.#sleep((performance.now() - began) * (1 / share - 1));
       }
     } finally {

@@ -29,6 +29,8 @@ const SLICE_MS = 3;
 type Files = readonly ValueFile[];
 
 export class ValueReader {
+  /** The open views of the store. */
+  readonly views: Set<object> = new Set();
   readonly #files: ValueFiles;
   readonly #records: Records;
   #slowReads = 0;

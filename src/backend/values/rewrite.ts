@@ -130,18 +130,22 @@ export async function rewrite(
   return convertedBytes;
 }
 
-/** Writes the records of a file to LevelDB, and deletes the file. */
-export async function dissolve(
-  parts: Parts,
-  file: ValueFile,
-  pause: () => Promise<void>,
-): Promise<void> {
-  const { files, records, writer } = parts;
+/** Writes the records of a file to LevelDB. */
+export async function copyBack(parts: Parts, file: ValueFile): Promise<void> {
+  const { writer } = parts;
   writer.wholeRecords++;
   for await (const slice of slicesOf(parts, rangeOf([file]), false)) {
     const large = checkedLarge(slice);
     if (large.length > 0) await writer.convert(large);
   }
+}
+
+/** Deletes a file after `copyBack`. */
+export async function dropCopied(
+  { files, records, writer }: Parts,
+  file: ValueFile,
+  pause: () => Promise<void>,
+): Promise<void> {
   // Earlier releases read any table that has a revision (`level/lookup.ts`), so no overwritten summary may be left at the end.
   const isLast = files.all.length === 1;
   await writer.flushing(async () =>

@@ -6,8 +6,9 @@ import { positionOf } from "./file-index.ts";
 import type { ValueFile } from "./file.ts";
 import { fileUpTo } from "./files.ts";
 import {
+  copyBack,
   countDead,
-  dissolve,
+  dropCopied,
   keyAfter,
   type KeyRange,
   KEYS,
@@ -42,6 +43,8 @@ export class Tidier {
   #wholeRecords = 0;
   #uncompactedFrom: Uint8Array = KEYS.from;
   #isMarked: boolean;
+  /** On the way back: the file whose records LevelDB has again, and the views that may still see their summaries. */
+  #copied: { readonly file: ValueFile; readonly views: readonly object[] } | null = null;
 
   constructor(parts: Parts, found: { readonly isMarked: boolean; readonly isEmpty: boolean }) {
     this.#parts = parts;
@@ -84,14 +87,30 @@ export class Tidier {
     if (!writer.separates) {
       // On the way back these are the only copies.
       this.duplicateBytes = 0;
-      const [file] = files.all;
-      return file === undefined
-        ? null
-        : async () => dissolve(this.#parts, await this.#closed(file), pause);
+      return this.#nextBack(pause);
     }
     const due = files.all.find((file) => this.#isDue(file, effort));
     if (due !== undefined) return async () => this.#reclaim(await this.#closed(due), effort);
     return this.isConverted ? null : async () => this.#convertSome();
+  }
+
+  #nextBack(pause: () => Promise<void>): (() => Promise<void>) | null {
+    const { files, reader } = this.#parts;
+    const [file, another] = files.all;
+    if (file === undefined) return null;
+    if (this.#copied?.file !== file) {
+      return async () => {
+        await copyBack(this.#parts, await this.#closed(file));
+        this.#copied = { file, views: [...reader.views] };
+      };
+    }
+    // The final compaction of LevelDB would keep what they see.
+    if (another === undefined && this.#copied.views.some((view) => reader.views.has(view)))
+      return null;
+    return async () => {
+      await dropCopied(this.#parts, file, pause);
+      this.#copied = null;
+    };
   }
 
   #isDue(file: ValueFile, effort: Effort): boolean {

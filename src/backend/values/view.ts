@@ -28,6 +28,7 @@ export class ValueView implements BackendView {
     this.#view = view;
     this.#files = files;
     this.#holds = files.map((file) => file.hold());
+    reader.views.add(this);
   }
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
@@ -50,7 +51,11 @@ export class ValueView implements BackendView {
   async close(): Promise<void> {
     const holds = this.#holds;
     this.#holds = [];
-    await Promise.all([this.#view.close(), ...holds.map((hold) => hold[Symbol.asyncDispose]())]);
+    try {
+      await Promise.all([this.#view.close(), ...holds.map((hold) => hold[Symbol.asyncDispose]())]);
+    } finally {
+      this.#reader.views.delete(this);
+    }
   }
 }
 

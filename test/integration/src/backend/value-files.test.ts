@@ -253,13 +253,19 @@ describe("value files", () => {
     const directory = fresh();
     const store = await open(directory);
     const model = await fill(store, 200);
+    // LevelDB keeps what a view can see.
+    const older = store.view();
     store.values.separates = false;
+    await store.tidy();
+    await older.close();
+    const newer = store.view();
     assert.deepEqual([store.values.isUsed, store.values.isConverted], [true, false]);
     await store.tidy();
     assert.deepEqual(
       [store.values.isUsed, store.values.isConverted, filesOf(directory)],
       [false, true, []],
     );
+    await newer.close();
     await store.close();
     const level = await LevelBackend.open(directory);
     assert.deepEqual(await contentOf(level.view()), model);
