@@ -1,11 +1,18 @@
 /** `process.exit` and an uncaught error wait for the threads of V8 and libuv. Either wait can last forever. */
 import { existsSync } from "node:fs";
+import { inspect } from "node:util";
 import { postponeCollections } from "./collect-garbage.ts";
 
 /** Each program calls this once, before it may exit. */
 export function ensurePromptExit(): void {
+  // Node prints an uncaught error only after the listeners of "exit" have returned.
+  let unprinted = "";
+  process.on("uncaughtExceptionMonitor", (error) => {
+    if (process.listenerCount("uncaughtException") === 0) unprinted = `${inspect(error)}\n`;
+  });
   process.on("exit", (code) => {
-    if (process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap")) abandonThreads(code);
+    const isLookingUp = process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap");
+    if (isLookingUp) abandonThreads(code, unprinted);
     // A compiler thread that finds the heap at its limit waits until the main thread collects garbage, while the main thread
     // waits for the compiler thread to end: https://github.com/nodejs/node/issues/54918.
     postponeCollections();
@@ -16,10 +23,11 @@ export function ensurePromptExit(): void {
  * A name lookup cannot be canceled, and takes many seconds if DNS is down. Node has no `_exit`, but `execve` ends all threads.
  * It is not the usual way out, because it does not restore the modes of the standard streams. Returns if it is not possible.
  */
-function abandonThreads(code: number): void {
+function abandonThreads(code: number, unprinted: string): void {
   const { execPath, env, platform } = process;
   // An upgrade may have removed the program, and a failed `execve` aborts the process.
   if (platform === "win32" || !existsSync(execPath)) return;
+  if (unprinted !== "") process.stderr.write(unprinted);
   const args = [execPath, "--eval", `process.exitCode = ${code}`];
   process.execve?.(execPath, args, { ...env, NODE_OPTIONS: "" });
 }

@@ -65,6 +65,14 @@ describe("while a name lookup hangs", async () => {
       assert.match(stdout + stderr, says);
     });
 
+  it("an uncaught error is printed", async () => {
+    const script = `require("./src/process/prompt-exit.ts").ensurePromptExit(); throw new Error("the cause")`;
+    const command = [process.execPath, lookUp, "--eval", script];
+    const { code, stderr } = await run(command, { cwd: ROOT, env, timeoutMs: WAIT_MS });
+    assert.equal(code, 1, stderr);
+    assert.match(stderr, /^Error: the cause\n +at /m);
+  });
+
   it("a command that gives up exits with its code", async () => {
     const flags = [`--endpoints=localhost:${port}`, "--dial-timeout=1s", "--command-timeout=1s"];
     const command = [process.execPath, QUORATE, "ctl", ...flags, "get", "a"];
