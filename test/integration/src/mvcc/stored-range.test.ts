@@ -161,7 +161,7 @@ describe("a long range on disk", () => {
 
   it("leaves the reads to the thread pool while the disk is slow", async (t) => {
     let nowMs = 2e12;
-    t.mock.method(performance, "now", () => (nowMs += 1));
+    t.mock.method(performance, "now", () => (nowMs += 2));
     const rows = new RowFields();
     await store.rangeInto(plainQuery(k("k"), k(keyOf(50))), rows);
     const first = rows.take();
