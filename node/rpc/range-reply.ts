@@ -140,6 +140,8 @@ export class RangeReply implements OutgoingReply, ReplySource {
   /** A slow client must not keep a compaction from freeing the disk, so the rest of its rows moves into memory. */
   #check(): void {
     const { rows } = this;
+    // After a snapshot from a peer, the rows would keep the whole index of the old store in memory.
+    if (rows.filed?.isLost === true) this.abort();
     if (rows.filed?.delaysCompaction !== true) return;
     this.#compactionWaitMs += CHECK_MS;
     if (rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes) {

@@ -40,6 +40,11 @@ export class FiledRows {
     return this.#pin.floor < this.#core.compactRevision;
   }
 
+  /** Whether the store was closed, so that the rest cannot be read any more. */
+  get isLost(): boolean {
+    return this.#core.closed;
+  }
+
   push(main: number, sub: number): void {
     this.#mains.push(main);
     this.#subs.push(sub);

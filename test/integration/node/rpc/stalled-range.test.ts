@@ -89,4 +89,18 @@ describe("a page that its client does not read", () => {
     await receive(raw, 2);
     assert.equal(responses.bytes, 0);
   });
+
+  // The last test: the member cannot go on after this.
+  it("is given up when its store is closed, as a snapshot from a peer does", async () => {
+    await fill(4);
+    const { responses, machine } = member.running.member;
+    const raw = await ask();
+    await raw.next(FrameType.data, 1);
+    assert.equal(machine.store.pinCount, 1);
+    await machine.store.close();
+    await until("all is free", 5_000, () => responses.bytes + machine.store.pinCount === 0);
+    raw.write(windowUpdate(0, 2 ** 30), windowUpdate(1, 2 ** 30));
+    await raw.next(FrameType.rstStream, 1);
+    raw.close();
+  });
 });
