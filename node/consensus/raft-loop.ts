@@ -31,6 +31,11 @@ const APPLY_BACKLOG_MAX = 5_000;
 /** Reading the clock takes a tenth of the time of a small apply, so that several share it, but only one large one. */
 const ENTRIES_PER_CLOCK_READ = 16;
 const BYTES_PER_CLOCK_READ = 16_384;
+/**
+ * One of so many lone proposals waits for others anyway. A single member with a fast disk completes a write before it reads the
+ * next socket, so each of many clients would seem alone, and get a sync of its own.
+ */
+const LONE_PROPOSALS_PER_WAIT = 8;
 
 const NO_SOFT_STATE: SoftState = { role: "follower", leader: NO_MEMBER, term: 0 as Term };
 
@@ -143,7 +148,9 @@ export class RaftLoop {
 
   /** Queues a command. If it is rejected, its `onFailure` is called before this returns. */
   propose(proposal: Proposal): void {
-    if (this.proposals.add(proposal, this.#options.clock.now())) this.#scheduleWrite();
+    if (!this.proposals.add(proposal, this.#options.clock.now())) return;
+    if (this.#loneIndex % LONE_PROPOSALS_PER_WAIT === 0) this.schedule();
+    else this.#scheduleWrite();
   }
 
   /** Schedules the next step of a write. One that is alone, as the one before it was, has no others to wait for. */

@@ -36,6 +36,19 @@ describe("the Raft loop of a single member", () => {
     await cluster.close();
   });
 
+  it("finds the other writers when each write is complete before the next one is read", async () => {
+    const cluster = await Cluster.of(1);
+    const only = await cluster.elect(0);
+    let waited = 0;
+    for (let at = 0; at < 16; at++) {
+      only.put(`k${at}`);
+      if (!only.isDueAtOnce) waited++;
+      await cluster.settle();
+    }
+    assert.equal(waited, 2);
+    await cluster.close();
+  });
+
   it("counts slow applies, and records when each entry was durable, committed and applied", async () => {
     const cluster = await Cluster.of(1);
     const member = await cluster.elect(0);
