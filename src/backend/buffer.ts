@@ -338,11 +338,16 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   /**
-   * Delays a small batch by a few milliseconds, because each commit has a fixed cost in a thread and in LevelDB. A large batch,
+   * Delays a small batch with `runSoon`, because each commit has a fixed cost in a thread and in LevelDB. A large batch,
    * or one that a caller waits for, is committed after the current turn of the event loop.
    */
   #schedule(): void {
-    if (this.#launchScheduled || this.#committing) return;
+    if (this.#committing) return;
+    if (this.#launchScheduled) {
+      // Full batches would pile up during the delay, until writes have to wait.
+      if (this.#closed.length > 0) queueMicrotask(() => this.#launch());
+      return;
+    }
     this.#launchScheduled = true;
     const isLarge = this.#filling.isLarge || this.#closed.length > 0;
     const isAwaited = !this.#drains.isEmpty || !this.#viewers.isEmpty;

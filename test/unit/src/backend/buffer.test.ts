@@ -33,6 +33,16 @@ function held(): { backend: MemoryBackend; letThrough: () => Promise<void> } {
 const turn = async (): Promise<void> => await new Promise((resolve) => setImmediate(resolve));
 
 describe("BackendBuffer", () => {
+  it("commits full batches without the delay that began while they were small", async () => {
+    const buffer = BackendBuffer.open(new MemoryBackend(), () => {});
+    for (const [at, size] of [1, 1024 * 1024, 1024 * 1024, 1].entries()) {
+      buffer.put(Bucket.keys, bytes(`r${at}`), Buffer.alloc(size));
+      buffer.seal(at + 1, 1);
+    }
+    await turn();
+    assert.equal(buffer.committedIndex, 3);
+  });
+
   it("reads see writes in every batch, committed or not (backend-4)", async () => {
     const { backend, letThrough } = held();
     const buffer = BackendBuffer.open(backend);
