@@ -32,7 +32,13 @@ import {
 } from "./leader.ts";
 import { assertMembership, votersChanged } from "./membership.ts";
 import type { Message } from "./message.ts";
-import { expireReads, onReadIndex, onReadIndexReply, read } from "./read-index.ts";
+import {
+  expireReads,
+  onReadIndex,
+  onReadIndexReply,
+  read,
+  repeatReadRequests,
+} from "./read-index.ts";
 import type { ReadState, Ready, SoftState } from "./ready.ts";
 import { toStatus } from "./status.ts";
 import type { RaftStatus } from "./status.ts";
@@ -214,6 +220,7 @@ export class Raft {
     const core = this.#core;
     core.ticks++;
     expireReads(core);
+    repeatReadRequests(core);
     if (core.role.kind === "leader") tickLeader(core, core.role);
     else tickElection(core);
     return "done";

@@ -58,8 +58,20 @@ export function requestReadIndex(core: Core, role: FollowerRole): void {
   const request = core.nextReadRequest++;
   role.requestedReads.set(request, { requests: role.newReads, since: core.ticks });
   role.newReads = [];
-  const { id: from, term } = core;
-  core.send.push({ kind: "readIndex", from, to: role.leader, term, request });
+  askLeader(core, role, request);
+}
+
+function askLeader(core: Core, { leader: to }: FollowerRole, request: number): void {
+  core.send.push({ kind: "readIndex", from: core.id, to, term: core.term, request });
+}
+
+/** A connection that was reset may have lost a request or its reply. Either reply is valid, since the read is older than both. */
+export function repeatReadRequests(core: Core): void {
+  const { role } = core;
+  if (role.kind !== "follower") return;
+  const interval = Math.ceil(core.config.electionTicks / 2);
+  for (const [request, { since }] of role.requestedReads)
+    if ((core.ticks - since) % interval === 0) askLeader(core, role, request);
 }
 
 /**

@@ -109,9 +109,27 @@ describe("a linearizable read", () => {
     follower.raft.step({ kind: "read", request: 2 });
     follower.settle();
     assert.equal(follower.outbox.splice(0).filter((one) => one.kind === "readIndex").length, 1);
+    cluster.cut.add("2>1");
     cluster.tick(60);
     assert.deepEqual(follower.readsLost, [1, 2]);
     assert.equal(follower.status.pendingReads, 0);
+  });
+
+  it("is requested again after half an election timeout, and answered once", () => {
+    for (const isLost of [true, false]) {
+      const cluster = new Cluster(3, { config: { electionTicks: 10 } });
+      cluster.elect(1);
+      const follower = cluster.at(2);
+      follower.raft.step({ kind: "read", request: 1 });
+      follower.settle();
+      const late = follower.outbox.splice(0);
+      cluster.tick(4);
+      assert.equal(follower.status.pendingReads, 1);
+      cluster.tick(1);
+      if (!isLost) cluster.deliver(late);
+      cluster.settle();
+      assert.deepEqual([follower.reads, follower.readsLost], [[{ request: 1, index: 1 }], []]);
+    }
   });
 
   it("is reported lost on a follower when the leader changes, and a late reply is ignored", () => {
