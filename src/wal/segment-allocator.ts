@@ -79,8 +79,10 @@ export class SegmentAllocator {
     this.#creating = true;
     this.#enqueue(async () => {
       // A segment that was released meanwhile may have been reused. Then a full disk does not matter.
-      if (this.#ready.length === 0) await this.#create(null);
+      const isCreated = this.#ready.length === 0 && (await this.#create(null));
       this.#creating = false;
+      // A log that was waiting has taken the segment already.
+      if (isCreated) this.ensure();
     });
   }
 
