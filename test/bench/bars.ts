@@ -5,29 +5,30 @@ export interface Bar {
   /** What a release must reach with one member, at `KEYS` keys. */
   readonly floor?: number;
   readonly goal?: number;
-  /** What `--check` demands. The default is the floor with `CHECK_MARGIN`. */
+  /**
+   * What `--check` demands: what a run with `CHECK_KEYS` keys measures, with a margin of a third, since short runs scatter. They
+   * end before the member has warmed up, so the floor says little about them.
+   */
   readonly check?: number;
   readonly isCost?: true;
 }
 
 export const KEYS = 60_000;
 export const CHECK_KEYS = 10_000;
-/** Short runs on a busy machine scatter. */
-const CHECK_MARGIN = 2 / 3;
 
 /** The phases of `kubeload` that have a row. */
 export const PHASES: Readonly<Record<string, Bar & { readonly row: string }>> = {
-  create: { row: "create", floor: 1.5, goal: 2.5 },
-  update: { row: "update", floor: 1.7, goal: 2.5 },
-  get: { row: "get of a random key", floor: 1.5, goal: 2 },
-  "list-namespace": { row: "list of one namespace", floor: 1, goal: 2 },
-  list: { row: "list of all, in pages", floor: 1.2, goal: 2 },
-  "keys-only": { row: "all keys, `keys_only`", floor: 1, goal: 2 },
-  "range-stream": { row: "list of all, `RangeStream`", check: 0.67 },
-  "catch-up": { row: "watch that catches up", floor: 1, goal: 2 },
-  "update-compacting": { row: "update during a compaction", floor: 1.5, goal: 2.5 },
-  snapshot: { row: "snapshot", floor: 1, goal: 2 },
-  delete: { row: "delete of half the keys", floor: 1.6, goal: 2.5 },
+  create: { row: "create", floor: 1.5, goal: 2.5, check: 0.6 },
+  update: { row: "update", floor: 1.7, goal: 2.5, check: 0.8 },
+  get: { row: "get of a random key", floor: 1.5, goal: 2, check: 0.8 },
+  "list-namespace": { row: "list of one namespace", floor: 1, goal: 2, check: 0.5 },
+  list: { row: "list of all, in pages", floor: 1.2, goal: 2, check: 0.7 },
+  "keys-only": { row: "all keys, `keys_only`", floor: 1, goal: 2, check: 0.7 },
+  "range-stream": { row: "list of all, `RangeStream`", check: 0.5 },
+  "catch-up": { row: "watch that catches up", floor: 1, goal: 2, check: 0.9 },
+  "update-compacting": { row: "update during a compaction", floor: 1.5, goal: 2.5, check: 0.45 },
+  snapshot: { row: "snapshot", floor: 1, goal: 2, check: 1 },
+  delete: { row: "delete of half the keys", floor: 1.6, goal: 2.5, check: 0.9 },
   heartbeat: { row: "node heartbeats", check: 0.9 },
 };
 
@@ -39,21 +40,16 @@ export const THREE_MEMBERS = "three members: ";
 /** By the name of the row. */
 export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...Object.values(PHASES).map((bar) => [bar.row, bar] as const),
-  [DISK_ROW, { floor: 3, goal: 2, isCost: true }],
-  [MEMORY_ROW, { floor: 200, goal: 130, isCost: true }],
-  [`${THREE_MEMBERS}put, 1 client`, { floor: 1, goal: 1.3 }],
-  [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2 }],
+  [DISK_ROW, { floor: 3, goal: 2, check: 5, isCost: true }],
+  [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
+  [`${THREE_MEMBERS}put, 1 client`, { floor: 1, goal: 1.3, check: 0.55 }],
+  [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2, check: 0.85 }],
   // Small values on one member: about two thirds of the ratios in docs/performance.md.
   ["put, 100 clients", { check: 1.1 }],
   ["linearizable get, 100 clients", { check: 1.4 }],
   ["transaction of 4 puts, 100 clients", { check: 0.9 }],
   ["lease keep-alive, 100 clients", { check: 1 }],
 ]);
-
-export function checkedBound({ floor, check, isCost }: Bar): number | undefined {
-  if (check !== undefined || floor === undefined) return check;
-  return isCost ? floor / CHECK_MARGIN : floor * CHECK_MARGIN;
-}
 
 /** A figure that was not measured, NaN, misses every bound. */
 export function misses(bar: Bar, figure: number, bound: number | undefined): boolean {

@@ -1,14 +1,5 @@
 /** `npm run bench -- --check`: whether a commit has made Quorate much slower, or much more costly. */
-import {
-  BARS,
-  CHECK_KEYS,
-  checkedBound,
-  DISK_ROW,
-  MEMORY_ROW,
-  misses,
-  PHASES,
-  THREE_MEMBERS,
-} from "./bars.ts";
+import { BARS, CHECK_KEYS, DISK_ROW, MEMORY_ROW, misses, PHASES, THREE_MEMBERS } from "./bars.ts";
 import { Comparison } from "./comparison.ts";
 import type { Figures } from "./figures.ts";
 import { compareLoad } from "./load.ts";
@@ -22,7 +13,7 @@ const LOAD_ROWS = [...Object.values(PHASES).map(({ row }) => row), DISK_ROW, MEM
 export function failures(figures: Figures): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   for (const [row, bar] of BARS) {
-    const [figure, bound] = [figures.figureOf(row), checkedBound(bar)];
+    const [figure, bound] = [figures.figureOf(row), bar.check];
     if (!misses(bar, figure, bound)) continue;
     const demand = bar.isCost ? ", but may be at most" : " of etcd's rate, but must be at least";
     found.set(row, `${row}: ${figure.toFixed(2)}${demand} ${bound?.toFixed(2)}`);

@@ -28,7 +28,7 @@ describe("the benchmark's verdict", () => {
   it("the check allows a margin, and fails the rows that were not measured", () => {
     const failed = (figures: Figures): string[] => [...failures(figures).keys()];
     const unmeasured = [...BARS.keys()].filter((row) => row !== "create" && row !== MEMORY_ROW);
-    assert.deepEqual(failed(figuresOf([1.01], 299)), unmeasured);
-    assert.deepEqual(failed(figuresOf([0.99], 301)), [...BARS.keys()]);
+    assert.deepEqual(failed(figuresOf([0.61], 169)), unmeasured);
+    assert.deepEqual(failed(figuresOf([0.59], 171)), [...BARS.keys()]);
   });
 });
