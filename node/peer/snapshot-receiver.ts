@@ -1,9 +1,9 @@
 /** Writes a snapshot from a peer into a new store, which the member installs once it is complete and on disk. */
 import { createHash, type Hash } from "node:crypto";
-import { crc32 } from "node:zlib";
 import { checkRecord } from "../../src/backend/record.ts";
 import { isLarge } from "../../src/backend/values/summary.ts";
 import { equalBytes, copyBytes } from "../../src/base/bytes.ts";
+import { crc32 } from "../../src/base/checksum.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { decodeSnapshotChunk, snapshotReply } from "../../src/api/gen/peer.ts";

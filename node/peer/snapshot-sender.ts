@@ -1,13 +1,13 @@
 /** Sends a snapshot of the store to one peer, as fast as the peer can write it to disk. */
 import { createHash, type Hash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { crc32 } from "node:zlib";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { decodeSnapshotReply, encodeSnapshotChunk, snapshotChunk } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
 import type { BackendIterator, BackendView } from "../../src/backend/backend.ts";
 import { checkRecord } from "../../src/backend/record.ts";
+import { crc32 } from "../../src/base/checksum.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";

@@ -2,9 +2,8 @@
  * The write buffer above the store. Entries are applied to it synchronously. It commits one batch at a time while the next one
  * fills, and reads see uncommitted writes. Each batch contains all changes of a log entry or none (backend-1 in DESIGN.md).
  */
-import { crc32 } from "node:zlib";
-
 import { assert, assertDefined, verify } from "../base/assert.ts";
+import { crc32 } from "../base/checksum.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";
 import { SlabAllocator } from "../base/slabs.ts";
 import type { Backend, BackendView, BucketReader, BucketWriter } from "./backend.ts";

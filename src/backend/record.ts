@@ -7,8 +7,7 @@
  * ```
  * A change needs a new version of the store's format.
  */
-import { crc32 } from "node:zlib";
-
+import { crc32 } from "../base/checksum.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Bucket } from "./buckets.ts";
 import { shortCrc } from "./crc.ts";

@@ -1,4 +1,7 @@
-/** CRC-32C (Castagnoli), as HashKV needs it. zlib only has the other CRC-32. */
+/** The CRC-32 of zlib, which protects files, and the CRC-32C (Castagnoli), which HashKV needs. */
+import { crc32 as zlibCrc32 } from "node:zlib";
+
+import { type Crc, folding } from "./crc-fold.ts";
 import { buildShiftTables, shift, shiftOnce, TABLE } from "./crc-shift.ts";
 
 const tables: Int32Array = buildShiftTables(0x82f63b78);
@@ -8,8 +11,10 @@ const SIXTEEN_BYTES = 4 * TABLE;
 /** Below this length, creating a view of the words costs more than it saves. */
 const WORDS_BYTES_MIN = 128;
 
-/** The CRC-32C of `bytes` as an unsigned integer. `crc` is the result for the bytes before, 0 at the start. */
-export function crc32c(bytes: Uint8Array, crc = 0): number {
+export const crc32: Crc = folding(zlibCrc32, [300, 155, 117, 89, 0]);
+export const crc32c: Crc = folding(tableCrc32c, [209, 144, 54, 39, 14, 0]);
+
+function tableCrc32c(bytes: Uint8Array, crc = 0): number {
   const { length } = bytes;
   let state = ~crc;
   let at = 0;

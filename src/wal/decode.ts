@@ -1,5 +1,5 @@
 /** Decodes batches without trusting their bytes. See format.ts for the layout. */
-import { crc32 } from "node:zlib";
+import { crc32 } from "../base/checksum.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Entry, EntryKind, Index, MemberId, Term } from "../raft/types.ts";
 import { makeEntry } from "../raft/types.ts";

@@ -1,6 +1,6 @@
 /** Encodes batches, with one copy of the data and one checksum over all of it. See format.ts for the layout. */
-import { crc32 } from "node:zlib";
 import { assert } from "../base/assert.ts";
+import { crc32 } from "../base/checksum.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type { BatchSummary, BatchHeader, TermRun } from "./format.ts";
 import {

@@ -2,9 +2,8 @@
  * Turns the records of adjacent blocks into consecutive protobuf fields of a long response, in the buffer into which the blocks
  * were read and without an object for each record.
  */
-import { crc32 } from "node:zlib";
-
 import { copyBytes } from "../../base/bytes.ts";
+import { crc32 } from "../../base/checksum.ts";
 import type { PackedFields, PackedKeys } from "../backend.ts";
 import { shiftCrc, shortCrc } from "../crc.ts";
 import { crcAt, CRC_BYTES } from "../record.ts";

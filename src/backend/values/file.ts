@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { readSync } from "node:fs";
 import { copyFile, type FileHandle, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
-import { crc32 } from "node:zlib";
 
 import { equalBytes } from "../../base/bytes.ts";
+import { crc32 } from "../../base/checksum.ts";
 import { QuorateError } from "../../base/errors.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";

@@ -8,9 +8,7 @@
  * Numbers are little-endian. The last CRC is that of any other record, with all bits inverted: code that does not expect a
  * summary finds a damaged record, and never returns it to a client. A change needs a new version of the store's format.
  */
-import { crc32 } from "node:zlib";
-
-import { crc32c } from "../../base/checksum.ts";
+import { crc32, crc32c } from "../../base/checksum.ts";
 import { Bucket } from "../buckets.ts";
 import { type BucketTotals, CRC_BYTES, crcAt, crcOf, crcOfKey, hashRecordKey } from "../record.ts";
 

@@ -1,0 +1,138 @@
+/**
+ * Shortens a message to a few hundred bytes that have the same CRC. Node.js has no CRC that uses the processor's instructions, and
+ * tables take a fifth of the time of a large write or list.
+ *
+ * Adding a multiple of the CRC's polynomial to a message does not change its CRC. A multiple with few terms thus replaces each byte
+ * by an exclusive or into a few later ones, which needs no table and works on 16 bytes at a time (Sam Russell, "Chorba: A novel
+ * CRC32 implementation", 2024). JavaScript has no vectors, so that loop is WebAssembly.
+ */
+
+/** Node's type declarations lack it. */
+declare const WebAssembly: {
+  readonly Module: new (code: Uint8Array) => object;
+  readonly Instance: new (module: object) => { readonly exports: Exports };
+};
+
+interface Exports {
+  readonly memory: { readonly buffer: ArrayBuffer };
+  /** For each `n` up to `end - at`, rounded up to a step: `byte[to + n] ^= byte[at + n + exponent]`, for each exponent. */
+  readonly add: (to: number, at: number, end: number) => void;
+}
+
+/** The CRC of `bytes` as an unsigned integer. `before` is the result for the bytes before, 0 at the start. */
+export type Crc = (bytes: Uint8Array, before?: number) => number;
+
+const VECTOR_BYTES = 16;
+const STEP_BYTES = 4 * VECTOR_BYTES;
+/** The memory has the shortened message at 0, then zeros, then a chunk of the message. */
+const CHUNK_AT = 1024;
+const CHUNK_BYTES = 32 * 1024;
+/** Below this length, shortening saves nothing. */
+const FOLDED_BYTES_MIN = 1536;
+/** With this as the CRC before, the register starts at zero. */
+const NO_STATE = 0xffff_ffff;
+
+const CODE = {
+  get: (local: number): number[] => [0x20, local],
+  set: (local: number): number[] => [0x21, local],
+  constant: (value: number): number[] => [0x41, ...short(value)],
+  add: [0x6a],
+  lessThan: [0x49],
+  load: (local: number, offset: number): number[] => [0x20, local, 0xfd, 0x00, 0, ...short(offset)],
+  store: (offset: number): number[] => [0xfd, 0x0b, 0, ...short(offset)],
+  xor: [0xfd, 0x51],
+  loop: [0x03, 0x40],
+  repeatIf: [0x0d, 0],
+  close: [0x0b],
+};
+
+/**
+ * A faster `crc`. The sum of x^e over `exponents` must be a multiple of its polynomial. They descend from below 480, and the first
+ * exceeds the second by at least 16, since a vector must not depend on itself.
+ */
+export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Crc {
+  let folder: Folder | null = null;
+  return (bytes, before = 0) => {
+    if (bytes.length < FOLDED_BYTES_MIN) return crc(bytes, before);
+    folder ??= new Folder(exponents);
+    if (bytes.length <= CHUNK_BYTES) return crc(folder.fold(bytes, before), NO_STATE);
+    let sum = before;
+    let at = 0;
+    for (; bytes.length - at >= FOLDED_BYTES_MIN; at += CHUNK_BYTES)
+      sum = crc(folder.fold(bytes.subarray(at, at + CHUNK_BYTES), sum), NO_STATE);
+    return crc(bytes.subarray(at), sum);
+  };
+}
+
+class Folder {
+  readonly #add: Exports["add"];
+  readonly #memory: Uint8Array;
+  readonly #buffer: Buffer;
+  readonly #words: DataView;
+  readonly #rest: Uint8Array;
+
+  constructor([degree, ...lower]: readonly [number, ...number[]]) {
+    const { memory, add } = new WebAssembly.Instance(new WebAssembly.Module(assemble(lower)))
+      .exports;
+    this.#add = add;
+    this.#memory = new Uint8Array(memory.buffer);
+    this.#buffer = Buffer.from(memory.buffer);
+    this.#words = new DataView(memory.buffer);
+    this.#rest = new Uint8Array(memory.buffer, 0, degree);
+  }
+
+  /** The result includes `before`, and is valid until the next call. */
+  fold(chunk: Uint8Array, before: number): Uint8Array {
+    const memory = this.#memory;
+    const degree = this.#rest.length;
+    const end = CHUNK_AT + chunk.length;
+    const restAt = end - degree;
+    // `set` has the least overhead, but reads memory that threads share byte by byte.
+    if (chunk.buffer instanceof SharedArrayBuffer) this.#buffer.fill(chunk, CHUNK_AT, end);
+    else memory.set(chunk, CHUNK_AT);
+    this.#words.setInt32(CHUNK_AT, this.#words.getInt32(CHUNK_AT, true) ^ ~before, true);
+    memory.copyWithin(0, restAt, end);
+    this.#add(CHUNK_AT, CHUNK_AT - degree, restAt - degree);
+    // The bytes that remain pass nothing on to each other.
+    memory.fill(0, restAt, end);
+    this.#add(0, restAt - degree, restAt);
+    return this.#rest;
+  }
+}
+
+/** The module of `Exports`, in the binary format of the WebAssembly Core Specification 2.0, chapter 5. */
+function assemble(exponents: readonly number[]): Uint8Array {
+  const [to, at, end] = [0, 1, 2];
+  const { get, set, constant, add, lessThan, load, store, xor, loop, repeatIf, close } = CODE;
+  const vectorAt = (offset: number): number[] => [
+    ...get(to),
+    ...load(to, offset),
+    ...exponents.flatMap((exponent) => [...load(at, offset + exponent), ...xor]),
+    ...store(offset),
+  ];
+  const offsets = Array.from({ length: STEP_BYTES / VECTOR_BYTES }, (_, n) => n * VECTOR_BYTES);
+  const advance = [to, at].flatMap((local) => [get(local), constant(STEP_BYTES), add, set(local)]);
+  const step = [...offsets.map(vectorAt), ...advance, get(at), get(end), lessThan, repeatIf];
+  const body = [[0], loop, ...step, close, close].flat();
+  const sections = {
+    types: [1, ...sized([1, 0x60, 3, 0x7f, 0x7f, 0x7f, 0])],
+    functions: [3, ...sized([1, 0])],
+    memories: [5, ...sized([1, 0x01, 1, 1])],
+    exports: [7, ...sized([2, ...named("memory"), 0x02, 0, ...named("add"), 0x00, 0])],
+    code: [10, ...sized([1, ...sized(body)])],
+  };
+  return Uint8Array.from([...Buffer.from("\0asm"), 1, 0, 0, 0, ...Object.values(sections).flat()]);
+}
+
+function named(name: string): number[] {
+  return sized([...Buffer.from(name)]);
+}
+
+function sized(bytes: readonly number[]): number[] {
+  return [...short(bytes.length), ...bytes];
+}
+
+/** A number below 2^13 in LEB128. */
+function short(value: number): number[] {
+  return [0x80 | (value & 0x7f), value >> 7];
+}
