@@ -130,6 +130,11 @@ export interface IterateOptions {
   readonly readBytes?: number;
   /** Returns the summaries of records in value files (`values/summary.ts`) instead of reading them. */
   readonly summaries?: boolean;
+  /**
+   * Faster for thousands of revisions, with `summaries`, forward, and with an `end`. Until the iterator is closed, no record may
+   * be deleted that it has yet to return. A record that is converted meanwhile appears in either form.
+   */
+  readonly fromTables?: boolean;
 }
 
 export interface BackendView extends RecordsView {

@@ -31,6 +31,7 @@ import { isInconsistent, isLockHeld, storageError, withStorageErrors } from "./l
 import { Flusher } from "./level/flush.ts";
 import { manifestPath, readRuns } from "./level/manifest.ts";
 import { scanTables } from "./level/scan.ts";
+import { TableRows } from "./level/table-rows.ts";
 import { verifyFiles } from "./level/verify.ts";
 import { requiredPayload } from "./record.ts";
 import { scanView } from "./scan.ts";
@@ -125,6 +126,8 @@ export class LevelBackend implements Records {
   /** Upper bounds of the memory that all batches have taken in memtables, and those up to the last flush. */
   #memtableBytes = 0;
   #flushedBytes = 0;
+  /** `#memtableBytes` after the last batch that deleted a revision. Until that is flushed, a table may still have the record. */
+  #deletedAtBytes = 0;
 
   /**
    * Opens the store in `directory`, with the state of its last table, or creates it. Throws QuorateError "corruption" if its
@@ -205,7 +208,8 @@ export class LevelBackend implements Records {
   }
 
   view(): RecordsView {
-    return new LevelView(this.#level, this.#level.snapshot());
+    const areTablesCurrent = this.#deletedAtBytes <= this.#flushedBytes;
+    return new LevelView(this.#level, areTablesCurrent ? this.#directory : null);
   }
 
   /** LevelDB writes a memtable to a table when the next write finds it full (`MakeRoomForWrite` in db/db_impl.cc). */
@@ -218,6 +222,9 @@ export class LevelBackend implements Records {
     assert(!this.#committing, "one batch is committed at a time");
     this.#committing = true;
     this.#written = true;
+    const bytesAfter = this.#memtableBytes + memtableBytesOf(operations);
+    if (operations.some(({ type, key }) => type === "del" && key[0] === Bucket.keys))
+      this.#deletedAtBytes = bytesAfter;
     const batch = this.#batch;
     for (let from = 0; from < operations.length; from += OPERATIONS_PER_TURN) {
       if (from > 0) await new Promise((resolve) => setImmediate(resolve));
@@ -227,7 +234,7 @@ export class LevelBackend implements Records {
       this.#counted(batch._write({ sync: false })),
     );
     batch._clear();
-    this.#memtableBytes += memtableBytesOf(operations);
+    this.#memtableBytes = bytesAfter;
     this.#committing = false;
   }
 
@@ -388,13 +395,20 @@ function fill(
 class LevelView implements RecordsView {
   readonly #level: Level;
   readonly #snapshot: Snapshot;
+  /** The directory of the tables; null if they may have revisions that are deleted. */
+  readonly #tables: string | null;
 
-  constructor(level: Level, snapshot: Snapshot) {
+  constructor(level: Level, tables: string | null) {
     this.#level = level;
-    this.#snapshot = snapshot;
+    this.#snapshot = level.snapshot();
+    this.#tables = tables;
   }
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
+    if (options.fromTables === true && this.#tables !== null && end !== null) {
+      const plain = { ...options, fromTables: false };
+      return new TableRows(this.#tables, from, end, (rest) => this.iterate(rest, end, plain));
+    }
     const rows = this.#level.iterator({
       gte: from,
       ...(end === null ? {} : { lt: end }),

@@ -18,7 +18,7 @@ import type { Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import { anySlot, hashPartOf, HistoryHasher, type RecentHashes, recordKeyOf } from "./hash.ts";
 import { KeptRuns, type Step } from "./kept-runs.ts";
-import { keyOf } from "./record.ts";
+import { Retained } from "./retained.ts";
 import { readRevisionKey, type Revision, toRevisionKey } from "./revision.ts";
 import { OPEN_END } from "./tree-node.ts";
 
@@ -30,6 +30,8 @@ const INDEX_SLOTS = 2_048;
 const SLICE_RUNS = 4_096;
 /** Bytes of records in one slice, also a few milliseconds. With fewer, one turn of writes could add more than a slice removes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
+/** For fewer revisions it is not worth opening the store's tables. */
+const TABLE_REVISIONS_MIN = 4_096;
 
 export type CompactOutcome =
   | { readonly kind: "scheduled"; readonly done: Promise<void> }
@@ -71,9 +73,7 @@ interface Job {
 
 /** The state of the job that is removing records. */
 interface Pass {
-  readonly main: number;
-  /** If a compaction keeps nothing at all, etcd excludes nothing from its hash. */
-  readonly keepsAny: boolean;
+  readonly retained: Retained;
   readonly hasher: HistoryHasher;
   readonly kept: KeptRuns;
   /** Records read since the last pause. */
@@ -198,17 +198,16 @@ export class Compactor {
     await core.pins.waitForPinsBelow(main);
     await core.buffer.drain();
     if (core.closed) return false;
-    const keepsAny = await anySlot(core, (leaf, slot) => leaf.isRetainedAt(slot, main));
+    const retained = new Retained(core.index, main);
     const previous = this.#kept;
-    if (!previous.isEmpty) {
-      await anySlot(core, (leaf, slot) => {
-        previous.touch(leaf, slot, main);
-        return false;
-      });
-    }
+    await anySlot(core, (leaf, slot) => {
+      retained.add(leaf, slot);
+      if (!previous.isEmpty) previous.touch(leaf, slot, main);
+      return false;
+    });
     if (core.closed) return false;
     const hasher = new HistoryHasher(job.before, main, null);
-    const pass: Pass = { main, keepsAny, hasher, kept: new KeptRuns(main), read: 0 };
+    const pass: Pass = { retained, hasher, kept: new KeptRuns(main), read: 0 };
     if (!(await this.#removeAll(pass, previous.steps(main)))) return false;
     this.#kept = pass.kept;
     await this.#waitForWrite();
@@ -228,7 +227,8 @@ export class Compactor {
       let runs = 0;
       for (const step of steps) {
         if ("end" in step) {
-          const options = { readBytes: SLICE_BYTES, summaries: true };
+          const fromTables = step.end - step.from >= TABLE_REVISIONS_MIN;
+          const options = { readBytes: SLICE_BYTES, summaries: true, fromTables };
           const rows = view.iterate(recordKeyOf(step.from), recordKeyOf(step.end), options);
           if (!(await this.#removeRows(rows, pass).finally(async () => rows.close()))) return false;
         } else {
@@ -263,15 +263,16 @@ export class Compactor {
     }
   }
 
-  #removeRow([recordKey, value]: BackendRow, { main, keepsAny, hasher, kept }: Pass): void {
+  #removeRow([recordKey, value]: BackendRow, { retained, hasher, kept }: Pass): void {
     const core = this.#core;
     const summary = summaryOf(recordKey, value);
     const head = summary?.head ?? checkedPayload(recordKey, value);
     const revisionKey = recordKey.subarray(1);
     const at = readRevisionKey(revisionKey);
-    const isRetained = core.index.isRetained(keyOf(head), main, at.main, at.sub);
+    const isRetained = retained.has(at, head);
     const part = hashPartOf(revisionKey, summary ?? head);
-    if (hasher.includes(at, () => isRetained || !keepsAny)) hasher.addPart(part);
+    // If a compaction keeps nothing at all, etcd excludes nothing from its hash.
+    if (hasher.includes(at, () => isRetained || retained.isEmpty)) hasher.addPart(part);
     if (isRetained) {
       kept.add({ from: at.main, records: 1, crc: part.crc, bytes: part.bytes });
       return;

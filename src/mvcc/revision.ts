@@ -72,7 +72,9 @@ export function readRevisionKey(bytes: Uint8Array): FullRevision & { readonly to
 
 /** A 64-bit big-endian integer at the offset `at`. Inexact above 2^53. */
 export function readU64(bytes: Uint8Array, at: number): number {
-  return readU32(bytes, at) * U32 + readU32(bytes, at + 4);
+  const high = readU32(bytes, at);
+  // V8 would keep the product as a floating-point number, and discard all code that it has optimized for small integers.
+  return high === 0 ? readU32(bytes, at + 4) : high * U32 + readU32(bytes, at + 4);
 }
 
 function readU32(bytes: Uint8Array, at: number): number {

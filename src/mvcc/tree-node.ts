@@ -2,7 +2,7 @@
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import { KeyHeads } from "./key-heads.ts";
-import { type Generation, isLiveAt, retainedAt } from "./key-index.ts";
+import { type Generation, isLiveAt } from "./key-index.ts";
 import { LeafKeys } from "./leaf-keys.ts";
 import type { CachedRecord, RecordPlace } from "./value-cache.ts";
 
@@ -139,13 +139,6 @@ export class Leaf implements RecordPlace {
   isLiveAt(slot: number, main: number): boolean {
     const history = this.historyAt(slot);
     return history === null ? (this.mains[slot] as number) <= main : isLiveAt(history, main);
-  }
-
-  /** Whether a compaction at `main` keeps a revision of the key at or below `main`. */
-  isRetainedAt(slot: number, main: number): boolean {
-    const history = this.historyAt(slot);
-    if (history === null) return (this.mains[slot] as number) <= main;
-    return retainedAt(history, main) !== null;
   }
 
   /** Number of live keys in the slots [from, end). */

@@ -7,6 +7,7 @@ import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { QuorateError } from "../../base/errors.ts";
+import { TaskQueue } from "../values/task-queue.ts";
 import { ManifestReader } from "./manifest.ts";
 
 /** After this many attempts the disk counts as failed. */
@@ -21,7 +22,7 @@ export class Flusher {
   readonly #directory: string;
   readonly #attempt: FlushAttempt;
   readonly #manifest: ManifestReader;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = new TaskQueue();
 
   constructor(directory: string, attempt: FlushAttempt) {
     this.#directory = directory;
@@ -31,9 +32,7 @@ export class Flusher {
 
   /** Resolves once the files show that all earlier writes are in synced tables. Calls that overlap run one after the other. */
   async flush(): Promise<void> {
-    const flushed = this.#last.then(async () => this.#flush());
-    this.#last = flushed.catch(() => {});
-    await flushed;
+    await this.#queue.run(async () => this.#flush());
   }
 
   /** Disturbed attempts do not count. They end anyway: once the memtable is full, LevelDB flushes it or rejects the writes. */

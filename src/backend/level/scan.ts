@@ -1,7 +1,8 @@
 /**
- * Reads a bucket from LevelDB's table files without LevelDB. A start reads every record once, and LevelDB's iterator would
+ * Reads records from LevelDB's table files without LevelDB. A start and a compaction read very many, and LevelDB's iterator would
  * allocate two Buffers for each, which costs more than the rest of the work.
  */
+import { codeOf } from "../../base/errors.ts";
 import type { RecordVisitor } from "../backend.ts";
 import type { Bucket } from "../buckets.ts";
 import { readRuns } from "./manifest.ts";
@@ -18,97 +19,90 @@ export async function scanTables(
   from: Uint8Array,
   visit: RecordVisitor,
 ): Promise<Uint8Array | null> {
-  const merge = new Merge(bucket, from, visit);
+  const scan = new TableScan(directory, from, Uint8Array.of(bucket + 1), visit);
   try {
-    for (const tables of await readRuns(directory)) {
-      await merge.add(new RunReader(tables, from));
-    }
-    await merge.run();
-    return null;
-  } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") {
-      return merge.rest;
-    }
-    throw error;
+    return (await scan.run(() => false)) === "replaced" ? scan.rest : null;
   } finally {
-    await merge.close();
+    await scan.close();
   }
 }
 
-/** Merges sorted runs in key order. Of several records with the same key, only the newest is valid. */
-class Merge {
-  readonly #bucket: Bucket;
+/** Merges the sorted runs of [from, end) in key order. Of several records with the same key, only the newest is valid. */
+export class TableScan {
+  readonly #directory: string;
   readonly #from: Uint8Array;
+  readonly #end: Uint8Array;
   readonly #visit: RecordVisitor;
-  /** The runs that have a current record in the bucket. */
+  /** The runs that have a current record in the range. */
   readonly #runs: RunReader[] = [];
-  readonly #all: RunReader[] = [];
+  #all: readonly RunReader[] | null = null;
   /** The key of the last record, visited or deleted. Further records with this key are older. */
   #lastKey = Buffer.alloc(256);
   #lastKeyLength = 0;
   /** Views of `#lastKey`, indexed by length. */
   #keys: Uint8Array[] = [];
 
-  constructor(bucket: Bucket, from: Uint8Array, visit: RecordVisitor) {
-    this.#bucket = bucket;
+  /** The key that `visit` gets is valid until it returns. The value is never overwritten. */
+  constructor(directory: string, from: Uint8Array, end: Uint8Array, visit: RecordVisitor) {
+    this.#directory = directory;
     this.#from = from;
+    this.#end = end;
     this.#visit = visit;
+  }
+
+  get hasMoved(): boolean {
+    return this.#lastKeyLength > 0;
   }
 
   /** The lowest key that was not visited yet. */
   get rest(): Uint8Array {
-    if (this.#lastKeyLength === 0) return this.#from;
+    if (!this.hasMoved) return this.#from;
     return Buffer.concat([this.#lastKey.subarray(0, this.#lastKeyLength), Uint8Array.of(0)]);
   }
 
-  async add(run: RunReader): Promise<void> {
-    this.#all.push(run);
-    if (await this.#next(run)) this.#runs.push(run);
+  /** Visits records until `isEnough`; a later call continues. It cannot continue after LevelDB has replaced a table. */
+  async run(isEnough: () => boolean): Promise<"paused" | "ended" | "replaced"> {
+    const runs = this.#runs;
+    try {
+      if (this.#all === null) await this.#open();
+      for (;;) {
+        const [first, second = null] = runs.sort(byKey);
+        if (first === undefined) return "ended";
+        if (isEnough()) return "paused";
+        if (!(await this.#take(first, second, isEnough))) runs.shift();
+      }
+    } catch (error) {
+      if (codeOf(error) === "ENOENT") return "replaced";
+      throw error;
+    }
   }
 
   async close(): Promise<void> {
-    for (const run of this.#all) await run.close();
+    for (const run of this.#all ?? []) await run.close();
   }
 
-  async run(): Promise<void> {
-    const runs = this.#runs;
-    while (runs.length > 0) {
-      runs.sort(byKey);
-      const [first, second = null] = runs;
-      if (first === undefined) return;
-      if (!(await this.#take(first, second))) runs.shift();
-    }
+  async #open(): Promise<void> {
+    const runs = await readRuns(this.#directory);
+    this.#all = runs.map((tables) => new RunReader(tables, this.#from));
+    for (const run of this.#all) if (await this.#next(run)) this.#runs.push(run);
   }
 
   /** Visits the records of `run` that come before the current one of `other`. False at the end of the run. */
-  async #take(run: RunReader, other: RunReader | null): Promise<boolean> {
+  async #take(run: RunReader, other: RunReader | null, isEnough: () => boolean): Promise<boolean> {
     do {
       this.#visitIfNewest(run);
-      while (run.advance()) {
-        if (run.key[0] !== this.#bucket) return await this.#next(run, true);
-        if (other !== null && byKey(run, other) > 0) return true;
-        this.#visitIfNewest(run);
-      }
-      if (!(await this.#next(run))) return false;
-    } while (other === null || byKey(run, other) < 0);
+      if (!run.advance()) return await this.#next(run);
+      if (!isBelow(run, this.#end)) return false;
+    } while ((other === null || byKey(run, other) < 0) && !isEnough());
     return true;
   }
 
-  /**
-   * Moves `run` to its next record in the bucket at or above `from`; false if there is none. With `checkCurrent` that may be the
-   * current record.
-   */
-  async #next(run: RunReader, checkCurrent = false): Promise<boolean> {
-    let isAdvanced = checkCurrent;
-    for (;;) {
-      while (isAdvanced || run.advance()) {
-        isAdvanced = false;
-        const bucket = run.key[0] as number;
-        if (bucket > this.#bucket) return false;
-        if (!isBelow(run, this.#from)) return true;
-      }
-      if (!(await run.load())) return false;
-    }
+  /** Moves `run` to its next record in the range; false if there is none. */
+  async #next(run: RunReader): Promise<boolean> {
+    do {
+      while (run.advance()) if (!isBelow(run, this.#from)) return isBelow(run, this.#end);
+    } while (await run.load());
+    return false;
   }
 
   #visitIfNewest(run: RunReader): void {
@@ -121,15 +115,18 @@ class Merge {
     for (let at = 0; at < keyLength; at++) this.#lastKey[at] = key[at] as number;
     this.#lastKeyLength = keyLength;
     if (run.deleted) return;
-    const { buffer, byteOffset } = run.bytes;
     const view = (this.#keys[keyLength] ??= this.#lastKey.subarray(0, keyLength));
-    const { valueFrom, valueEnd } = run;
-    this.#visit(view, new Uint8Array(buffer, byteOffset + valueFrom, valueEnd - valueFrom));
+    this.#visit(view, run.bytes.subarray(run.valueFrom, run.valueEnd));
   }
 }
 
 function isBelow(run: RunReader, key: Uint8Array): boolean {
-  return run.key.compare(key, 0, key.length, 0, run.keyLength) < 0;
+  const length = Math.min(run.keyLength, key.length);
+  for (let at = 0; at < length; at++) {
+    const order = (run.key[at] as number) - (key[at] as number);
+    if (order !== 0) return order < 0;
+  }
+  return run.keyLength < key.length;
 }
 
 /** Orders by key, and equal keys from new to old. For such short keys a loop is faster than `Buffer.compare`. */

@@ -32,7 +32,8 @@ export class ValueView implements BackendView {
   }
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
-    return new ValueIterator(this.#view.iterate(from, end, options), this.#files, options);
+    const rows = this.#view.iterate(from, end, options);
+    return options.fromTables === true ? rows : new ValueIterator(rows, this.#files, options);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
