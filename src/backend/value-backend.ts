@@ -247,6 +247,7 @@ export class ValueBackend implements Backend, Values {
   async close(): Promise<void> {
     if (this.#closed.signal.aborted) return;
     this.#closed.abort();
+    this.#files.isClosing = true;
     await this.#tidying.run(async () => {});
     await this.#writer.between(async () => {
       try {

@@ -9,8 +9,7 @@
  * Numbers are little-endian, and revisions ascend. Only a file without a valid index needs the headers. A change needs a new
  * version of the store's format.
  */
-import { crc32 } from "node:zlib";
-
+import { crc32 } from "../../base/checksum.ts";
 import { Bucket } from "../buckets.ts";
 import { shortCrc } from "../crc.ts";
 import { CRC_BYTES, crcAt } from "../record.ts";
@@ -23,6 +22,7 @@ export const TRAILER_BYTES = 12;
 const ENTRY_BYTES = 20;
 const U32 = 0x1_0000_0000;
 const CAPACITY_START = 64;
+const NEAR_RECORDS = 2;
 
 /** The revision of a put. */
 export interface Position {
@@ -31,8 +31,7 @@ export interface Position {
 }
 
 export function positionOf(recordKey: Uint8Array): Position {
-  const main = bigEndian(recordKey, 1) * U32 + bigEndian(recordKey, 5);
-  return { main, sub: bigEndian(recordKey, 9) * U32 + bigEndian(recordKey, 13) };
+  return { main: longAt(recordKey, 1), sub: longAt(recordKey, 9) };
 }
 
 export function recordKeyAt(
@@ -41,11 +40,22 @@ export function recordKeyAt(
   key: Buffer = Buffer.allocUnsafe(PUT_KEY_BYTES),
 ): Buffer {
   key[0] = Bucket.keys;
-  key.writeUInt32BE(Math.floor(main / U32), 1);
-  key.writeUInt32BE(main >>> 0, 5);
-  key.writeUInt32BE(0, 9);
-  key.writeUInt32BE(sub, 13);
+  writeBigEndian(key, 1, Math.floor(main / U32));
+  writeBigEndian(key, 5, main);
+  writeBigEndian(key, 9, 0);
+  writeBigEndian(key, 13, sub);
   return key;
+}
+
+/** Writes the low 32 bits. Buffer's method, which checks its arguments, would take a tenth of a read from the page cache. */
+function writeBigEndian(bytes: Uint8Array, at: number, value: number): void {
+  for (let byte = 0; byte < 4; byte++) bytes[at + byte] = (value >>> (24 - 8 * byte)) & 0xff;
+}
+
+/** Avoids floating-point numbers where it can, like `readU64` in src/mvcc. */
+function longAt(bytes: Uint8Array, at: number): number {
+  const high = bigEndian(bytes, at);
+  return high === 0 ? bigEndian(bytes, at + 4) : high * U32 + bigEndian(bytes, at + 4);
 }
 
 function bigEndian(bytes: Uint8Array, at: number): number {
@@ -149,7 +159,15 @@ export class FileIndex {
 
   /** The number of records at or before a revision. */
   countUpTo(main: number, sub: number): number {
-    let [low, high] = [0, this.count];
+    const { count, mains } = this;
+    const first = mains[0] as number;
+    const span = (mains[count - 1] as number) - first + 1;
+    // Revisions are spread evenly as a rule, so a search around their expected place misses the processor's cache less often.
+    const guess = count === 0 ? 0 : Math.floor(((main - first) / span) * count);
+    let low = Math.min(Math.max(guess - NEAR_RECORDS, 0), count);
+    let high = Math.min(Math.max(guess + NEAR_RECORDS, 0), count);
+    if (low > 0 && this.compare(low - 1, main, sub) > 0) [low, high] = [0, low];
+    else if (high < count && this.compare(high, main, sub) <= 0) [low, high] = [high, count];
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (this.compare(middle, main, sub) <= 0) low = middle + 1;

@@ -1,6 +1,7 @@
 /** The value files of a store, in the order of their revisions. No two overlap, so a revision finds its record. */
 import { readdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { QuorateError } from "../../base/errors.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
@@ -14,6 +15,9 @@ import type { Summary } from "./summary.ts";
 
 /** A file is sealed when it has reached this size. A rewrite needs as much free space. */
 export const FILE_BYTES: number = 16 * 1024 * 1024;
+/** A file system that discards freed blocks at once blocks the disk meanwhile, so the WAL gets a turn between two files. */
+const SLOW_DELETE_MS = 8;
+const DELETE_PAUSE_MS = 50;
 export const VALUE_FILE = /^(\d+)\.values$/;
 
 /** A record in a file. */
@@ -69,6 +73,7 @@ export class ValueFiles {
   active: ValueFile | null = null;
   /** The file in which a record was deleted last. */
   shrinking: ValueFile | null = null;
+  isClosing = false;
   #nextNumber: number;
   readonly #unsynced = new Set<ValueFile>();
   #isCreating = false;
@@ -185,7 +190,12 @@ export class ValueFiles {
   /** Can be repeated after an error. */
   async deleteReplaced(): Promise<void> {
     if (this.#leaving.length === 0) return;
-    for (const path of this.#leaving) await rm(path, { force: true });
+    for (const path of this.#leaving) {
+      const beganMs = performance.now();
+      await rm(path, { force: true });
+      const isSlow = performance.now() - beganMs > SLOW_DELETE_MS;
+      if (isSlow && !this.isClosing) await sleep(DELETE_PAUSE_MS);
+    }
     await this.#orFail("sync the store's directory", async () => syncDirectory(this.directory));
     this.#leaving = [];
   }

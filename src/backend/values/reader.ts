@@ -5,6 +5,7 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
+import { assert } from "../../base/assert.ts";
 import type { Records, ValueRead } from "../backend.ts";
 import { storageError, withStorageErrors } from "../level/errors.ts";
 import { requiredPayload } from "../record.ts";
@@ -56,7 +57,19 @@ export class ValueReader {
   }
 
   readInto(main: number, sub: number, into: Uint8Array, at: number): void {
-    this.#readSync([{ main, sub, into, at }], 0);
+    const place = findIn(this.#files.all, main, sub);
+    if (place === null) return this.#readConverted({ main, sub, into, at });
+    const { file, at: number } = place;
+    const payload = new Uint8Array(into.buffer, into.byteOffset + at, file.index.sizeOf(number));
+    assert(at + payload.length <= into.length, "a payload fits into its buffer");
+    const beganMs = performance.now();
+    try {
+      file.readSync(number, payload);
+    } catch (error) {
+      throw storageError("read a value file", error);
+    }
+    this.#onRead(beganMs, payload.length);
+    file.check(number, payload);
   }
 
   /** `files` are those of a view. Records that follow each other, here and in their file, share a read. */
@@ -102,8 +115,7 @@ export class ValueReader {
     } catch (error) {
       throw storageError("read a value file", error);
     }
-    this.#lastReadMs = performance.now();
-    this.#onRead(this.#hasWaited(this.#lastReadMs - beganMs - run.bytes / COPIED_BYTES_PER_MS));
+    this.#onRead(beganMs, run.bytes);
     return run.count;
   }
 
@@ -121,7 +133,9 @@ export class ValueReader {
     return this.#blocksRead !== before || delayMs > VERY_SLOW_MS;
   }
 
-  #onRead(isSlow: boolean): void {
+  #onRead(beganMs: number, bytes: number): void {
+    this.#lastReadMs = performance.now();
+    const isSlow = this.#hasWaited(this.#lastReadMs - beganMs - bytes / COPIED_BYTES_PER_MS);
     this.#slowReads = this.#slowReads * SLOW_DECAY + (isSlow ? 1 : 0);
     if (this.#slowReads < SLOW_READS) return;
     this.#slowReads = 0;
