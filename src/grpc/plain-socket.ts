@@ -1,5 +1,5 @@
 /** A socket without TLS that is written past Node's streams, which take about as long for a small write as the kernel. */
-import { writeSync } from "node:fs";
+import { writeSync, writevSync } from "node:fs";
 import { Socket, type SocketConstructorOpts } from "node:net";
 
 export class PlainSocket extends Socket {
@@ -14,12 +14,26 @@ export class PlainSocket extends Socket {
 
   /** Gives the kernel as much of `bytes[0, size)` as it takes now, and returns how much that is. `write` must send the rest. */
   writeNow(bytes: Uint8Array, size: number): number {
-    // Once the socket is closed, its descriptor may belong to another file.
-    if (this.#descriptor < 0 || !this.writable || this.writableLength > 0) return 0;
+    if (!this.#isIdle) return 0;
     try {
       return writeSync(this.#descriptor, bytes, 0, size);
     } catch {
       return 0; // `write` waits for a full socket, and reports a broken one.
     }
+  }
+
+  /** Like `writeNow`, for several pieces. */
+  writeAllNow(pieces: readonly Uint8Array[]): number {
+    if (!this.#isIdle) return 0;
+    try {
+      return writevSync(this.#descriptor, pieces);
+    } catch {
+      return 0;
+    }
+  }
+
+  /** Once the socket is closed, its descriptor may belong to another file. */
+  get #isIdle(): boolean {
+    return this.#descriptor >= 0 && this.writable && this.writableLength === 0;
   }
 }

@@ -109,6 +109,11 @@ export class Stream {
     return this.#queue?.bytes ?? 0;
   }
 
+  /** Whether a large reply has parts left to make: see `writeParts`. */
+  get isInParts(): boolean {
+    return this.#source !== null;
+  }
+
   /** Whether something is left to write. */
   get isWaiting(): boolean {
     return this.#queue !== null || this.#source !== null || this.#ending !== null;

@@ -7,8 +7,8 @@ import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
 import type { FiledRows } from "./filed-rows.ts";
 import { varintSize, writeVarint } from "./record.ts";
 
-/** The size of a part, unless a single row is larger: well under a millisecond of work, and it stays in the processor's cache. */
-export const PART_BYTES: number = 128 * 1024;
+/** The size of a part, unless a single row is larger: about a millisecond of work, and it stays in the processor's cache. */
+export const PART_BYTES: number = 256 * 1024;
 /** Tag of RangeResponse.kvs. */
 export const TAG_KVS = 0x12;
 /** In place of the number of a block, for a row in a value file. */

@@ -25,10 +25,15 @@ export interface ConnectionWriterOwner {
 /** Bytes that one of several waiting streams may write before the next one. */
 const QUANTUM_BYTES = 65_536;
 /**
+ * Bytes for which one large reply goes ahead of the other large ones. A client can use a reply only when it has all of it, so it
+ * then decodes one while the next is sent, instead of getting all at the end.
+ */
+const LEAD_BYTES = 2_097_152;
+/**
  * Bytes that one connection may send in a turn. Large replies are encoded while they are sent, so this is a few milliseconds of
  * work.
  */
-const TURN_BYTES = 524_288;
+const TURN_BYTES = 1_048_576;
 /** Upper limit of `updateCredit`. */
 const UPDATE_CREDIT_MAX = 1_000_000;
 
@@ -47,6 +52,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   readonly #pings: PingPolicy;
   /** Streams that wait for the connection's window or the socket. One that has used up its own window is added by `onWidened`. */
   readonly #blocked: Set<Stream> = new Set();
+  /** What large replies have sent since one of them last gave up the lead. */
+  #leadBytes = 0;
   #dirty = false;
   /** Payload of the PING that is not answered yet; null if there is none. */
   #pong: Buffer | null = null;
@@ -168,13 +175,26 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     let moved = true;
     while (moved && this.#blocked.size > 0 && !this.congested) {
       moved = false;
+      let hasLed = false;
       for (const stream of this.#blocked) {
+        const { isInParts } = stream;
+        if (isInParts && hasLed) continue;
         const before = this.sendWindow;
         const done = stream.gone || stream.resume(QUANTUM_BYTES);
+        const sent = before - this.sendWindow;
         if (done || stream.sendWindow <= 0) this.#blocked.delete(stream);
-        if (done || this.sendWindow < before) moved = true;
+        if (done || sent > 0) moved = true;
+        if (!isInParts || sent === 0) continue;
+        hasLed = true;
+        this.#leadBytes += sent;
+        if (done || this.#leadBytes >= LEAD_BYTES) this.#endLead(stream);
       }
     }
+  }
+
+  #endLead(stream: Stream): void {
+    this.#leadBytes = 0;
+    if (this.#blocked.delete(stream)) this.#blocked.add(stream);
   }
 
   onWrote(): void {

@@ -70,8 +70,12 @@ export class OutputBuffer {
       this.#inFlight.push(this.bytes);
     } else {
       this.#link();
+      let taken = socket instanceof PlainSocket ? socket.writeAllNow(this.#pieces) : 0;
       socket.cork();
-      for (const piece of this.#pieces) socket.write(piece);
+      for (const piece of this.#pieces) {
+        if (taken < piece.length) socket.write(taken > 0 ? piece.subarray(taken) : piece);
+        taken -= piece.length;
+      }
       socket.uncork();
       this.#inFlight.push(...this.#used);
       if (this.bytes.length > 0) this.#inFlight.push(this.bytes);

@@ -56,6 +56,25 @@ describe("a large reply", () => {
     assert.ok(most <= PARTS / 5, `${most} parts in one turn`);
   });
 
+  it("goes ahead of later large ones for a while, but starves neither them nor a message", async () => {
+    const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
+    const ended: number[] = [];
+    const first = open(socket, ({ id }) => ended.push(id));
+    const made: number[] = [];
+    const begin = (id: number, parts: number): void => {
+      const next = (): Buffer => (made.push(id), Buffer.alloc(PART_BYTES));
+      const stream = id === 1 ? first : new Stream(first.host, id, 2 ** 30, true);
+      stream.writeParts(parts * PART_BYTES, { next, onSent: () => {}, onDropped: assert.fail });
+    };
+    begin(1, PARTS);
+    for (const id of [3, 5]) begin(id, 10);
+    new Stream(first.host, 7, 2 ** 30, true).writeUnary(Buffer.alloc(10));
+    await until("all replies are sent", 20_000, () => ended.length === 4);
+    assert.deepEqual(ended, [7, 3, 5, 1]);
+    assert.ok(made.lastIndexOf(3) < made.indexOf(5), "one reply after the other");
+    assert.ok(made.lastIndexOf(5) < 60, "the long reply has yielded");
+  });
+
   it("reports each part once the socket does not need its memory any more", async () => {
     let [written, reported] = [0, 0];
     const socket = new Writable({
