@@ -349,7 +349,11 @@ function reclaimMemory(member: Member): NodeJS.Timeout | undefined {
     dropFreeBuffers();
     dropGatherBuffers();
   };
-  const memory = processMemory(trimCaches, () => member.machine.appliedIndex);
+  const memory = processMemory(
+    trimCaches,
+    () => member.machine.appliedIndex,
+    () => member.loop.proposals.count > 0,
+  );
   const reclaimer = new MemoryReclaimer(memory, member.config.electionMs);
   return setInterval(() => reclaimer.tick(), RECLAIMER_TICK_MS);
 }

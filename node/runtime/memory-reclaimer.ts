@@ -24,6 +24,8 @@ export interface ProcessMemory {
   busy(): number;
   /** How many writes were applied since the last call. */
   writes(): number;
+  /** Whether writes are waiting, as for a disk that stalls. The event loop is idle then, but the member is not. */
+  isWaiting(): boolean;
   /** Collects garbage and returns pages to the system. Blocks the event loop. */
   collect(): void;
 }
@@ -85,7 +87,7 @@ export class MemoryReclaimer {
   tick(): boolean {
     const memory = this.#memory;
     const busy = memory.busy();
-    this.#idleTicks = busy > IDLE_MAX ? 0 : this.#idleTicks + 1;
+    this.#idleTicks = busy > IDLE_MAX || memory.isWaiting() ? 0 : this.#idleTicks + 1;
     const began = memory.now();
     if (memory.writes() > 0 || busy > IDLE_MAX) this.#usedAtMs = began;
     if (this.#idleTicks < IDLE_TICKS || began < this.#notBefore) return false;
@@ -124,6 +126,7 @@ export class MemoryReclaimer {
 export function processMemory(
   trimCaches: () => void = () => {},
   writes: () => number = () => 0,
+  isWaiting: () => boolean = () => false,
 ): ProcessMemory {
   let last = performance.eventLoopUtilization();
   let lastWrites = writes();
@@ -146,6 +149,7 @@ export function processMemory(
       lastWrites = writes();
       return lastWrites - before;
     },
+    isWaiting,
     collect: () => {
       trimCaches();
       collectGarbage();

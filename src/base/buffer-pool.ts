@@ -12,6 +12,9 @@ const FREE_BYTES_MAX = 8 * 1024 * 1024;
 const free: Buffer[][] = Array.from({ length: POWER_MAX - POWER_MIN + 1 }, () => []);
 let freeBytes = 0;
 
+// When a thread first frees a buffer like this, V8 discards all optimized code that uses typed arrays. Now there is none yet.
+release(new ArrayBuffer(1));
+
 function powerOf(size: number): number {
   return size <= 1 << POWER_MIN ? POWER_MIN : 32 - Math.clz32(size - 1);
 }

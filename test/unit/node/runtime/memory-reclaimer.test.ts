@@ -12,6 +12,7 @@ class World implements ProcessMemory {
   time = 0;
   load = 0;
   writesEach = 0;
+  isStalled = false;
   liveMiB = 40;
   garbageMiB = 60;
   msPerMiB = 1;
@@ -43,6 +44,10 @@ class World implements ProcessMemory {
 
   writes(): number {
     return this.writesEach;
+  }
+
+  isWaiting(): boolean {
+    return this.isStalled;
   }
 
   collect(): void {
@@ -80,6 +85,15 @@ describe("the memory reclaimer", () => {
     world.load = 0.01;
     assert.equal(world.ticks(1), 0, "a short pause of the load is not its end");
     assert.equal(world.ticks(1), 1);
+  });
+
+  it("does not take a stall of the disk for the end of a burst", () => {
+    const world = started();
+    world.garbageMiB = 100;
+    world.isStalled = true;
+    assert.equal(world.ticks(10), 0);
+    world.isStalled = false;
+    assert.equal(world.ticks(2), 1);
   });
 
   it("keeps the optimized code through a pause between two small bursts", () => {
