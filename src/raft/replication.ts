@@ -24,10 +24,10 @@ export function sendAppends(core: Core, leader: LeaderRole): void {
       progress.next <= core.log.last ||
       progress.wantsCommit(core.log.committed);
     if (!due) continue;
-    progress.appendDue = false;
     while (sendAppend(core, progress, slice)) {
       if (progress.paused || progress.next > core.log.last) break;
     }
+    progress.appendDue = false;
   }
 }
 
@@ -44,6 +44,9 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
     sendSnapshot(core, progress);
     return false;
   }
+  // Entries in flight are acknowledged anyway. If that reply is lost, the next heartbeat reply makes an append due.
+  const needsReply =
+    progress.match < previousIndex && (progress.appendDue || progress.inflights.full);
   core.send.push({
     kind: "append",
     from,
@@ -53,7 +56,7 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
     previousTerm: assertDefined(previousTerm, "found"),
     entries: wanted ? slice.entries : [],
     commit: log.committed,
-    quiet: !wanted && progress.state === "replicate" && progress.match === previousIndex,
+    quiet: !wanted && progress.state === "replicate" && !needsReply,
   });
   if (wanted) progress.sent(slice.entries.length, slice.bytes);
   else progress.sent(0, 0);
