@@ -8,6 +8,8 @@
 const LOOP_BYTES_MAX = 4_096;
 /** A write that takes longer counts as slow. */
 const SLOW_MS = 1;
+/** After a write within `SLOW_MS`, this applies instead: on a busy machine, some writes to a fast disk wait for a processor. */
+const SLOW_ONCE_MS = 2;
 /**
  * Credit for each fast write. A slow write costs its full duration. In the long run, slow writes thus delay the event
  * loop by at most this much per write.
@@ -23,6 +25,7 @@ const DEBT_MS_MAX = 1.6;
 export class WriteThreadChoice {
   /** Between `-DEBT_MS_MAX` and `CREDIT_MS_MAX`. */
   #creditMs = CREDIT_MS_MAX;
+  #slowMs = SLOW_MS;
 
   /** Whether the event loop should write a batch of this size. */
   usesEventLoop(bytes: number): boolean {
@@ -32,8 +35,9 @@ export class WriteThreadChoice {
   /** Takes the duration of a write, on either thread. */
   record(ms: number): void {
     this.#creditMs =
-      ms > SLOW_MS
+      ms > this.#slowMs
         ? Math.max(this.#creditMs - ms, -DEBT_MS_MAX)
         : Math.min(this.#creditMs + EARNED_MS, CREDIT_MS_MAX);
+    this.#slowMs = ms > SLOW_MS ? SLOW_MS : SLOW_ONCE_MS;
   }
 }

@@ -33,6 +33,15 @@ describe("the choice of the thread for a write", () => {
     );
   });
 
+  it("tolerates writes that wait briefly for a processor, unless they follow each other", () => {
+    const choice = new WriteThreadChoice();
+    assert.equal(
+      run(choice, 1000, (write) => (write % 8 === 7 ? 1.8 : 0.4)),
+      1000,
+    );
+    assert.ok(run(choice, 1000, (write) => (write % 8 >= 6 ? 1.8 : 0.4)) < 50);
+  });
+
   it("uses the log's thread for a while after a very slow write", () => {
     const choice = new WriteThreadChoice();
     run(choice, 100, () => 0.2);
