@@ -316,6 +316,7 @@ export class Member {
       },
       onSoftState: (next, before) => this.#onSoftState(next, before),
       installSnapshot: (mark) => this.#installSnapshot(mark),
+      sendReplies: () => this.#clients?.flush(),
       endOfTurn: (applied) => {
         this.#maybeCampaign(applied);
         if (this.watch.hasUnreadRecords) this.#clients?.flush();

@@ -99,7 +99,9 @@ export function replyOp(
 
 /** The operations of a transaction and of those inside it, or `op` alone. */
 function leavesOf(op: OpReply): readonly OpReply[] {
-  return op.kind === "txn" ? op.responses.flatMap(leavesOf) : [op];
+  if (op.kind !== "txn") return [op];
+  const { responses } = op;
+  return responses.some(({ kind }) => kind === "txn") ? responses.flatMap(leavesOf) : responses;
 }
 
 /** Reads the rows of `ops`, from `from` on, into `loaded`. Returns null if all of them were in memory. */

@@ -272,3 +272,13 @@ export function openReader(buffer: Uint8Array, start: number, end: number): Read
   shared.open(buffer, start, end);
   return shared;
 }
+
+/**
+ * Adds an item to a repeated field. `own` is the result of the last call; for the first, the field has `before`, which must not
+ * change. Most lists have one item, and `push` would reserve room for 17.
+ */
+export function appended<T>(own: T[] | null, before: readonly T[], item: T): T[] {
+  if (own === null) return before.length === 0 ? [item] : [...before, item];
+  own.push(item);
+  return own;
+}

@@ -124,9 +124,9 @@ export function readRequestId(entry: Uint8Array, into: RequestId): void {
   for (let group = 0; group < 10; group++) {
     const byte = entry[1 + group] ?? 0;
     const bits = byte & 0x7f;
-    if (group < 4) low += bits * 2 ** (7 * group);
-    else if (group < 8) middle += bits * 2 ** (7 * (group - 4));
-    else high += bits * 2 ** (7 * (group - 8));
+    if (group < 4) low += bits << (7 * group);
+    else if (group < 8) middle += bits << (7 * (group - 4));
+    else high += bits << (7 * (group - 8));
     if (byte < 0x80) break;
   }
   into.sequence = low + (middle % TWO_20) * TWO_28;

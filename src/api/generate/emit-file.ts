@@ -17,7 +17,8 @@ export function emitFile(schema: Schema, file: ProtoFile): string {
   const head = [...emitDoc(file.doc, ""), NOTICE];
   if (/\bEMPTY\b/.test(text)) head.push('import { EMPTY } from "../../base/bytes.ts";');
   if (messages.length > 0) {
-    head.push('import { openReader } from "../reader.ts";');
+    const appended = /\bappended\(/.test(text) ? "appended, " : "";
+    head.push(`import { ${appended}openReader } from "../reader.ts";`);
     head.push('import type { Reader } from "../reader.ts";');
     head.push('import { openWriter } from "../writer.ts";');
     head.push('import type { Writer } from "../writer.ts";');

@@ -164,12 +164,13 @@ function emitRead(planned: PlannedField): string[] {
   const indent = "        ";
   const lines = [`      case ${tagOf(planned)}: {`];
   if (field.repeated) {
-    const list = `(${property}List ??= (m.${property} = [...m.${property}]) as ${planned.elementType}[])`;
-    lines.push(...emitReadInto(planned, "null", (value) => `${list}.push(${value});`));
+    const add = (value: string): string =>
+      `m.${property} = ${property}List = appended(${property}List, m.${property}, ${value});`;
+    lines.push(...emitReadInto(planned, "null", add));
     if (planned.packable) {
       lines.push(`${indent}break;`, "      }", `      case ${tagOf(planned, 2)}: {`);
       lines.push(`${indent}const outer = r.enter();`);
-      lines.push(`${indent}while (r.at < r.end) ${list}.push(${readScalar(planned)});`);
+      lines.push(`${indent}while (r.at < r.end) ${add(readScalar(planned))}`);
       lines.push(`${indent}r.leave(outer);`);
     }
   } else if (field.oneof === null) {

@@ -198,6 +198,7 @@ export class Member {
         },
         onSoftState: ({ role }) => this.onRole(role === "leader"),
         installSnapshot: () => this.onSnapshot(),
+        sendReplies: () => {},
         endOfTurn: (applied) => {
           this.turns++;
           this.appliedInTurnMax = Math.max(this.appliedInTurnMax, applied - this.#appliedBefore);
