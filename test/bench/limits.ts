@@ -4,6 +4,7 @@ import {
   constants,
   mkdtempSync,
   openSync,
+  readFileSync,
   rmSync,
   writeFileSync,
   writeSync,
@@ -19,6 +20,20 @@ import type { Workload } from "./workloads.ts";
 const ECHO = fileURLToPath(new URL("echo.ts", import.meta.url));
 const BLOCK_BYTES = 4_096;
 const WRITES = 500;
+
+/** The result returns the share of the CPU time since this call that a hypervisor has given to other machines. */
+export function watchSteal(): () => number {
+  const ticks = (): { all: number; stolen: number } => {
+    // The eighth number is steal. Those after it are parts of the first two: see proc_stat(5).
+    const numbers = readFileSync("/proc/stat", "latin1").split(/\s+/).slice(1, 9).map(Number);
+    return { all: numbers.reduce((sum, each) => sum + each), stolen: numbers[7] ?? 0 };
+  };
+  const before = ticks();
+  return () => {
+    const after = ticks();
+    return (after.stolen - before.stolen) / (after.all - before.all);
+  };
+}
 
 /** The time of one durable write of a block into a file that has its blocks already, in seconds. */
 export function durableWriteSeconds(): number {

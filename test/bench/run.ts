@@ -18,7 +18,7 @@ import { BARS, KEYS, THREE_MEMBERS } from "./bars.ts";
 import { failures, measureChecked } from "./check.ts";
 import { Comparison, type Setting } from "./comparison.ts";
 import { Figures } from "./figures.ts";
-import { durableWriteSeconds, EchoServer } from "./limits.ts";
+import { durableWriteSeconds, EchoServer, watchSteal } from "./limits.ts";
 import { compareLoad } from "./load.ts";
 import { compareSmall, workloadsWithBars } from "./small-values.ts";
 
@@ -106,8 +106,10 @@ async function printTables(names: readonly string[]): Promise<string[]> {
       return [`no table ${name}: there are ${Object.keys(TABLES).join(", ")}`];
     console.error(`== ${table.title}`);
     const figures = new Figures(sides, table.hasFloors ? BARS : null);
+    const stolenShare = watchSteal();
     await table.measure(figures);
-    console.log(`\n${table.title}, ${rounds} round(s)\n\n${figures.tables()}\n`);
+    const stolen = `the hypervisor took ${Math.round(stolenShare() * 100)}% of the CPU time`;
+    console.log(`\n${table.title}, ${rounds} round(s); ${stolen}\n\n${figures.tables()}\n`);
     missed.push(...figures.missedFloors().map((row) => `floor missed in ${name}: ${row}`));
     all[name] = figures;
     if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(all, null, 1));
