@@ -1,10 +1,10 @@
 /**
- * Shortens a message to a few hundred bytes that have the same CRC. Node.js has no CRC that uses the processor's instructions, and
+ * Shortens a message to a few hundred bytes that have the same CRC. Node.js does not use the processor's CRC instructions, and
  * tables take a fifth of the time of a large write or list.
  *
- * Adding a multiple of the CRC's polynomial to a message does not change its CRC. A multiple with few terms thus replaces each byte
- * by an exclusive or into a few later ones, which needs no table and works on 16 bytes at a time (Sam Russell, "Chorba: A novel
- * CRC32 implementation", 2024). JavaScript has no vectors, so that loop is WebAssembly.
+ * Adding a multiple of the CRC's polynomial to a message does not change its CRC. A multiple with few terms thus replaces each
+ * byte by an exclusive or into a few later ones, which needs no table and works on 16 bytes at a time (Sam Russell, "Chorba: A
+ * novel CRC32 implementation", 2024). JavaScript has no vectors, so that loop is WebAssembly.
  */
 
 /** Node's type declarations lack it. */
@@ -47,8 +47,8 @@ const CODE = {
 };
 
 /**
- * A faster `crc`. The sum of x^e over `exponents` must be a multiple of its polynomial. They descend from below 480, and the first
- * exceeds the second by at least 16, since a vector must not depend on itself.
+ * A faster `crc`. The sum of x^e over `exponents` must be a multiple of its polynomial. They descend from below 480, and the
+ * first exceeds the second by at least 16, since a vector must not depend on itself.
  */
 export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Crc {
   let folder: Folder | null = null;

@@ -1,5 +1,5 @@
 /** The second copy of term and vote, beside the log, in two slots that are written in turn. See format.ts for the layout. */
-import { crc32 } from "node:zlib";
+import { crc32 } from "../base/checksum.ts";
 import type { MemberId, Term } from "../raft/types.ts";
 import { BLOCK, getU64, putU64, VERSION, VOTE_MAGIC, VOTE_SIZE } from "./format.ts";
 

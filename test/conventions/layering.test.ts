@@ -29,11 +29,12 @@ const BACKUP_LIBRARIES = [
 /** What a folder or file may import besides itself. Folders end with `/`; everything else is an exact name. */
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
+  "src/base/checksum.ts": ["node:zlib"],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],
   "src/process/": ["src/base/", "node:*", "pino", "prom-client"],
   "src/raft/": ["src/base/"],
-  "src/wal/": ["src/base/", "src/raft/types.ts", "node:zlib"],
-  "src/backend/": ["src/base/", "node:zlib"],
+  "src/wal/": ["src/base/", "src/raft/types.ts"],
+  "src/backend/": ["src/base/"],
   "src/backend/level.ts": [
     "src/base/",
     "classic-level",
@@ -41,7 +42,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
     "node:fs/promises",
     "node:path",
   ],
-  "src/backend/level/": ["src/base/", "node:fs/promises", "node:path", "node:zlib"],
+  "src/backend/level/": ["src/base/", "node:fs/promises", "node:path"],
   "src/backend/value-backend.ts": ["src/base/", "node:fs/promises"],
   "src/backend/values/": ["src/base/", "src/process/sync-directory.ts", "node:*"],
   "src/bbolt/": ["src/base/"],
