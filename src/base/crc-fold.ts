@@ -51,10 +51,11 @@ const CODE = {
  * first exceeds the second by at least 16, since a vector must not depend on itself.
  */
 export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Crc {
-  let folder: Folder | null = null;
+  let folder: Folder | null | undefined;
   return (bytes, before = 0) => {
     if (bytes.length < FOLDED_BYTES_MIN) return crc(bytes, before);
-    folder ??= new Folder(exponents);
+    if (folder === undefined) folder = folderOf(exponents);
+    if (folder === null) return crc(bytes, before);
     if (bytes.length <= CHUNK_BYTES) return crc(folder.fold(bytes, before), NO_STATE);
     let sum = before;
     let at = 0;
@@ -62,6 +63,15 @@ export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Cr
       sum = crc(folder.fold(bytes.subarray(at, at + CHUNK_BYTES), sum), NO_STATE);
     return crc(bytes.subarray(at), sum);
   };
+}
+
+/** Null if it cannot run: V8 needs SSE4.1, which some virtual machines hide, and gigabytes of address space (`ulimit -v`). */
+function folderOf(exponents: readonly [number, ...number[]]): Folder | null {
+  try {
+    return new Folder(exponents);
+  } catch {
+    return null;
+  }
 }
 
 class Folder {
