@@ -29,6 +29,8 @@ const QUANTUM_BYTES = 65_536;
  * then decodes one while the next is sent, instead of getting all at the end.
  */
 const LEAD_BYTES = 2_097_152;
+/** Limits the lead on a slow link, since a service may give up a reply that makes no progress. */
+const LEAD_MS = 100;
 /**
  * Bytes that one connection may send in a turn. Large replies are encoded while they are sent, so this is a few milliseconds of
  * work.
@@ -54,6 +56,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   readonly #blocked: Set<Stream> = new Set();
   /** What large replies have sent since one of them last gave up the lead. */
   #leadBytes = 0;
+  #leadUntilMs = 0;
   #dirty = false;
   /** Payload of the PING that is not answered yet; null if there is none. */
   #pong: Buffer | null = null;
@@ -186,10 +189,16 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
         if (done || sent > 0) moved = true;
         if (!isInParts || sent === 0) continue;
         hasLed = true;
-        this.#leadBytes += sent;
-        if (done || this.#leadBytes >= LEAD_BYTES) this.#endLead(stream);
+        if (!this.#keepsLead(sent) || done) this.#endLead(stream);
       }
     }
+  }
+
+  #keepsLead(sent: number): boolean {
+    const now = this.#engine.clock.now();
+    if (this.#leadBytes === 0) this.#leadUntilMs = now + LEAD_MS;
+    this.#leadBytes += sent;
+    return this.#leadBytes < LEAD_BYTES && now < this.#leadUntilMs;
   }
 
   #endLead(stream: Stream): void {

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { Writable } from "node:stream";
 import { describe, it } from "node:test";
 import { PingPolicy } from "../../../../src/grpc/abuse.ts";
+import { TurnClock } from "../../../../src/grpc/clock.ts";
 import { Engine } from "../../../../src/grpc/engine.ts";
 import { ErrorCode } from "../../../../src/grpc/frame.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
@@ -56,7 +57,8 @@ describe("a large reply", () => {
     assert.ok(most <= PARTS / 5, `${most} parts in one turn`);
   });
 
-  it("goes ahead of later large ones for a while, but starves neither them nor a message", async () => {
+  it("goes ahead of later large ones for a while, but starves neither them nor a message", async (t) => {
+    t.mock.method(TurnClock.prototype, "now", () => 0);
     const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
     const ended: number[] = [];
     const first = open(socket, ({ id }) => ended.push(id));
@@ -73,6 +75,23 @@ describe("a large reply", () => {
     assert.deepEqual(ended, [7, 3, 5, 1]);
     assert.ok(made.lastIndexOf(3) < made.indexOf(5), "one reply after the other");
     assert.ok(made.lastIndexOf(5) < 60, "the long reply has yielded");
+  });
+
+  it("yields sooner on a slow link, where the others would count as unread", async () => {
+    const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
+    const first = open(socket, () => {});
+    const writer = first.host as ConnectionWriter;
+    writer.sendWindow = 0;
+    const made: number[] = [];
+    for (const stream of [first, new Stream(writer, 3, 2 ** 30, true)]) {
+      const next = (): Buffer => (made.push(stream.id), Buffer.alloc(PART_BYTES));
+      stream.writeParts(PARTS * PART_BYTES, { next, onSent: () => {}, onDropped: assert.fail });
+    }
+    const link = setInterval(() => writer.widen(PART_BYTES), 40);
+    await until("the second reply has begun", 20_000, () => made.includes(3)).finally(() =>
+      clearInterval(link),
+    );
+    assert.ok(made.indexOf(3) < 10, `it waited for ${made.indexOf(3)} parts`);
   });
 
   it("reports each part once the socket does not need its memory any more", async () => {
