@@ -22,7 +22,7 @@ const CACHE_ROWS_MAX = 128;
 /** Number of loads that run ahead while the rows of an earlier one are added. */
 const LOADS_AHEAD = 2;
 /** Bytes of records that are copied in one turn of the event loop. */
-const TURN_BYTES = 4 * PART_BYTES;
+const TURN_BYTES = 8 * PART_BYTES;
 
 export class RowCollector implements RowTarget {
   readonly #core: Core;
