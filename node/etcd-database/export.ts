@@ -14,7 +14,8 @@ import type { BucketPlan } from "../../src/bbolt/writer.ts";
 import { decodeLease } from "../../src/lease/lease-record.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { UnreadRecord } from "../../src/mvcc/change.ts";
-import { readRevisionKey, readU64 } from "../../src/mvcc/revision.ts";
+import { readU64 } from "../../src/base/big-endian.ts";
+import { readRevisionKey } from "../../src/mvcc/revision.ts";
 import {
   ClusterKey,
   ETCD_REVISION_BYTES_MAX,

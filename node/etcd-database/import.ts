@@ -14,7 +14,8 @@ import type { ByteSource } from "../../src/bbolt/pages.ts";
 import { encodeLease } from "../../src/lease/lease-record.ts";
 import { alarmKey } from "../../src/state-machine/alarms.ts";
 import { RecordReader } from "../../src/mvcc/record.ts";
-import { readRevisionKey, readU64 } from "../../src/mvcc/revision.ts";
+import { readU64 } from "../../src/base/big-endian.ts";
+import { readRevisionKey } from "../../src/mvcc/revision.ts";
 import { ClusterKey, ETCD_BUCKETS, EtcdBucket, fromEtcdRevision, MetaKey } from "./layout.ts";
 
 /** The key with the bucket's prefix, and the payload without CRC. Both are views of memory that does not change. */

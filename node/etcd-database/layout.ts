@@ -15,7 +15,8 @@
  * cluster          clusterVersion: text | downgrade: JSON
  * ```
  */
-import { readU64, REVISION_KEY_BYTES, writeRevisionKey } from "../../src/mvcc/revision.ts";
+import { readU64 } from "../../src/base/big-endian.ts";
+import { REVISION_KEY_BYTES, writeRevisionKey } from "../../src/mvcc/revision.ts";
 
 export const EtcdBucket = {
   alarm: "alarm",

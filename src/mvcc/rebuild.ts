@@ -6,7 +6,8 @@ import { countRow } from "../backend/values/summary.ts";
 import type { Key } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
 import { RecordReader } from "./record.ts";
-import { readU64, REVISION_KEY_BYTES, type Revision, toRevisionKey } from "./revision.ts";
+import { readU64 } from "../base/big-endian.ts";
+import { REVISION_KEY_BYTES, type Revision, toRevisionKey } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
 /** Number of records that are added to the index together. */

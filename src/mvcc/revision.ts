@@ -7,6 +7,7 @@
  * The byte order of the keys is the order of the revisions. A change needs a new version of the store's format.
  */
 import { assert } from "../base/assert.ts";
+import { readU64, writeU64 } from "../base/big-endian.ts";
 import type { Brand } from "../base/brand.ts";
 
 /** A main revision: one for each log entry that changed the key space. An empty store is at revision 1. */
@@ -22,7 +23,6 @@ export interface FullRevision {
 
 export const REVISION_KEY_BYTES = 16;
 const TOMBSTONE_MARK = 0x74;
-const U32 = 0x1_0000_0000;
 
 /** The stored key of a revision: 16 bytes, or 17 for a tombstone. */
 export function toRevisionKey(main: Revision, sub: number, tombstone: boolean): Uint8Array {
@@ -37,19 +37,6 @@ export function writeRevisionKey(bytes: Uint8Array, main: number, sub: number, a
   writeU64(bytes, at + 8, sub);
   const end = at + REVISION_KEY_BYTES;
   if (bytes.length > end) bytes[end] = TOMBSTONE_MARK;
-}
-
-function writeU64(bytes: Uint8Array, at: number, value: number): void {
-  const high = Math.floor(value / U32);
-  const low = value >>> 0;
-  bytes[at] = high >>> 24;
-  bytes[at + 1] = high >>> 16;
-  bytes[at + 2] = high >>> 8;
-  bytes[at + 3] = high;
-  bytes[at + 4] = low >>> 24;
-  bytes[at + 5] = low >>> 16;
-  bytes[at + 6] = low >>> 8;
-  bytes[at + 7] = low;
 }
 
 /** Decodes a stored revision key. An invalid one fails an assertion, since the CRC of its record was checked before. */
@@ -68,21 +55,4 @@ export function readRevisionKey(bytes: Uint8Array): FullRevision & { readonly to
     "a revision stays a safe integer",
   );
   return { main: main as Revision, sub, tombstone };
-}
-
-/** A 64-bit big-endian integer at the offset `at`. Inexact above 2^53. */
-export function readU64(bytes: Uint8Array, at: number): number {
-  const high = readU32(bytes, at);
-  // V8 would keep the product as a floating-point number, and discard all code that it has optimized for small integers.
-  return high === 0 ? readU32(bytes, at + 4) : high * U32 + readU32(bytes, at + 4);
-}
-
-function readU32(bytes: Uint8Array, at: number): number {
-  return (
-    (((bytes[at] as number) << 24) |
-      ((bytes[at + 1] as number) << 16) |
-      ((bytes[at + 2] as number) << 8) |
-      (bytes[at + 3] as number)) >>>
-    0
-  );
 }

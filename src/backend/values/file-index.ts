@@ -9,6 +9,7 @@
  * Numbers are little-endian, and revisions ascend. Only a file without a valid index needs the headers. A change needs a new
  * version of the store's format.
  */
+import { readU64, writeU64 } from "../../base/big-endian.ts";
 import { crc32 } from "../../base/checksum.ts";
 import { Bucket } from "../buckets.ts";
 import { shortCrc } from "../crc.ts";
@@ -31,7 +32,7 @@ export interface Position {
 }
 
 export function positionOf(recordKey: Uint8Array): Position {
-  return { main: longAt(recordKey, 1), sub: longAt(recordKey, 9) };
+  return { main: readU64(recordKey, 1), sub: readU64(recordKey, 9) };
 }
 
 export function recordKeyAt(
@@ -40,27 +41,9 @@ export function recordKeyAt(
   key: Buffer = Buffer.allocUnsafe(PUT_KEY_BYTES),
 ): Buffer {
   key[0] = Bucket.keys;
-  writeBigEndian(key, 1, Math.floor(main / U32));
-  writeBigEndian(key, 5, main);
-  writeBigEndian(key, 9, 0);
-  writeBigEndian(key, 13, sub);
+  writeU64(key, 1, main);
+  writeU64(key, 9, sub);
   return key;
-}
-
-/** Writes the low 32 bits. Buffer's method, which checks its arguments, would take a tenth of a read from the page cache. */
-function writeBigEndian(bytes: Uint8Array, at: number, value: number): void {
-  for (let byte = 0; byte < 4; byte++) bytes[at + byte] = (value >>> (24 - 8 * byte)) & 0xff;
-}
-
-/** Avoids floating-point numbers where it can, like `readU64` in src/mvcc. */
-function longAt(bytes: Uint8Array, at: number): number {
-  const high = bigEndian(bytes, at);
-  return high === 0 ? bigEndian(bytes, at + 4) : high * U32 + bigEndian(bytes, at + 4);
-}
-
-function bigEndian(bytes: Uint8Array, at: number): number {
-  const high = ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16);
-  return (high | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>> 0;
 }
 
 /** Headers and index entries begin alike. */

@@ -9,7 +9,7 @@ import type { BackendIterator } from "../../../../src/backend/backend.ts";
 import { LevelBackend } from "../../../../src/backend/level.ts";
 import { TableRows } from "../../../../src/backend/level/table-rows.ts";
 import { recordKeyOf } from "../../../../src/mvcc/hash.ts";
-import { readU64 } from "../../../../src/mvcc/revision.ts";
+import { readU64 } from "../../../../src/base/big-endian.ts";
 
 let directory: string;
 let level: LevelBackend;
