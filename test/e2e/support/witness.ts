@@ -59,6 +59,8 @@ export class Witness {
         ) ?? false,
       60_000,
     );
+    // The pod is ready before it has connected.
+    await witness.writes(1);
     return witness;
   }
 
