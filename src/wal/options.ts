@@ -12,7 +12,7 @@ export interface WalOptions {
   readonly random: Random;
   /** Identifies the member and its cluster. Stored at the start of each segment, and compared when the log is opened. */
   readonly metadata: Uint8Array;
-  /** Size of a segment, a multiple of 4096; the first ones are smaller. Default 64 MiB. */
+  /** Size of a segment, a multiple of 4096; those of a short log are smaller. Default 64 MiB. */
   readonly segmentBytes?: number;
   /** The most disk space that a new segment may take now. Without it, the log takes what the disk gives. */
   readonly roomBytes?: () => number;

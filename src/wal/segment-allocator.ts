@@ -7,8 +7,10 @@ import type { EmptySegment } from "./recover.ts";
 export interface SegmentAllocatorOptions {
   readonly device: LogDevice;
   readonly segmentBytes: number;
-  /** Size of the first segment. Each later one has twice the size of the one before, up to segmentBytes. */
+  /** Size of the first segment. The size doubles as the log grows, up to segmentBytes. */
   readonly firstBytes: number;
+  /** Size of the segments that are in use. */
+  readonly usedBytes: () => number;
   /** The most that a new segment may take. If it does not fit, the sizes begin again with `firstBytes`. */
   readonly roomBytes: () => number;
   readonly empty: readonly EmptySegment[];
@@ -27,6 +29,11 @@ export interface SegmentAllocatorOptions {
 
 /** Released segments are removed while this many are ready. */
 const READY_MAX = 2;
+/**
+ * Segments grow once the log is this many times as large as the newest one. Each new segment is filled with zeros, which delays
+ * the log's writes, and a short log gets to reuse small segments much sooner than large ones.
+ */
+const SEGMENTS_TO_GROW = 6;
 
 /** All changes of the directory go through one queue: each starts when the one before is durable. */
 export class SegmentAllocator {
@@ -90,7 +97,8 @@ export class SegmentAllocator {
   release(segment: { readonly name: string; readonly size: number }): void {
     this.#enqueue(async () => {
       const { device } = this.#options;
-      const reuse = segment.size === this.#segmentBytes && this.#ready.length < READY_MAX;
+      const size = Math.min(this.#newestBytes, this.#segmentBytes);
+      const reuse = segment.size === size && this.#ready.length < READY_MAX;
       if (!reuse || !(await this.#create(segment))) await device.remove(segment.name);
       if (this.#full) this.ensure();
     });
@@ -155,9 +163,10 @@ export class SegmentAllocator {
 
   /** Null if there is no room for the smallest segment that is of use. */
   #nextBytes(): number | null {
-    const { firstBytes, roomBytes } = this.#options;
+    const { firstBytes, usedBytes, roomBytes } = this.#options;
     const least = Math.max(firstBytes, this.#waitingBytes);
-    const grown = Math.min(this.#segmentBytes, Math.max(least, this.#newestBytes * 2));
+    const factor = usedBytes() >= SEGMENTS_TO_GROW * this.#newestBytes ? 2 : 1;
+    const grown = Math.min(this.#segmentBytes, Math.max(least, this.#newestBytes * factor));
     const room = roomBytes();
     if (grown <= room) return grown;
     return least <= room ? least : null;

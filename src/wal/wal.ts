@@ -140,6 +140,7 @@ export class Wal {
       firstBytes: Math.min(FIRST_SEGMENT_BYTES, this.#segmentBytes),
       // Without a first segment there is no member whose store could use the room.
       roomBytes: () => (this.#tail === null ? Infinity : (options.roomBytes?.() ?? Infinity)),
+      usedBytes: () => this.#usedBytes(),
       empty: found.empty,
       generation: (found.empty.at(-1)?.generation ?? newest?.generation ?? 0) + 1,
       newestBytes: newest?.size ?? 0,
@@ -205,9 +206,11 @@ export class Wal {
 
   /** Bytes of all segments, including preallocated ones. */
   get bytesOnDisk(): number {
-    let sum = this.#allocator.bytes;
-    for (const { size } of this.#map.segments) sum += size;
-    return sum;
+    return this.#allocator.bytes + this.#usedBytes();
+  }
+
+  #usedBytes(): number {
+    return this.#map.segments.reduce((sum, { size }) => sum + size, 0);
   }
 
   /** Durable batches, synced writes (a new vote takes two) and bytes written since the log was opened. */
