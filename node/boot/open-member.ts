@@ -40,6 +40,7 @@ import { systemScheduler } from "../runtime/scheduler.ts";
 import { logMetadata, ReadOnlyDevice, recoverReadOnly } from "../storage/read-only-log.ts";
 import { RequestIds } from "../consensus/request-ids.ts";
 import { FileLogDevice } from "../storage/log-device.ts";
+import { WriteThreadChoice } from "../storage/write-thread-choice.ts";
 import { TimedBackend } from "../storage/timed-backend.ts";
 
 /** The last entry that the first members of a cluster count as applied. Their logs start after it. */
@@ -436,7 +437,8 @@ async function openWal(
   identity: Identity,
 ): ReturnType<typeof Wal.open> {
   const { config, logger } = options;
-  const device = FileLogDevice.open({ directory: dataDir.wal, sync: config.fsync });
+  const threadChoice = new WriteThreadChoice(() => options.stats.readActivity);
+  const device = FileLogDevice.open({ directory: dataDir.wal, sync: config.fsync, threadChoice });
   try {
     return await Wal.open({
       device,

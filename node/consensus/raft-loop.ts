@@ -144,6 +144,8 @@ export class RaftLoop {
       return this.#options.onFatal(error);
     }
     const { kind } = message;
+    if (kind === "readIndex" || (kind === "heartbeat" && message.context > 0))
+      this.#options.stats.readActivity++;
     if (kind === "append" || kind === "appendReply" || kind === "propose") this.#scheduleWrite();
     else this.schedule();
   }
@@ -163,6 +165,7 @@ export class RaftLoop {
 
   /** Calls the waiter once everything that is committed now has been applied. */
   linearize(waiter: ReadWaiter): void {
+    this.#options.stats.readActivity++;
     this.reads.add(waiter, this.#options.clock.now());
     this.schedule();
   }

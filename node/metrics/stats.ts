@@ -47,6 +47,8 @@ export class MemberStats {
   /** Snapshots sent to peers, and received from them. */
   readonly sent: TransferStats = new TransferStats();
   readonly received: TransferStats = new TransferStats();
+  /** Grows with each read that needs this member, whether it serves the read or confirms its leader. */
+  readActivity = 0;
   /** Applies that exceeded --warning-apply-duration, including ranges. */
   slowApplies = 0;
   /** Heartbeats that the leader sent more than one interval late. */

@@ -125,6 +125,7 @@ export function serveRange(
   knownBytes: number = 0,
 ): void {
   if (call.ended) return;
+  context.stats.readActivity++;
   const isList = query.end !== null && !query.countOnly;
   const expectedBytes = isList ? knownBytes || expectedBytesOf(context, query) : 0;
   const isLarge = expectedBytes > PART_BYTES;

@@ -1,7 +1,7 @@
 /**
  * Decides which thread writes a batch of the log. On a fast disk, passing a small batch to the log's thread costs as
  * much as writing it, and more if the processors are busy. The event loop then writes it itself. If the disk has been
- * slow recently, the thread writes, so that other requests do not wait for the disk.
+ * slow recently, the thread writes, so that reads do not wait for the disk.
  */
 
 /** One block, the size of a batch from few clients. Larger batches are worth the use of a second processor. */
@@ -21,23 +21,53 @@ const CREDIT_MS_MIN = 1.6;
 const CREDIT_MS_MAX = 3.2;
 /** Limits how long a very slow write keeps the event loop from writing. */
 const DEBT_MS_MAX = 1.6;
+/** After this many writes in a row without a read, only writes would wait for the event loop, and they need the disk anyway. */
+const UNREAD_WRITES_MIN = 16;
+/** The times above are then multiplied by this, which is still far below a heartbeat interval. */
+const UNREAD_FACTOR = 8;
 
 export class WriteThreadChoice {
-  /** Between `-DEBT_MS_MAX` and `CREDIT_MS_MAX`. */
-  #creditMs = CREDIT_MS_MAX;
-  #slowMs = SLOW_MS;
+  readonly #reads: () => number;
+  readonly #credit = new Credit();
+  readonly #unreadCredit = new Credit();
+  #seenReads = 0;
+  #unreadWrites = 0;
+
+  /** `reads` counts the reads that needed this member. Without it, there may always be some. */
+  constructor(reads: () => number = () => Number.NaN) {
+    this.#reads = reads;
+  }
 
   /** Whether the event loop should write a batch of this size. */
   usesEventLoop(bytes: number): boolean {
-    return bytes <= LOOP_BYTES_MAX && this.#creditMs >= CREDIT_MS_MIN;
+    const isUnread = this.#unreadWrites >= UNREAD_WRITES_MIN && this.#reads() === this.#seenReads;
+    return bytes <= LOOP_BYTES_MAX && (isUnread ? this.#unreadCredit : this.#credit).isEnough;
   }
 
   /** Takes the duration of a write, on either thread. */
   record(ms: number): void {
-    this.#creditMs =
+    this.#credit.record(ms);
+    this.#unreadCredit.record(ms / UNREAD_FACTOR);
+    const reads = this.#reads();
+    this.#unreadWrites = reads === this.#seenReads ? this.#unreadWrites + 1 : 0;
+    this.#seenReads = reads;
+  }
+}
+
+class Credit {
+  /** Between `-DEBT_MS_MAX` and `CREDIT_MS_MAX`. */
+  #ms = CREDIT_MS_MAX;
+  #slowMs = SLOW_MS;
+
+  get isEnough(): boolean {
+    return this.#ms >= CREDIT_MS_MIN;
+  }
+
+  record(ms: number): void {
+    this.#ms =
       ms > this.#slowMs
-        ? Math.max(this.#creditMs - ms, -DEBT_MS_MAX)
-        : Math.min(this.#creditMs + EARNED_MS, CREDIT_MS_MAX);
+        ? Math.max(this.#ms - ms, -DEBT_MS_MAX)
+        : Math.min(this.#ms + EARNED_MS, CREDIT_MS_MAX);
     this.#slowMs = ms > SLOW_MS ? SLOW_MS : SLOW_ONCE_MS;
   }
 }

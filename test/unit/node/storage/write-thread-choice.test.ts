@@ -53,6 +53,25 @@ describe("the choice of the thread for a write", () => {
     assert.equal(later, 10);
   });
 
+  it("uses the event loop with a slower disk only while nobody reads", () => {
+    let reads = 0;
+    const choice = new WriteThreadChoice(() => reads);
+    run(choice, 16, () => 3);
+    assert.equal(
+      run(choice, 100, () => 3),
+      100,
+    );
+    reads++;
+    assert.equal(
+      run(choice, 100, (write) => (write % 10 === 0 && reads++, 3)),
+      0,
+    );
+    run(choice, 17, () => 3);
+    assert.equal(choice.usesEventLoop(BLOCK), true);
+    choice.record(100);
+    assert.equal(choice.usesEventLoop(BLOCK), false, "a stall counts without readers too");
+  });
+
   it("always uses the log's thread if the disk is often slow", () => {
     const choice = new WriteThreadChoice();
     run(choice, 100, () => 0.2);
