@@ -7,12 +7,9 @@ import {
   watchResponse,
 } from "../../src/api/gen/watch.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../src/api/gen/watch.ts";
-import { encodeWatchEventsRaw, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Grants } from "../../src/auth/permission.ts";
-import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { copyBytes, toKey } from "../../src/base/bytes.ts";
 import type { StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
-import { varintSize, writeVarint } from "../../src/mvcc/record.ts";
 import type {
   Watcher,
   WatchResponseParts as Delivery,
@@ -24,15 +21,11 @@ import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, identityOf, lostIdentity, type Principal } from "./principal.ts";
 import { WaitingMessages } from "./waiting-messages.ts";
+import { sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
 
 /** Watch id of a response that rejects a create request. */
 const NO_WATCHER = -1;
-/** A fragment may exceed the maximum request size by this, as in etcd. */
-const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
-/** A response of this size often has to wait for the client, for which `StreamCall.send` would allocate new memory. */
-const POOLED_BYTES_MIN = 128 * 1024;
-const TAG_EVENTS = 0x5a;
 
 export function openWatch(context: MemberContext, call: StreamCall): StreamReceiver {
   return new WatchCall(context, call);
@@ -174,7 +167,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
     const { watches } = stats;
     const { kind } = delivery;
     if (kind === "events" && !watches.sampling.isDue()) {
-      this.#deliverEvents(delivery);
+      sendEvents(this.#context, this.#call, delivery);
       return;
     }
     const began = performance.now();
@@ -188,7 +181,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   #send(delivery: Delivery): void {
     switch (delivery.kind) {
       case "events":
-        this.#deliverEvents(delivery);
+        sendEvents(this.#context, this.#call, delivery);
         break;
       case "created":
         this.#respond(delivery.revision, { watchId: delivery.watchId, created: true });
@@ -257,52 +250,4 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
     const header = headerOf(this.#context, revision);
     this.#call.send(encodeWatchResponse(watchResponse({ ...fields, header })));
   }
-
-  #deliverEvents({ watchId, revision, events, fragment }: Delivery): void {
-    const header = this.#context.header(revision);
-    if (!fragment) {
-      sendEvents(this.#call, header, watchId, events, false);
-      return;
-    }
-    const bytesMax = this.#context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
-    let from = 0;
-    let bytes = 0;
-    for (const [at, event] of events.entries()) {
-      if (at > from && bytes + event.length > bytesMax) {
-        sendEvents(this.#call, header, watchId, events.slice(from, at), true);
-        from = at;
-        bytes = 0;
-      }
-      bytes += event.length;
-    }
-    sendEvents(this.#call, header, watchId, events.slice(from), false);
-  }
-}
-
-function sendEvents(
-  call: StreamCall,
-  header: HeaderFields,
-  watchId: number,
-  events: readonly Uint8Array[],
-  fragment: boolean,
-): void {
-  let bytes = 0;
-  for (const { length } of events) bytes += 1 + varintSize(length) + length;
-  if (bytes < POOLED_BYTES_MIN) {
-    call.send(encodeWatchEventsRaw(header, watchId, events, fragment));
-    return;
-  }
-  // The events are the last field.
-  const head = encodeWatchEventsRaw(header, watchId, [], fragment);
-  const message = takeBuffer(head.length + bytes);
-  message.set(head);
-  let at = head.length;
-  for (const event of events) {
-    message[at] = TAG_EVENTS;
-    at = writeVarint(message, at + 1, event.length);
-    message.set(event, at);
-    at += event.length;
-  }
-  call.sendParts([message.subarray(0, at)]);
-  call.onSent(() => giveBuffer(message));
 }

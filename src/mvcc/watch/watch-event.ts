@@ -7,7 +7,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Change, EventRecord, History } from "../change.ts";
-import { varintSize, writeVarint } from "../record.ts";
+import { RecordReader, varintSize, writeVarint } from "../record.ts";
 import type { EventMemory } from "./event-memory.ts";
 
 const TAG_TYPE = 0x08;
@@ -78,6 +78,20 @@ export class WatchEvent {
     this.#plain = null;
     this.#withPrevious = null;
   }
+}
+
+const reader = new RecordReader();
+
+/** The revision of an encoded event. */
+export function revisionOfEvent(event: Uint8Array): number {
+  let at = event[0] === TAG_TYPE ? 3 : 1;
+  let size = 0;
+  for (let scale = 1, byte = 0x80; byte >= 0x80; scale *= 0x80) {
+    byte = event[at++] as number;
+    size += (byte & 0x7f) * scale;
+  }
+  reader.read(event.subarray(at, at + size));
+  return reader.mod;
 }
 
 function eventSize(

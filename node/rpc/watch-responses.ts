@@ -1,0 +1,113 @@
+/** Sends the events of a watcher, in one response or in several. */
+import { encodeWatchEventsRaw, type HeaderFields } from "../../src/api/fast-encoders.ts";
+import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
+import type { StreamCall } from "../../src/grpc/service.ts";
+import { varintSize, writeVarint } from "../../src/mvcc/record.ts";
+import { revisionOfEvent } from "../../src/mvcc/watch/watch-event.ts";
+import type { WatchResponseParts } from "../../src/mvcc/watch/watcher.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+
+/** A fragment may exceed the maximum request size by this, as in etcd. */
+const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
+/**
+ * For a message of more than 32 KiB, grpc-go takes a buffer of 1 MiB and clears all of it. That costs as much as eight smaller
+ * messages. The rest of the 32 KiB is for the header.
+ */
+const SMALL_BYTES_MAX = 32 * 1024 - 128;
+const SPLIT_BYTES_MAX = 8 * SMALL_BYTES_MAX;
+/** A response of this size often has to wait for the client, for which `StreamCall.send` would allocate new memory. */
+const POOLED_BYTES_MIN = 128 * 1024;
+const TAG_EVENTS = 0x5a;
+
+type Events = readonly Uint8Array[];
+
+export function sendEvents(
+  context: MemberContext,
+  call: StreamCall,
+  { watchId, revision, events, fragment }: WatchResponseParts,
+): void {
+  const bytes = bytesOf(events);
+  const parts = bytes > SMALL_BYTES_MAX && bytes <= SPLIT_BYTES_MAX ? smallParts(events) : null;
+  if (parts !== null) {
+    for (const part of parts) {
+      // A client may take the header for the revision up to which it has all events.
+      const upTo = part === parts.at(-1) ? revision : revisionOfEvent(part.at(-1) as Uint8Array);
+      call.send(encodeWatchEventsRaw(context.header(upTo), watchId, part, false));
+    }
+    return;
+  }
+  const header = context.header(revision);
+  if (!fragment) {
+    sendOne(call, header, watchId, events, false);
+    return;
+  }
+  const bytesMax = context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
+  let from = 0;
+  let taken = 0;
+  for (const [at, event] of events.entries()) {
+    if (at > from && taken + event.length > bytesMax) {
+      sendOne(call, header, watchId, events.slice(from, at), true);
+      from = at;
+      taken = 0;
+    }
+    taken += event.length;
+  }
+  sendOne(call, header, watchId, events.slice(from), false);
+}
+
+function fieldBytes({ length }: Uint8Array): number {
+  return 1 + varintSize(length) + length;
+}
+
+function bytesOf(events: Events): number {
+  let bytes = 0;
+  for (const event of events) bytes += fieldBytes(event);
+  return bytes;
+}
+
+/** Null if an event is too large for a part, or a part would end within a revision, whose events a client must get together. */
+function smallParts(events: Events): Events[] | null {
+  const parts: Events[] = [];
+  let from = 0;
+  let bytes = 0;
+  for (let at = 0; at < events.length; at++) {
+    const event = events[at] as Uint8Array;
+    const size = fieldBytes(event);
+    if (size > SMALL_BYTES_MAX) return null;
+    bytes += size;
+    if (bytes <= SMALL_BYTES_MAX) continue;
+    if (revisionOfEvent(event) === revisionOfEvent(events[at - 1] as Uint8Array)) return null;
+    parts.push(events.slice(from, at));
+    from = at;
+    bytes = size;
+  }
+  parts.push(events.slice(from));
+  return parts;
+}
+
+function sendOne(
+  call: StreamCall,
+  header: HeaderFields,
+  watchId: number,
+  events: Events,
+  fragment: boolean,
+): void {
+  const bytes = bytesOf(events);
+  if (bytes < POOLED_BYTES_MIN) {
+    call.send(encodeWatchEventsRaw(header, watchId, events, fragment));
+    return;
+  }
+  // The events are the last field.
+  const head = encodeWatchEventsRaw(header, watchId, [], fragment);
+  const message = takeBuffer(head.length + bytes);
+  message.set(head);
+  let at = head.length;
+  for (const event of events) {
+    message[at] = TAG_EVENTS;
+    at = writeVarint(message, at + 1, event.length);
+    message.set(event, at);
+    at += event.length;
+  }
+  call.sendParts([message.subarray(0, at)]);
+  call.onSent(() => giveBuffer(message));
+}
