@@ -38,6 +38,9 @@ export class TreeIndex {
   #upper: Key | null = null;
   /** Whether path, leaf and upper bound are still valid. They are not after a node was split, merged or removed. */
   #isPathValid = false;
+  /** The key of `#slot`, while the path is valid. A transaction compares a key, writes it, and looks up its prev_kv. */
+  #sought: Key | null = null;
+  #isFound = false;
 
   constructor(cacheBytesMax: number) {
     this.cache = new ValueCache(cacheBytesMax, (entry) => entry.place?.onEvicted(entry));
@@ -270,6 +273,7 @@ export class TreeIndex {
 
   /** Sets `#leaf` and `#slot` to the position of `key`. False if it is absent. */
   #seek(key: Key): boolean {
+    if (this.#isPathValid && key === this.#sought) return this.#isFound;
     if (this.#isPathValid && this.#isNear(key)) {
       const { keys, count } = this.#leaf;
       const next = this.#slot + 1;
@@ -283,7 +287,9 @@ export class TreeIndex {
       this.#descend(key);
       this.#slot = this.#leaf.lowerBound(key);
     }
-    return this.#slot < this.#leaf.count && this.#leaf.keys.equals(this.#slot, key);
+    this.#sought = key;
+    this.#isFound = this.#slot < this.#leaf.count && this.#leaf.keys.equals(this.#slot, key);
+    return this.#isFound;
   }
 
   /** Whether `key` belongs to the leaf of the last descent. */
@@ -312,6 +318,7 @@ export class TreeIndex {
 
   /** The last leaf, to which the path leads then; null if it has a key at or above the one in `bytes`. */
   #lastLeaf(bytes: Buffer, from: number, end: number): Leaf | null {
+    this.#sought = null;
     if (!this.#isPathValid || this.#upper !== null) this.#descend(keyIn(bytes, from, end));
     const isAbove = this.#leaf.count === 0 || this.#leaf.keys.endsBelow(bytes, from, end);
     return this.#upper === null && isAbove ? this.#leaf : null;
@@ -334,6 +341,7 @@ export class TreeIndex {
       this.#seek(key);
     }
     this.#leaf.insert(this.#slot, key, main, sub);
+    this.#isFound = true;
     this.#keyCount++;
   }
 
