@@ -6,15 +6,37 @@
  */
 const LOOK_EVERY_MS = 50;
 
+interface Wait {
+  readonly memory: Int32Array;
+  readonly slot: number;
+  readonly seen: number;
+  readonly resolve: () => void;
+}
+
+/** A thread has a few at most. They share a timer, because starting and stopping one costs as much as the rest of a wait. */
+const waits: Wait[] = [];
+let timer: NodeJS.Timeout | null = null;
+
 /** Resolves once the number at `slot` is not `seen` any more, or the other thread has notified this one. */
-export async function untilChanged(memory: Int32Array, slot: number, seen: number): Promise<void> {
-  const wait = Atomics.waitAsync(memory, slot, seen);
-  if (!wait.async) return;
-  const { promise, resolve } = Promise.withResolvers<unknown>();
-  const timer = setInterval(() => {
-    if (Atomics.load(memory, slot) !== seen) resolve(null);
-  }, LOOK_EVERY_MS).unref();
-  void wait.value.then(resolve);
-  await promise;
-  clearInterval(timer);
+export function untilChanged(memory: Int32Array, slot: number, seen: number): Promise<void> {
+  const notified = Atomics.waitAsync(memory, slot, seen);
+  if (!notified.async) return Promise.resolve();
+  timer ??= setTimeout(look, LOOK_EVERY_MS).unref();
+  return new Promise((resolve) => {
+    const wait = { memory, slot, seen, resolve };
+    waits.push(wait);
+    void notified.value.then(() => end(wait));
+  });
+}
+
+function end(wait: Wait): void {
+  const at = waits.indexOf(wait);
+  if (at >= 0) waits.splice(at, 1);
+  wait.resolve();
+}
+
+function look(): void {
+  const changed = waits.filter(({ memory, slot, seen }) => Atomics.load(memory, slot) !== seen);
+  for (const wait of changed) end(wait);
+  timer = waits.length === 0 ? null : setTimeout(look, LOOK_EVERY_MS).unref();
 }
