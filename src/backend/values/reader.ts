@@ -1,7 +1,7 @@
 /**
  * Reads records from the value files by their revisions. A read from the page cache takes a tenth of the time that passing it to
- * the thread pool would, so it blocks the event loop. Node cannot ask what is cached: a few slow reads send all to the pool for a
- * while.
+ * the thread pool would, so it blocks the event loop. Node cannot ask what is cached: once reads wait longer for the disk, on
+ * average, than the pool would cost, all go there for a while.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
@@ -19,10 +19,15 @@ const SLOW_MS = 0.06;
 const COPIED_BYTES_PER_MS = 500_000;
 /** Some file systems do not count their input, so a read that takes this much longer is slow in any case. */
 const VERY_SLOW_MS = 1;
-/** Other processes delay a read now and then, so it takes this many slow ones among the last few dozen. */
-const SLOW_READS = 4;
-const SLOW_DECAY = 0.98;
-const POOL_MS = 1_000;
+/** The processor time of a read in the pool. Each read on the event loop saves this, and may wait as long for it. */
+const POOL_COST_MS = 0.08;
+/** Reads go to the pool once they have waited this much longer. */
+const DEBT_MS_MAX = 4;
+/** Other processes delay a read now and then, so it takes several slow ones. */
+const DEBT_MS_PER_READ_MAX = 1.1;
+/** They stay there this many times as long as they have waited, which keeps the blocked share of the event loop small. */
+const POOL_FACTOR = 30;
+const POOL_MS_MAX = 1_000;
 /** Reads of one call that are in the thread pool at a time. */
 const POOL_READS = 4;
 const SLICE_MS = 3;
@@ -34,7 +39,9 @@ export class ValueReader {
   readonly views: Set<object> = new Set();
   readonly #files: ValueFiles;
   readonly #records: Records;
-  #slowReads = 0;
+  #debtMs = 0;
+  /** For how long reads have waited since there was no debt. */
+  #waitedMs = 0;
   /** 0 while reads are fast. */
   #slowUntilMs = 0;
   #lastReadMs = 0;
@@ -92,6 +99,7 @@ export class ValueReader {
         }
       }
     };
+    if (next === reads.length - 1) return await work();
     const results = await Promise.allSettled(Array.from({ length: POOL_READS }, work));
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
@@ -135,10 +143,13 @@ export class ValueReader {
 
   #onRead(beganMs: number, bytes: number): void {
     this.#lastReadMs = performance.now();
-    const isSlow = this.#hasWaited(this.#lastReadMs - beganMs - bytes / COPIED_BYTES_PER_MS);
-    this.#slowReads = this.#slowReads * SLOW_DECAY + (isSlow ? 1 : 0);
-    if (this.#slowReads < SLOW_READS) return;
-    this.#slowReads = 0;
-    this.#slowUntilMs = this.#lastReadMs + POOL_MS;
+    const delayMs = this.#lastReadMs - beganMs - bytes / COPIED_BYTES_PER_MS;
+    const waitedMs = this.#hasWaited(delayMs) ? delayMs : 0;
+    this.#waitedMs = (this.#debtMs > 0 ? this.#waitedMs : 0) + waitedMs;
+    const owedMs = Math.min(waitedMs, DEBT_MS_PER_READ_MAX) - POOL_COST_MS;
+    this.#debtMs = Math.max(0, this.#debtMs + owedMs);
+    if (this.#debtMs < DEBT_MS_MAX) return;
+    this.#debtMs = 0;
+    this.#slowUntilMs = this.#lastReadMs + Math.min(POOL_FACTOR * this.#waitedMs, POOL_MS_MAX);
   }
 }

@@ -89,10 +89,31 @@ describe("reads of value files", () => {
     await using files = await filled();
     const usage = process.resourceUsage();
     t.mock.method(process, "resourceUsage", () => usage);
-    readDelayed(t, files.above.values, 0.2);
+    readDelayed(t, files.above.values, 0.4);
     assert.ok(files.above.values.isFast);
     t.mock.method(process, "resourceUsage", () => ({ ...usage, fsRead: ++usage.fsRead }));
-    readDelayed(t, files.above.values, 0.2);
+    readDelayed(t, files.above.values, 0.4);
     assert.ok(!files.above.values.isFast);
+  });
+
+  it("stay on the event loop if few of them wait for a fast disk, and return to it after a while", async (t) => {
+    await using files = await filled();
+    const { values } = files.above;
+    const usage = process.resourceUsage();
+    t.mock.method(process, "resourceUsage", () => ({ ...usage, fsRead: ++usage.fsRead }));
+    let [nowMs, delayMs] = [1, 0];
+    t.mock.method(performance, "now", () => (nowMs += delayMs));
+    const readMissing = (oneIn: number): void => {
+      for (let read = 0; read < 400 && values.isFast; read++) {
+        delayMs = read % oneIn === 0 ? 0.3 : 0;
+        values.readInto(1, 0, Buffer.alloc(4000), 0);
+      }
+    };
+    readMissing(5);
+    assert.ok(values.isFast);
+    readMissing(2);
+    assert.ok(!values.isFast);
+    nowMs += 1000;
+    assert.ok(values.isFast);
   });
 });
