@@ -18,10 +18,12 @@ const TUNED = "QUORATE_RUNTIME";
  * V8 counts new buffers toward the limit of the old generation, even those that the next minor collection frees. With a limit
  * close to a small heap, every few megabytes of values would start a full collection, which took a third of the processor time.
  * Its own attempt to shrink a small heap, eight seconds after the start, would discard the code that was just optimized.
+ * By default the heap may also grow to four times its live size, and its garbage holds as much again in buffers.
  */
 const NODE_FLAGS = [
   "--max-semi-space-size=8",
   "--initial-old-space-size=64",
+  "--heap-growing-percent=80",
   "--no-memory-reducer-for-small-heaps",
   "--no-parallel-scavenge",
   "--disable-warning=ExperimentalWarning",
