@@ -27,7 +27,7 @@ export interface SegmentAllocatorOptions {
   readonly onFailure: (error: QuorateError) => void;
 }
 
-/** Released segments are removed while this many are ready. */
+/** Released segments are removed while this many are ready, unless they are small and the disk has room. */
 const READY_MAX = 2;
 /**
  * Segments grow once the log is this many times as large as the newest one. Each new segment is filled with zeros, which delays
@@ -97,9 +97,8 @@ export class SegmentAllocator {
   release(segment: { readonly name: string; readonly size: number }): void {
     this.#enqueue(async () => {
       const { device } = this.#options;
-      const size = Math.min(this.#newestBytes, this.#segmentBytes);
-      const reuse = segment.size === size && this.#ready.length < READY_MAX;
-      if (!reuse || !(await this.#create(segment))) await device.remove(segment.name);
+      const isReused = this.#isOfUse(segment.size) && (await this.#create(segment));
+      if (!isReused) await device.remove(segment.name);
       if (this.#full) this.ensure();
     });
   }
@@ -113,6 +112,14 @@ export class SegmentAllocator {
   async close(): Promise<void> {
     this.#closed = true;
     await this.#work;
+  }
+
+  #isOfUse(size: number): boolean {
+    const largest = this.#segmentBytes;
+    if (size !== Math.min(this.#newestBytes, largest)) return false;
+    if (this.#ready.length < READY_MAX) return true;
+    // A flush of the store releases several small segments at once, and the log needs as many until the next one.
+    return this.bytes + size <= largest && this.#options.roomBytes() >= largest;
   }
 
   #enqueue(task: () => Promise<void>): void {

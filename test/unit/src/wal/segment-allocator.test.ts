@@ -53,15 +53,15 @@ describe("SegmentAllocator", () => {
     const write = async (segments: number, keptMax: number): Promise<void> => {
       for (let count = 0; count < segments; count++) {
         await allocator.settled();
-        if (used.length >= keptMax) allocator.release(used.shift());
+        if (used.length >= keptMax) for (const old of used.splice(0, 3)) allocator.release(old);
         await allocator.settled();
         used.push(allocator.take(0));
       }
     };
     allocator.ensure();
-    await write(20, 3);
+    await write(20, 4);
     assert.ok(created.every(([size]) => size === 1));
-    assert.equal(created.filter(([, isReused]) => !isReused).length, 4);
+    assert.equal(created.filter(([, isReused]) => !isReused).length, 5);
     await write(20, Infinity);
     assert.deepEqual([...new Set(created.map(([size]) => size))], [1, 2, 4]);
   });
