@@ -24,13 +24,14 @@ type Events = readonly Uint8Array[];
 export function sendEvents(
   context: MemberContext,
   call: StreamCall,
-  { watchId, revision, events, fragment }: WatchResponseParts,
+  { watchId, revision, events, fragment, isLive }: WatchResponseParts,
 ): void {
   const bytes = bytesOf(events);
-  const parts = bytes > SMALL_BYTES_MAX && bytes <= SPLIT_BYTES_MAX ? smallParts(events) : null;
+  const isSplit = isLive === true && bytes > SMALL_BYTES_MAX && bytes <= SPLIT_BYTES_MAX;
+  const parts = isSplit ? smallParts(events) : null;
   if (parts !== null) {
     for (const part of parts) {
-      // A client may take the header for the revision up to which it has all events.
+      // As in etcd, a watcher that keeps up has all events up to the revision in the header.
       const upTo = part === parts.at(-1) ? revision : revisionOfEvent(part.at(-1) as Uint8Array);
       call.send(encodeWatchEventsRaw(context.header(upTo), watchId, part, false));
     }

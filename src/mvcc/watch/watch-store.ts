@@ -468,6 +468,7 @@ export class WatchStore {
       compactRevision: 0,
       events,
       fragment,
+      isLive: watcher.synced,
     });
   }
 

@@ -27,6 +27,8 @@ export interface WatchResponseParts {
   readonly events: readonly Uint8Array[];
   /** Whether the response may be split into fragments. They must be sent without another response between them. */
   readonly fragment: boolean;
+  /** Whether the events are the newest ones, rather than history. */
+  readonly isLive?: boolean;
 }
 
 /** Sends the responses of a stream. `deliver` must not call back synchronously. */

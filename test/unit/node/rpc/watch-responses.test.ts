@@ -15,7 +15,10 @@ const context = {
 };
 
 /** Sends puts of these sizes, or deletes for 0. Returns the revisions of the header and the events of each response. */
-function responsesOf(changes: readonly (readonly [revision: number, bytes: number])[]): number[][] {
+function responsesOf(
+  changes: readonly (readonly [revision: number, bytes: number])[],
+  isLive = true,
+): number[][] {
   const memory = new EventMemory();
   const events = changes.map(([mod, bytes]) => {
     const fields = { key: "key", create: 1, mod, version: 1, lease: 0n };
@@ -29,7 +32,7 @@ function responsesOf(changes: readonly (readonly [revision: number, bytes: numbe
     sendParts: (parts) => messages.push(Buffer.concat(parts)),
     onSent: () => {},
   };
-  sendEvents(context, call, { watchId: 7, revision: NOW, events, fragment: false });
+  sendEvents(context, call, { watchId: 7, revision: NOW, events, fragment: false, isLive });
   return messages.map((message) => {
     assert.ok(messages.length === 1 || message.length <= 32 * 1024);
     const response = decodeWatchResponse(message);
@@ -51,6 +54,10 @@ describe("the events of a watcher", () => {
 
   it("stay together if a revision would be divided", () => {
     assert.deepEqual(responsesOf([...ofSize(3, 10_000), [202, 9000]]), [[NOW, 200, 201, 202, 202]]);
+  });
+
+  it("stay together during a catch-up, in which the header must not go back", () => {
+    assert.deepEqual(responsesOf(ofSize(4, 10_000), false), [[NOW, 200, 201, 202, 203]]);
   });
 
   it("stay together if they are few, or many, or one is large", () => {
