@@ -23,8 +23,8 @@ const VERY_SLOW_MS = 1;
 const POOL_COST_MS = 0.08;
 /** Reads go to the pool once they have waited this much longer. */
 const DEBT_MS_MAX = 4;
-/** Other processes delay a read now and then, so it takes several slow ones. */
-const DEBT_MS_PER_READ_MAX = 1.1;
+/** What a very slow read owes if no blocks were counted. Other processes may have delayed it, so it takes four of them. */
+const UNPROVEN_DEBT_MS = 1.1;
 /** They stay there this many times as long as they have waited, which keeps the blocked share of the event loop small. */
 const POOL_FACTOR = 30;
 const POOL_MS_MAX = 1_000;
@@ -134,20 +134,20 @@ export class ValueReader {
   }
 
   /** A busy machine delays reads from the page cache as much as a fast disk would, but then the process reads no blocks. */
-  #hasWaited(delayMs: number): boolean {
-    if (delayMs <= SLOW_MS) return false;
+  #debtOf(delayMs: number): number {
+    if (delayMs <= SLOW_MS) return 0;
     const before = this.#blocksRead;
     this.#blocksRead = process.resourceUsage().fsRead;
-    return this.#blocksRead !== before || delayMs > VERY_SLOW_MS;
+    if (this.#blocksRead !== before) return delayMs;
+    return delayMs > VERY_SLOW_MS ? UNPROVEN_DEBT_MS : 0;
   }
 
   #onRead(beganMs: number, bytes: number): void {
     this.#lastReadMs = performance.now();
     const delayMs = this.#lastReadMs - beganMs - bytes / COPIED_BYTES_PER_MS;
-    const waitedMs = this.#hasWaited(delayMs) ? delayMs : 0;
-    this.#waitedMs = (this.#debtMs > 0 ? this.#waitedMs : 0) + waitedMs;
-    const owedMs = Math.min(waitedMs, DEBT_MS_PER_READ_MAX) - POOL_COST_MS;
-    this.#debtMs = Math.max(0, this.#debtMs + owedMs);
+    const debtMs = this.#debtOf(delayMs);
+    this.#waitedMs = (this.#debtMs > 0 ? this.#waitedMs : 0) + (debtMs > 0 ? delayMs : 0);
+    this.#debtMs = Math.max(0, this.#debtMs + debtMs - POOL_COST_MS);
     if (this.#debtMs < DEBT_MS_MAX) return;
     this.#debtMs = 0;
     this.#slowUntilMs = this.#lastReadMs + Math.min(POOL_FACTOR * this.#waitedMs, POOL_MS_MAX);

@@ -103,9 +103,9 @@ describe("reads of value files", () => {
     t.mock.method(process, "resourceUsage", () => ({ ...usage, fsRead: ++usage.fsRead }));
     let [nowMs, delayMs] = [1, 0];
     t.mock.method(performance, "now", () => (nowMs += delayMs));
-    const readMissing = (oneIn: number): void => {
+    const readMissing = (oneIn: number, missMs = 0.3): void => {
       for (let read = 0; read < 400 && values.isFast; read++) {
-        delayMs = read % oneIn === 0 ? 0.3 : 0;
+        delayMs = read % oneIn === 0 ? missMs : 0;
         values.readInto(1, 0, Buffer.alloc(4000), 0);
       }
     };
@@ -115,5 +115,7 @@ describe("reads of value files", () => {
     assert.ok(!values.isFast);
     nowMs += 1000;
     assert.ok(values.isFast);
+    readMissing(30, 5);
+    assert.ok(!values.isFast, "rare misses count if the disk is slow");
   });
 });
