@@ -46,6 +46,7 @@ export class RangeStream implements RequestStream {
   }
 
   onRequest(message: Uint8Array, principal: Principal | null): void {
+    this.#context.stats.readActivity++;
     const request = decodeRangeRequest(message);
     const error = checkRangeStream(request) ?? corruptError(this.#context);
     if (error !== null) fail(this.#call, error);

@@ -27,6 +27,7 @@ export function readOnlyTxn(
     );
     return;
   }
+  context.stats.readActivity++;
   whenNewEnough(context, call, () =>
     new ReadTxnCall(context, call, request, principal, true).serve(),
   );

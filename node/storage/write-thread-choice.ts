@@ -21,7 +21,7 @@ const CREDIT_MS_MIN = 1.6;
 const CREDIT_MS_MAX = 3.2;
 /** Limits how long a very slow write keeps the event loop from writing. */
 const DEBT_MS_MAX = 1.6;
-/** After this many writes in a row without a read, only writes would wait for the event loop, and they need the disk anyway. */
+/** After this many writes in a row without a read, mostly writes wait for the event loop, and they need the disk anyway. */
 const UNREAD_WRITES_MIN = 16;
 /** The times above are then multiplied by this, which is still far below a heartbeat interval. */
 const UNREAD_FACTOR = 8;
