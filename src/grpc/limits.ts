@@ -44,7 +44,7 @@ export const SOCKET_QUEUE_BYTES = 1_048_576;
  * leaves room for the replies to many requests that arrive together, before the client can read any.
  */
 export const QUEUE_LEEWAY = 8;
-/** Output larger than this leaves before the end of the turn. */
+/** Output of a client stream that is larger than this leaves before the end of the turn. */
 export const EARLY_FLUSH_BYTES = 262_144;
 /** Open streams of one connection, and of all. More are rejected with REFUSED_STREAM, which clients retry. */
 export const CONNECTION_STREAMS_MAX = 65_536;

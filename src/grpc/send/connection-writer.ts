@@ -11,7 +11,7 @@ import {
   FRAME_PAYLOAD_BYTES_MAX,
   WINDOW_MAX,
 } from "../frame.ts";
-import { EARLY_FLUSH_BYTES, QUEUE_LEEWAY, SOCKET_QUEUE_BYTES } from "../limits.ts";
+import { QUEUE_LEEWAY, SOCKET_QUEUE_BYTES } from "../limits.ts";
 import { OutputBuffer } from "./output.ts";
 import type { ServerSocket } from "../peer.ts";
 import type { Stream, StreamHost } from "../stream.ts";
@@ -36,6 +36,8 @@ const LEAD_MS = 100;
  * work.
  */
 const TURN_BYTES = 1_048_576;
+/** More output leaves before the end of the turn. Each write wakes the client, so a large part of a list should fit into one. */
+const PUSH_BYTES = 655_360;
 /** Upper limit of `updateCredit`. */
 const UPDATE_CREDIT_MAX = 1_000_000;
 
@@ -210,7 +212,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     if (!this.#dirty) this.touch();
     this.#pings.excuse();
     if (this.updateCredit < UPDATE_CREDIT_MAX) this.updateCredit++;
-    if (this.output.size > EARLY_FLUSH_BYTES) this.#push();
+    if (this.output.size > PUSH_BYTES) this.#push();
   }
 
   onSent(callback: () => void): void {
