@@ -23,7 +23,7 @@ const TUNED = "QUORATE_RUNTIME";
 const NODE_FLAGS = [
   "--max-semi-space-size=8",
   "--initial-old-space-size=64",
-  "--heap-growing-percent=80",
+  "--heap-growing-percent=110",
   "--no-memory-reducer-for-small-heaps",
   "--no-parallel-scavenge",
   "--disable-warning=ExperimentalWarning",
