@@ -23,7 +23,8 @@ const VERY_SLOW_MS = 1;
 const POOL_COST_MS = 0.08;
 /** Reads go to the pool once they have waited this much longer. */
 const DEBT_MS_MAX = 4;
-/** What a very slow read owes if no blocks were counted. Other processes may have delayed it, so it takes four of them. */
+/** Other processes delay a read now and then, so it takes three very slow ones, or four if no blocks were counted. */
+const READ_DEBT_MS_MAX = 2;
 const UNPROVEN_DEBT_MS = 1.1;
 /** They stay there this many times as long as they have waited, which keeps the blocked share of the event loop small. */
 const POOL_FACTOR = 30;
@@ -138,7 +139,7 @@ export class ValueReader {
     if (delayMs <= SLOW_MS) return 0;
     const before = this.#blocksRead;
     this.#blocksRead = process.resourceUsage().fsRead;
-    if (this.#blocksRead !== before) return delayMs;
+    if (this.#blocksRead !== before) return Math.min(delayMs, READ_DEBT_MS_MAX);
     return delayMs > VERY_SLOW_MS ? UNPROVEN_DEBT_MS : 0;
   }
 

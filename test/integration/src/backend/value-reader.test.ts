@@ -115,7 +115,9 @@ describe("reads of value files", () => {
     assert.ok(!values.isFast);
     nowMs += 1000;
     assert.ok(values.isFast);
-    readMissing(30, 5);
+    readMissing(100, 20);
+    assert.ok(values.isFast, "a single delay may be that of a busy machine");
+    readMissing(15, 5);
     assert.ok(!values.isFast, "rare misses count if the disk is slow");
   });
 });
