@@ -206,10 +206,7 @@ const BUDGETS = {
   "value-cache-bytes": free(integer(8 * MIB, "newest values kept in memory", { min: 0 })),
   "response-budget-bytes": free(integer(256 * MIB, "large range responses in progress; further ones wait", { min: MIB })),
   "watch-stream-bytes": free(integer(MIB, "events waiting on one watch stream", { min: 64 * KIB })),
-  "wal-segment-bytes": free(
-    integer(64 * MIB, "size of one file of the write-ahead log; a short log has smaller files", { min: 4 * MIB }),
-    "walSegmentBytes",
-  ),
+  "wal-segment-bytes": free(integer(64 * MIB, "largest size of a write-ahead log file", { min: 4 * MIB }), "walSegmentBytes"),
   "network-threads": free(
     map(
       text("auto", "threads for the connections of clients; auto is 2 with four processors or more, otherwise 0"),
