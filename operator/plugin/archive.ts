@@ -10,7 +10,7 @@ import { POD } from "../kube/resources.ts";
 import { findCondition } from "../api/conditions.ts";
 import { command } from "./command.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
-import { age } from "./table.ts";
+import { age } from "../../src/base/columns.ts";
 
 const ANSWER_MS_MAX = 10_000;
 

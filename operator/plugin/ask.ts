@@ -14,7 +14,7 @@ import { archivedMoment } from "./archive.ts";
 import { command, DATA_LOSS_FLAG, type Globals, NAMING_FLAGS } from "./command.ts";
 import { follow } from "./follow.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
-import { size } from "./table.ts";
+import { size } from "../../src/base/columns.ts";
 
 type Action = Omit<QuorateTaskSpec, "clusterRef" | "ttlSecondsAfterFinished">;
 

@@ -4,7 +4,7 @@ import { KubeError } from "../kube/api.ts";
 import type { Lease } from "../kube/election.ts";
 import { LEASE } from "../kube/resources.ts";
 import type { Session } from "./session.ts";
-import { age } from "./table.ts";
+import { age } from "../../src/base/columns.ts";
 
 export interface OperatorState {
   /** False also if it is unknown. */

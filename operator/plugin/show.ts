@@ -8,7 +8,7 @@ import { archiveText } from "./archive.ts";
 import { command, type Globals } from "./command.ts";
 import { type OperatorState, operatorOf } from "./operator-state.ts";
 import { type Session, clusterOf } from "./session.ts";
-import { age, columns, size } from "./table.ts";
+import { age, columns, size } from "../../src/base/columns.ts";
 
 export const SHOW_COMMANDS = [
   command({

@@ -49,7 +49,7 @@ export type FlagValues<Table extends FlagTable> = {
   readonly [Name in keyof Table]: ReturnType<Table[Name]["read"]>;
 };
 
-type OrNull<Default> = Default extends null ? null : never;
+export type OrNull<Default> = Default extends null ? null : never;
 
 /** What 0 and negative values stand for, if not for themselves. */
 interface Meanings {

@@ -86,6 +86,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/backup/azure.ts": [...BACKUP_LIBRARIES, "@azure/msal-node", "@azure/storage-blob"],
   "src/backup/gcs.ts": [...BACKUP_LIBRARIES, "@google-cloud/storage"],
   "src/backup/archive/serve.ts": [...BACKUP_LIBRARIES, "prom-client"],
+  "src/insight/": [...BACKUP_LIBRARIES],
   "src/client/examples/": ["quorate-client", "node:timers/promises"],
   "src/client/": [
     "src/base/",

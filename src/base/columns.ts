@@ -1,5 +1,5 @@
 /** Formats text for terminals like kubectl. */
-import { fitTable } from "../../src/base/terminal-text.ts";
+import { fitTable } from "./terminal-text.ts";
 
 const GAP = "   ";
 

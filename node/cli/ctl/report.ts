@@ -1,0 +1,32 @@
+/** Prints a report of `src/insight`, and declares the flags that such commands share. */
+import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
+import { parseMoment } from "../../../src/insight/moment.ts";
+import type { Report } from "../../../src/insight/report.ts";
+import * as flag from "../../../src/process/flag.ts";
+import type { Context } from "./context.ts";
+import type { Format } from "./globals.ts";
+
+export const REPORT_FORMATS: readonly Format[] = ["simple", "json"];
+
+/** A flag for a time in the past, in milliseconds since 1970. */
+export function momentFlag<Default extends string | null>(
+  name: string,
+  initial: Default,
+  help: string,
+): flag.Flag<number | flag.OrNull<flag.OrNull<Default>>> {
+  const text = flag.text(initial, `${help}: 90m or 7d ago, 03:12, or a time of RFC 3339`, {
+    placeholder: "TIME",
+  });
+  return flag.map(text, (given) => parseMoment(`--${name}`, given, Date.now()));
+}
+
+/** `simple` gets the width of the terminal, or null. Its gaps go to standard error, so that the rest can be piped. */
+export function showReport(
+  ctl: Context,
+  report: Report,
+  simple: (width: number | null) => string,
+): void {
+  ctl.show({ simple: () => simple(columnsOf(ctl.io.stdout)), json: () => JSON.stringify(report) });
+  if (ctl.format !== "simple") return;
+  for (const gap of report.gaps) ctl.warn(fitText(`Not seen: ${gap}`, columnsOf(ctl.io.stderr)));
+}

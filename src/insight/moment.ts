@@ -1,0 +1,23 @@
+/** The times that people give to look back: `--since=90m`, `--at=10:14:58`. */
+import { parseTime } from "../base/time-text.ts";
+import { parseDuration } from "../process/duration.ts";
+
+const DAY_MS = 86_400_000;
+const DAYS = /^(\d+)d$/;
+const TIME_OF_DAY = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/;
+
+/**
+ * Reads a duration before `nowMs` (`90m`, `7d`), the last time that the local clock showed (`03:12`), or a time of RFC 3339, as
+ * milliseconds since 1970. `name` is the flag, for the "configuration" error.
+ */
+export function parseMoment(name: string, text: string, nowMs: number): number {
+  const days = DAYS.exec(text)?.[1];
+  const agoMs = days === undefined ? parseDuration(text) : Number(days) * DAY_MS;
+  if (agoMs !== null) return Math.max(0, Math.floor(nowMs - Math.abs(agoMs)));
+  const [, hours, minutes, seconds = "0"] = TIME_OF_DAY.exec(text) ?? [];
+  if (hours === undefined) return parseTime(name, text);
+  const day = new Date(nowMs);
+  const thatDay = (): number => day.setHours(Number(hours), Number(minutes), Number(seconds), 0);
+  if (thatDay() > nowMs) day.setDate(day.getDate() - 1);
+  return thatDay();
+}
