@@ -87,6 +87,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/backup/gcs.ts": [...BACKUP_LIBRARIES, "@google-cloud/storage"],
   "src/backup/archive/serve.ts": [...BACKUP_LIBRARIES, "prom-client"],
   "src/insight/": [...BACKUP_LIBRARIES],
+  "src/insight/kubernetes/": [...BACKUP_LIBRARIES, "cborg", "yaml"],
   "src/client/examples/": ["quorate-client", "node:timers/promises"],
   "src/client/": [
     "src/base/",

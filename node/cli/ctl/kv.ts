@@ -39,6 +39,21 @@ export function showRange(ctl: Context, answer: RangeResponse, isValueOnly = fal
   });
 }
 
+async function showDecoded(
+  ctl: Context,
+  { kvs }: RangeResponse,
+  isValueOnly: boolean,
+  showsSecrets: boolean,
+): Promise<void> {
+  const { printable } = await import("../../../src/insight/report.ts");
+  const { showValue } = await import("../../../src/insight/value.ts");
+  for (const { key, value } of kvs) {
+    const { text, isCut } = await showValue(key, value, { showsSecrets });
+    ctl.print(isValueOnly ? `${text}\n` : `${printable(key)}\n${text}\n`);
+    if (isCut) ctl.warn(`Warning: only the first MiB of ${printable(key)} is shown.`);
+  }
+}
+
 /** Prints what the deletion would print with --prev-kv, but the values only if that is set. */
 async function previewDelete(ctl: Context, request: DeleteRangeRequest): Promise<void> {
   const { key, rangeEnd, prevKv } = request;
@@ -75,21 +90,29 @@ export const KV_COMMANDS = [
     words: "get",
     usage: "KEY [RANGE_END]",
     help: "reads a key or a range",
-    flags: GET_FLAGS,
+    flags: {
+      ...GET_FLAGS,
+      decode: flag.boolean(false, "print values readably, those of Kubernetes as YAML"),
+      "show-secrets": flag.boolean(false, "with --decode: show the contents of Kubernetes Secrets"),
+    },
     formats(line) {
-      // Two flags allow only one format each.
+      // Three flags allow only one format each.
       const format = formatOf(line.flags);
       if (getRequest(line).countOnly && format !== "fields")
         throw badArgs("--count-only is only for `--write-out=fields`");
       if (line.flags["print-value-only"] && format !== "simple")
         throw badArgs("print-value-only is only for `--write-out=simple`");
+      if (line.flags.decode && (format !== "simple" || line.flags.hex || line.flags["keys-only"]))
+        throw badArgs("--decode is only for `--write-out=simple`, without --hex and --keys-only");
       return FIELD_FORMATS;
     },
     async run(ctl) {
       const request = getRequest(ctl);
       const { kv } = await ctl.client();
       const answer = ctl.flags.stream ? await kv.streamedAnswer(request) : await kv.answer(request);
-      showRange(ctl, answer, ctl.flags["print-value-only"]);
+      const { decode, "print-value-only": isValueOnly, "show-secrets": showsSecrets } = ctl.flags;
+      if (decode) await showDecoded(ctl, answer, isValueOnly, showsSecrets);
+      else showRange(ctl, answer, isValueOnly);
     },
   }),
   command({

@@ -1,0 +1,132 @@
+/**
+ * `npm run generate:kubernetes`: derives the table of Kubernetes' stored types from the Go module k8s.io/api. Its struct tags
+ * have both the protobuf number and the JSON name of a field, which neither generated.proto nor OpenAPI has. Needs Go.
+ */
+import { execFileSync } from "node:child_process";
+import { existsSync, globSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { LEAF_TYPES } from "../../src/insight/kubernetes/protobuf.ts";
+
+/** Kubernetes 1.37.3. */
+const VERSION = "v0.37.3";
+export const TABLE_FILE: string = fileURLToPath(
+  new URL("../../src/insight/gen/kubernetes-types.ts", import.meta.url),
+);
+const SCALARS = ["string", "bool", "int32", "int64", "float64"];
+
+interface GoType {
+  /** What follows the name: a struct with its fields, or another type. */
+  readonly body: string;
+  /** The path of its package, such as `k8s.io/api/core/v1`. */
+  readonly home: string;
+  /** The packages that its file imports, by their names there. */
+  readonly imports: ReadonlyMap<string, string>;
+}
+
+/** Downloads a module of Kubernetes unless Go has it already. */
+export function moduleFolder(module: string): string {
+  const args = ["mod", "download", "-json", `${module}@${VERSION}`];
+  const answer = execFileSync("go", args, { cwd: tmpdir(), encoding: "utf8" });
+  return (JSON.parse(answer) as { readonly Dir: string }).Dir;
+}
+
+class Table {
+  readonly messages = new Map<string, string>();
+  readonly #packages = new Map<string, ReadonlyMap<string, GoType>>();
+  readonly #folders = new Map<string, string>();
+
+  folderOf(path: string): string {
+    const module = path.split("/").slice(0, 2).join("/");
+    const folder = this.#folders.get(module) ?? moduleFolder(module);
+    this.#folders.set(module, folder);
+    return folder + path.slice(module.length);
+  }
+
+  typesOf(home: string): ReadonlyMap<string, GoType> {
+    const types = this.#packages.get(home) ?? readPackage(home, this.folderOf(home));
+    this.#packages.set(home, types);
+    return types;
+  }
+
+  /** Returns the table's notation for a type as `user` writes it, and adds the messages that it needs. */
+  add(written: string, user: Omit<GoType, "body">): string {
+    if (written === "[]byte") return "bytes";
+    if (SCALARS.includes(written)) return written;
+    const [, wrapper, inner = ""] = /^(\*|\[\]|map\[[\w.]+\])(.*)$/.exec(written) ?? [];
+    if (wrapper === "*") return this.add(inner, user);
+    if (wrapper === "[]") return `[]${this.add(inner, user)}`;
+    // Protobuf has no maps of lists, so Kubernetes wraps these in a message.
+    if (wrapper !== undefined) return `{}${this.add(inner, user).replace("[]string", "Strings")}`;
+    const [name = "", from] = written.split(".").toReversed();
+    const home = from === undefined ? user.home : (user.imports.get(from) ?? from);
+    if (home.startsWith("k8s.io/apimachinery/") && LEAF_TYPES.includes(name)) return name;
+    const type = this.typesOf(home).get(name);
+    if (type === undefined) throw new Error(`${user.home} uses the unknown type ${written}`);
+    if (!type.body.startsWith("struct")) return this.add(type.body, type);
+    const id = `${prefixOf(this.folderOf(home), home)}.${name}`;
+    if (!this.messages.has(id)) {
+      // A type may contain itself.
+      this.messages.set(id, "");
+      this.messages.set(id, this.#fieldsOf(type).replaceAll(id.slice(0, -name.length), "."));
+    }
+    return id;
+  }
+
+  #fieldsOf(type: GoType): string {
+    const lines = type.body.matchAll(/^\t(?:\w+ +)?([^\s/]+) +`(.*protobuf:"\w+,(\d+).*)`/gm);
+    const fields = [...lines].map(([, written = "", tags = "", number]) => {
+      const [name, ...options] = (/json:"(.*?)"/.exec(tags)?.[1] ?? "").split(",");
+      const notation = this.add(written, type);
+      const isPlain = !written.startsWith("*") && [...SCALARS, "bytes"].includes(notation);
+      return `${number} ${name}${isPlain && options.includes("omitempty") ? "?" : ""} ${notation}`;
+    });
+    return fields.join(",");
+  }
+}
+
+function readPackage(home: string, folder: string): ReadonlyMap<string, GoType> {
+  const types = new Map<string, GoType>();
+  for (const file of readdirSync(folder)) {
+    if (!file.endsWith(".go") || /generated|_test/.test(file)) continue;
+    const text = readFileSync(join(folder, file), "utf8");
+    const imported = [...text.matchAll(/^(?:\t|import )(?:(\w+) )?"(k8s\.io\/\S*?(\w+))"$/gm)];
+    const imports = new Map(imported.map(([, as, path = "", last = ""]) => [as ?? last, path]));
+    const declared = text.matchAll(/^type (\w+) (?:= )?(struct \{\n(?:.*\n)*?\}|\S+)/gm);
+    for (const [, name = "", body = ""] of declared) types.set(name, { body, home, imports });
+  }
+  return types;
+}
+
+/** The `apiVersion` of a package's objects. */
+function prefixOf(folder: string, home: string): string {
+  if (!home.startsWith("k8s.io/api/")) return "meta";
+  const register = readFileSync(join(folder, "register.go"), "utf8");
+  const group = /GroupName = "(.*)"/.exec(register)?.[1];
+  if (group === undefined) throw new Error(`${home} names no group`);
+  return `${group === "" ? "core" : group}/${home.split("/").at(-1)}`;
+}
+
+export function tableText(): string {
+  const table = new Table();
+  const root = table.folderOf("k8s.io/api");
+  for (const file of globSync("*/v*/register.go", { cwd: root }).toSorted()) {
+    const home = `k8s.io/api/${dirname(file)}`;
+    if (!existsSync(join(root, dirname(file), "generated.proto"))) continue;
+    for (const [name, type] of table.typesOf(home)) {
+      const isObject = /\.TypeMeta +`/.test(type.body) && /\.ObjectMeta +`/.test(type.body);
+      if (isObject) table.add(name, type);
+    }
+  }
+  const rows = [...table.messages].map(([id, fields]) => `  "${id}": "${fields}",\n`).toSorted();
+  return `// Written by \`npm run generate:kubernetes\`. Do not edit. ../kubernetes/protobuf.ts explains the notation.
+// Derived from k8s.io/api and k8s.io/apimachinery ${VERSION}: Copyright The Kubernetes Authors, Apache License 2.0.
+export const RELEASE: string = "${VERSION.replace(/^v0(\.\d+).*/, "1$1")}";
+
+export const MESSAGES: Readonly<Record<string, string>> = {
+${rows.join("")}};
+`;
+}
+
+if (import.meta.main) writeFileSync(TABLE_FILE, tableText());

@@ -1,0 +1,89 @@
+/** A Kubernetes object in any of the encodings in which kube-apiserver stores it. */
+import { decode } from "cborg";
+import type { ValueFormat } from "../shown-value.ts";
+import { type Fields, type Tree, fieldsAt, isFields, parseJson, textOf } from "./tree.ts";
+
+const HIDDEN = "(hidden)";
+/** RFC 8949: "self-described CBOR", and "expected conversion to base64". */
+const CBOR_TAGS = {
+  55799: (content: () => unknown): unknown => content(),
+  22: (content: () => unknown): unknown => textOf(content() as Uint8Array, "base64"),
+};
+
+export type Encoding = Extract<ValueFormat, `kubernetes-${string}`>;
+
+export interface StoredObject {
+  readonly object: Fields;
+  /** If not, `object` has only its type and metadata. */
+  readonly isKnownKind: boolean;
+  /** What `object` lacks, as sentences that are not printable yet. */
+  readonly gaps: readonly string[];
+}
+
+/** Null if the value is well-formed, but no object of Kubernetes. Throws if it is damaged. */
+export async function decodeObject(
+  encoding: Encoding,
+  value: Uint8Array,
+): Promise<StoredObject | null> {
+  if (encoding === "kubernetes-protobuf")
+    return (await import("./protobuf.ts")).decodeProtobuf(value.subarray(4));
+  const tree =
+    encoding === "kubernetes-json"
+      ? parseJson(textOf(value))
+      : fromCbor(decode(value, { useMaps: true, tags: CBOR_TAGS }));
+  if (!isFields(tree)) return null;
+  const { apiVersion, kind, metadata, ...rest } = tree;
+  if (typeof apiVersion !== "string" || typeof kind !== "string" || !isFields(metadata))
+    return null;
+  return { object: { apiVersion, kind, metadata, ...rest }, isKnownKind: true, gaps: [] };
+}
+
+/** Kubernetes writes strings and field names as byte strings. It sorts names by length, which is no order to read them in. */
+function fromCbor(item: unknown): Tree {
+  if (item instanceof Uint8Array) return textOf(item);
+  if (Array.isArray(item)) return item.map(fromCbor);
+  if (!(item instanceof Map)) return (item ?? null) as Tree;
+  const entries = [...(item as Map<unknown, unknown>)].map(([name, value]): [string, Tree] => {
+    const text = fromCbor(name);
+    if (typeof text !== "string") throw new Error("a key of a map is no string");
+    return [text, fromCbor(value)];
+  });
+  return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+/**
+ * Replaces the content of each Secret in a tree, and returns whether there was any. That includes all annotations, since kubectl
+ * and other tools keep a copy of the whole object there.
+ */
+export function hideSecrets(tree: Tree): boolean {
+  if (typeof tree !== "object" || tree === null) return false;
+  let isHidden = false;
+  if (isFields(tree) && tree["kind"] === "Secret") {
+    const places = [
+      [tree, "data"],
+      [tree, "stringData"],
+      [fieldsAt(tree, "metadata"), "annotations"],
+    ] as const;
+    for (const [parent, name] of places) {
+      const content = parent[name] ?? null;
+      if (content === null) continue;
+      parent[name] = isFields(content)
+        ? Object.fromEntries(Object.keys(content).map((key) => [key, HIDDEN]))
+        : HIDDEN;
+      isHidden = true;
+    }
+  }
+  return Object.values(tree).map(hideSecrets).includes(true) || isHidden;
+}
+
+/** The times in `managedFields` are whole seconds, so several managers may have been the last. */
+export function lastManager(object: Fields): string | null {
+  const listed = fieldsAt(object, "metadata")["managedFields"];
+  const entries = (Array.isArray(listed) ? listed : []).flatMap((entry) => {
+    const { manager, time } = fieldsAt(entry);
+    return typeof manager === "string" && typeof time === "string" ? [{ manager, time }] : [];
+  });
+  const latest = entries.reduce((max, { time }) => (time > max ? time : max), "");
+  const names = entries.filter(({ time }) => time === latest).map(({ manager }) => manager);
+  return names.length === 0 ? null : [...new Set(names)].join(" or ");
+}

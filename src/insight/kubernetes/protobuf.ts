@@ -1,0 +1,200 @@
+/**
+ * Decodes the protobuf that kube-apiserver stores into the JSON that it serves, except that null is left out.
+ *
+ * The table lists the fields of each message as `NUMBER NAME TYPE`. The name is that in JSON: empty if the field's own fields
+ * are inlined, and followed by `?` if a zero value is omitted. `[]` before a type is a list, `{}` a map, and a leading dot stands
+ * for the message's own API version.
+ */
+import { DecodeError, Reader } from "../../api/reader.ts";
+import { EMPTY } from "../../base/bytes.ts";
+import { MESSAGES, RELEASE } from "../gen/kubernetes-types.ts";
+import { type Fields, type Tree, fieldsAt, parseJson, textOf } from "./tree.ts";
+
+const VARINT = 0;
+const FIXED64 = 1;
+const SIZED = 2;
+const NO_NUMBERS: ReadonlySet<number> = new Set();
+
+interface Field {
+  readonly name: string;
+  readonly omitsZero: boolean;
+  readonly shape: string;
+  readonly type: string;
+}
+
+/** Types that have a JSON form of their own: their fields, and how these become that form. */
+const LEAVES: Readonly<Record<string, readonly [string, (fields: Fields) => Tree]>> = {
+  Time: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 0)],
+  MicroTime: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 6)],
+  Duration: ["1 nanos int64", ({ nanos }) => durationText(Number(nanos ?? 0))],
+  Quantity: ["1 text string", ({ text }) => text ?? "0"],
+  IntOrString: [
+    "1 type int64,2 integer int32,3 text string",
+    ({ type, integer, text }) => (type === 1 ? (text ?? "") : (integer ?? 0)),
+  ],
+  RawExtension: ["1 raw json", ({ raw }) => raw ?? null],
+  FieldsV1: ["1 raw json", ({ raw }) => raw ?? null],
+  Strings: ["1 items []string", ({ items }) => items ?? []],
+};
+export const LEAF_TYPES: readonly string[] = Object.keys(LEAVES);
+
+/** runtime.Unknown, which follows the four bytes that mark the format. */
+const ENVELOPE = "1  TypeMeta,3 contentEncoding? string,4 contentType? string";
+const OBJECT_TAG = 2 * 8 + SIZED;
+const OWN_MESSAGES: Readonly<Record<string, string>> = {
+  TypeMeta: "1 apiVersion string,2 kind string",
+  // By Kubernetes' conventions, every kind begins like this.
+  UnknownKind: "1 metadata meta.ObjectMeta",
+};
+
+export interface DecodedProtobuf {
+  readonly object: Fields;
+  readonly isKnownKind: boolean;
+  /** A sentence for each field that the table lacks. */
+  readonly gaps: readonly string[];
+}
+
+/** `bytes` follow the mark. Throws if they are damaged. */
+export function decodeProtobuf(bytes: Uint8Array): DecodedProtobuf {
+  const envelope = new Decoder(bytes);
+  let body: Uint8Array = EMPTY;
+  const { apiVersion, kind, contentEncoding } = envelope.fields(ENVELOPE, "", "", (tag, reader) => {
+    if (tag === OBJECT_TAG) body = reader.bytes();
+    else reader.skip(tag, NO_NUMBERS);
+  });
+  if (typeof apiVersion !== "string" || typeof kind !== "string" || contentEncoding !== undefined)
+    throw new DecodeError("proto: not an envelope of Kubernetes");
+  const type = `${apiVersion.includes("/") ? "" : "core/"}${apiVersion}.${kind}`;
+  const isKnownKind = Object.hasOwn(MESSAGES, type);
+  const decoder = new Decoder(body);
+  const content = fieldsAt(decoder.message(isKnownKind ? type : "UnknownKind", ""));
+  const gaps = isKnownKind
+    ? [...decoder.unknown].map((field) => `${field} is left out: Kubernetes ${RELEASE} lacks it.`)
+    : [`Only the metadata is decoded: Kubernetes ${RELEASE} has no ${kind} in ${apiVersion}.`];
+  return { object: { apiVersion, kind, ...content }, isKnownKind, gaps };
+}
+
+class Decoder {
+  readonly unknown = new Set<string>();
+  readonly #reader = new Reader();
+
+  constructor(bytes: Uint8Array) {
+    this.#reader.open(bytes, 0, bytes.length);
+  }
+
+  /** Reads up to the reader's end. */
+  message(type: string, path: string): Tree {
+    const leaf = LEAVES[type];
+    if (leaf !== undefined) return leaf[1](this.fields(leaf[0], "", path));
+    const row = MESSAGES[type] ?? OWN_MESSAGES[type] ?? "";
+    return this.fields(row, type.slice(0, type.lastIndexOf(".")), path);
+  }
+
+  fields(
+    row: string,
+    version: string,
+    path: string,
+    onOther = (tag: number, reader: Reader): void => {
+      this.unknown.add(`Field ${tag >>> 3} of ${path.slice(1) || "the object"}`);
+      reader.skip(tag, NO_NUMBERS);
+    },
+  ): Fields {
+    const reader = this.#reader;
+    const known = parseRow(row, version);
+    const fields: Fields = {};
+    while (reader.at < reader.end) {
+      const tag = reader.tag();
+      const field = known.get(tag);
+      if (field === undefined) onOther(tag, reader);
+      else this.#readInto(fields, field, field.name === "" ? path : `${path}.${field.name}`);
+    }
+    return fields;
+  }
+
+  #readInto(fields: Fields, { name, omitsZero, shape, type }: Field, path: string): void {
+    if (shape === "{}") {
+      const outer = this.#reader.enter();
+      const { key, value } = this.fields(`1 key string,2 value ${type}`, "", path);
+      this.#reader.leave(outer);
+      // Without a prototype, `__proto__` is a key like any other.
+      const map = fieldsAt((fields[name] ??= Object.create(null) as Fields));
+      map[typeof key === "string" ? key : ""] = value ?? (type === "bytes" ? "" : null);
+      return;
+    }
+    const value = this.#value(type, path);
+    if (shape === "[]") ((fields[name] ??= []) as Tree[]).push(value);
+    else if (name === "") Object.assign(fields, value);
+    else if (omitsZero ? Boolean(value) : value !== null) fields[name] = value;
+  }
+
+  #value(type: string, path: string): Tree {
+    const reader = this.#reader;
+    switch (type) {
+      case "bool":
+        return reader.bool();
+      case "int32":
+        return reader.int32();
+      case "int64": {
+        const exact = reader.int64Id();
+        return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
+      }
+      case "float64": {
+        const { at } = reader;
+        reader.skip(FIXED64, NO_NUMBERS);
+        return Buffer.from(reader.buffer.subarray(at, at + 8)).readDoubleLE();
+      }
+      case "string":
+        return textOf(reader.bytes());
+      case "bytes":
+        return textOf(reader.bytes(), "base64");
+      case "json":
+        return parseJson(textOf(reader.bytes()) || "null");
+      default: {
+        const outer = reader.enter();
+        const message = this.message(type, path);
+        reader.leave(outer);
+        return message;
+      }
+    }
+  }
+}
+
+const parsedRows = new Map<string, Map<string, ReadonlyMap<number, Field>>>();
+
+/** The fields by their tags, so that one with another wire type counts as unknown. */
+function parseRow(row: string, version: string): ReadonlyMap<number, Field> {
+  const ofVersion = parsedRows.get(version) ?? new Map<string, ReadonlyMap<number, Field>>();
+  const parsed = ofVersion.get(row);
+  if (parsed !== undefined) return parsed;
+  const fields = new Map<number, Field>();
+  const found = row.matchAll(/(\d+) ([^ ?]*)(\??) (\[\]|\{\}|)([^,]+)/g);
+  for (const [, number, name = "", mark, shape = "", written = ""] of found) {
+    const type = written.startsWith(".") ? version + written : written;
+    const wireType = shape === "{}" ? SIZED : wireTypeOf(type);
+    fields.set(Number(number) * 8 + wireType, { name, omitsZero: mark === "?", shape, type });
+  }
+  parsedRows.set(version, ofVersion.set(row, fields));
+  return fields;
+}
+
+function wireTypeOf(type: string): number {
+  if (type === "float64") return FIXED64;
+  return ["bool", "int32", "int64"].includes(type) ? VARINT : SIZED;
+}
+
+/** As Go prints it, except below a second. */
+function durationText(nanos: number): string {
+  const size = Math.abs(nanos);
+  const [hours, minutes] = [Math.floor(size / 3600e9), Math.floor(size / 60e9)];
+  const seconds = ((size % 60e9) / 1e9).toFixed(9).replace(/\.?0+$/, "");
+  const larger = `${hours > 0 ? `${hours}h` : ""}${minutes > 0 ? `${minutes % 60}m` : ""}`;
+  return `${nanos < 0 ? "-" : ""}${larger}${seconds}s`;
+}
+
+/** Go's zero time is stored as an empty message. */
+function timeText({ seconds, nanos }: Fields, digits: number): string | null {
+  if (seconds === undefined) return null;
+  const nanosText = String(Number(nanos ?? 0)).padStart(9, "0");
+  const fraction = digits === 0 ? "" : `.${nanosText.slice(0, digits)}`;
+  return new Date(Number(seconds) * 1000).toISOString().replace(".000", fraction);
+}

@@ -1,0 +1,50 @@
+/** Text, JSON and other bytes as lines that cannot control a terminal. Each function stops soon after `sizeMax` characters. */
+import { printable } from "./report.ts";
+
+const DUMP_BYTES = 16;
+const DUMP_COLUMNS = 76;
+/** In valid JSON: a string, an empty object or array, a bracket or separator, or a literal. */
+const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g;
+const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+export function plainText(text: string, sizeMax: number): string {
+  return text.slice(0, sizeMax + 1).replaceAll(/[^\n\t]+/g, (part) => printable(part));
+}
+
+/** Indents valid JSON. Parsing and printing it would round large numbers, reorder keys and drop repeated ones. */
+export function indentedJson(text: string, sizeMax: number): string {
+  let shown = "";
+  let depth = 0;
+  const newLine = (): string => `\n${"  ".repeat(depth)}`;
+  for (const [token] of text.matchAll(JSON_TOKEN)) {
+    if (shown.length > sizeMax) break;
+    if (token === "{" || token === "[") depth++;
+    if (token === "}" || token === "]") {
+      depth--;
+      shown += newLine() + token;
+    } else if (token === "{" || token === "[" || token === ",") shown += token + newLine();
+    else if (token === ":") shown += ": ";
+    else if (token.startsWith('"')) shown += token.replaceAll(UNPRINTABLE, jsonEscape);
+    else shown += token.replaceAll(/\s/g, "");
+  }
+  return shown;
+}
+
+/** As `hexdump -C` prints it. */
+export function hexDump(bytes: Buffer, sizeMax: number): string {
+  const lines: string[] = [];
+  for (let at = 0; at < bytes.length && lines.length * DUMP_COLUMNS <= sizeMax; at += DUMP_BYTES) {
+    const row = bytes.subarray(at, at + DUMP_BYTES);
+    const hex = row.toString("hex").replaceAll(/../g, "$& ");
+    const halves = `${hex.slice(0, 24)} ${hex.slice(24)}`.padEnd(49);
+    const letters = row.toString("latin1").replaceAll(/[^ -~]/g, ".");
+    lines.push(`${at.toString(16).padStart(8, "0")}  ${halves} |${letters}|`);
+  }
+  return lines.join("\n");
+}
+
+function jsonEscape(character: string): string {
+  return character.replaceAll(/[^]/g, (unit) => {
+    return `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  });
+}

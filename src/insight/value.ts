@@ -1,0 +1,133 @@
+/** Any stored value as text for people, and a Kubernetes object as a manifest. Neither function rejects, whatever the bytes. */
+import { isUtf8 } from "node:buffer";
+import { makeApplicable } from "./kubernetes/manifest.ts";
+import type { Encoding } from "./kubernetes/object.ts";
+import { fieldsAt } from "./kubernetes/tree.ts";
+import { hexDump, indentedJson, plainText } from "./plain-value.ts";
+import { printable } from "./report.ts";
+import type { Applicable, ShownValue, ValueFormat, ValueOptions } from "./shown-value.ts";
+
+export const TEXT_BYTES_MAX: number = 1024 * 1024;
+const GAPS_MAX = 20;
+/** The provider, the version of its format, and the name of the key or of the KMS plugin. */
+const ENCRYPTED = /^k8s:enc:([\w-]+):(v\d+):(?:([ -9;-~]+):)?/;
+const SECRET_HIDDEN = "The value holds a Secret, which is hidden without --show-secrets.";
+
+type Decoded = Pick<ShownValue, "format" | "text" | "isHidden" | "manager" | "gaps"> & {
+  /** Null if the value is no whole object of Kubernetes. */
+  readonly notes: readonly string[] | null;
+};
+
+export async function showValue(
+  key: Uint8Array,
+  value: Uint8Array,
+  options: ValueOptions = {},
+): Promise<ShownValue> {
+  const { format, text, isHidden, manager, gaps } = await decode(key, value, options, false);
+  const isCut = Buffer.byteLength(text) > TEXT_BYTES_MAX;
+  const shown = isCut ? beginningOf(text) : text;
+  return { format, text: shown, bytes: value.length, isCut, isHidden, manager, gaps };
+}
+
+export async function applicable(
+  key: Uint8Array,
+  value: Uint8Array,
+  options: ValueOptions = {},
+): Promise<Applicable> {
+  const { format, text, isHidden, gaps, notes } = await decode(key, value, options, true);
+  if (isHidden) return { kind: "unavailable", reason: SECRET_HIDDEN };
+  if (format === "encrypted") return { kind: "unavailable", reason: text };
+  if (notes !== null) return { kind: "manifest", text: `${text}\n`, notes: [...gaps, ...notes] };
+  return gaps.length === 0 ? { kind: "raw" } : { kind: "unavailable", reason: gaps.join(" ") };
+}
+
+async function decode(
+  key: Uint8Array,
+  value: Uint8Array,
+  { showsSecrets = false }: ValueOptions,
+  isManifest: boolean,
+): Promise<Decoded> {
+  const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
+  const plain = { isHidden: false, manager: null, gaps: [] as string[], notes: null };
+  const [, provider, version, name] = ENCRYPTED.exec(bytes.toString("latin1", 0, 300)) ?? [];
+  if (provider !== undefined) {
+    const by = `${provider} ${version}${name === undefined ? "" : `, "${printable(name)}"`}`;
+    const text = `Encrypted by kube-apiserver (provider ${by}). Only it can read the value.`;
+    return { ...plain, format: "encrypted", text };
+  }
+  const encoding = encodingOf(bytes);
+  try {
+    const decoded = encoding && (await decodeKubernetes(encoding, bytes, showsSecrets, isManifest));
+    if (decoded) return decoded;
+  } catch {
+    // A parser's message may quote a Secret.
+    if (encoding === "kubernetes-protobuf")
+      plain.gaps.push("The value begins like an object of Kubernetes, but cannot be decoded.");
+  }
+  const [format, toText] = plainFormOf(bytes);
+  if (!showsSecrets && mayBeSecret(key, bytes, encoding))
+    return { ...plain, format, text: SECRET_HIDDEN, isHidden: true };
+  return { ...plain, format, text: toText() };
+}
+
+function encodingOf(bytes: Buffer): Encoding | null {
+  const start = bytes.toString("latin1", 0, 64);
+  if (start.startsWith("k8s\0")) return "kubernetes-protobuf";
+  if (start.startsWith("\xd9\xd9\xf7")) return "kubernetes-cbor";
+  return /^\s*\{/.test(start) && bytes.includes('"apiVersion"') ? "kubernetes-json" : null;
+}
+
+async function decodeKubernetes(
+  format: Encoding,
+  bytes: Buffer,
+  showsSecrets: boolean,
+  isManifest: boolean,
+): Promise<Decoded | null> {
+  const { decodeObject, hideSecrets, lastManager } = await import("./kubernetes/object.ts");
+  const stored = await decodeObject(format, bytes);
+  if (stored === null) return null;
+  const { object, isKnownKind } = stored;
+  const manager = lastManager(object);
+  // As in `kubectl get`: it is longer than the object, and changes with each version.
+  delete fieldsAt(object, "metadata")["managedFields"];
+  const notes = isManifest && isKnownKind ? makeApplicable(object) : null;
+  const isHidden = !showsSecrets && hideSecrets(object);
+  const gaps = stored.gaps.slice(0, GAPS_MAX).map((gap) => printable(gap));
+  if (stored.gaps.length > GAPS_MAX)
+    gaps.push(`${stored.gaps.length - GAPS_MAX} more fields are left out.`);
+  const { yamlText } = await import("./kubernetes/yaml.ts");
+  const text = gaps.map((gap) => `# ${gap}\n`).join("") + yamlText(object).slice(0, -1);
+  return { format, text, isHidden, manager: manager && printable(manager), gaps, notes };
+}
+
+function plainFormOf(bytes: Buffer): readonly [ValueFormat, () => string] {
+  if (!isUtf8(bytes) || bytes.includes(0)) return ["binary", () => hexDump(bytes, TEXT_BYTES_MAX)];
+  const text = bytes.toString();
+  return isJson(text)
+    ? ["json", () => indentedJson(text, TEXT_BYTES_MAX)]
+    : ["text", () => plainText(text, TEXT_BYTES_MAX)];
+}
+
+/** A lone number or string counts as text. */
+function isJson(text: string): boolean {
+  try {
+    return /^\s*[{[]/.test(text) && JSON.parse(text) !== null;
+  } catch {
+    return false;
+  }
+}
+
+/** For a value that was not decoded as an object: one that is damaged, or YAML, which kube-apiserver can store too. */
+function mayBeSecret(key: Uint8Array, bytes: Buffer, encoding: Encoding | null): boolean {
+  const path = Buffer.from(key).toString("latin1");
+  if (path.startsWith("/registry/secrets/")) return true;
+  if (encoding !== null && path.includes("/secrets/")) return true;
+  if (encoding === "kubernetes-protobuf") return bytes.subarray(0, 64).includes("Secret");
+  return bytes.includes("apiVersion") && /kind.{1,8}Secret/s.test(bytes.toString("latin1"));
+}
+
+/** Does not split a character. */
+function beginningOf(text: string): string {
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(TEXT_BYTES_MAX));
+  return text.slice(0, read);
+}
