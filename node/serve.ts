@@ -36,6 +36,7 @@ import { grpcJs } from "./peer/grpc-js.ts";
 import { buildPeerRouter, type ReceivedBytes } from "./rpc/peer-service.ts";
 import { HealthService } from "./rpc/health.ts";
 import { LocalCalls } from "./rpc/local-call.ts";
+import { nameOfCaller } from "./rpc/principal.ts";
 import { buildRouter } from "./rpc/router.ts";
 import { StreamWatchdog } from "./rpc/stream-watchdog.ts";
 import { toPlainUrl } from "./config/urls.ts";
@@ -199,10 +200,18 @@ async function startServing(
   const health = new HealthService();
   const stalls = new Stalls(member);
   const served = { options, member, status: parts.status, stalls, watchdog, slow, health };
-  const { clients, plain, http } = buildListeners(served, async (calls, server) => {
+  const { clients, plain, http, observer } = buildListeners(served, async (calls, server) => {
     // Loaded at the first scrape, to keep the start short.
     const { buildMetrics } = await import("./collectors/build.ts");
     return buildMetrics({ member, calls, clients: server, received, tls, slow });
+  });
+  member.recorder.attach({
+    clients,
+    calls: observer,
+    slow,
+    tls,
+    userOf: (caller) => nameOfCaller(member, caller),
+    stuck: () => stalls.reason,
   });
   requirePeerCertificates(tls.peer, config, member.identity.memberId, () => member.machine.members);
   await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer);
@@ -258,6 +267,7 @@ interface ClientListeners {
   readonly plain: GrpcServer;
   /** Health checks and metrics, without the HTTP API. */
   readonly http: HttpHandler;
+  readonly observer: CallStats;
 }
 
 /**
@@ -317,7 +327,12 @@ function buildListeners(
   let registry: Promise<Registry> | null = null;
   http = buildHttp(member, status, stalls, access, () => (registry ??= metrics(observer, clients)));
   const alone = { router: new Map(), http, limits, observer: null, onError };
-  return { clients, plain: new GrpcServer({ ...alone, streams, manyClients: true }), http };
+  return {
+    clients,
+    plain: new GrpcServer({ ...alone, streams, manyClients: true }),
+    http,
+    observer,
+  };
 }
 
 function clientLimits(config: Config): Limits {

@@ -438,7 +438,12 @@ async function openWal(
 ): ReturnType<typeof Wal.open> {
   const { config, logger } = options;
   const threadChoice = new WriteThreadChoice(() => options.stats.readActivity);
-  const device = FileLogDevice.open({ directory: dataDir.wal, sync: config.fsync, threadChoice });
+  const device = FileLogDevice.open({
+    directory: dataDir.wal,
+    sync: config.fsync,
+    threadChoice,
+    times: options.stats.slowLogWrites,
+  });
   try {
     return await Wal.open({
       device,

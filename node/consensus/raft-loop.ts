@@ -50,6 +50,8 @@ export class RaftLoop {
   turns = 0;
   /** Counts the parts of entries that were applied in several turns. */
   slices = 0;
+  /** The last term whose election a leader has asked for, as far as this member was told. */
+  transferTerm = 0;
 
   #turnDue = false;
   #inTurn = false;
@@ -144,6 +146,8 @@ export class RaftLoop {
       return this.#options.onFatal(error);
     }
     const { kind } = message;
+    if (kind === "timeoutNow") this.transferTerm = message.term + 1;
+    else if (kind === "vote" && message.transfer) this.transferTerm = message.term;
     if (kind === "readIndex" || (kind === "heartbeat" && message.context > 0))
       this.#options.stats.readActivity++;
     if (kind === "append" || kind === "appendReply" || kind === "propose") this.#scheduleWrite();

@@ -48,6 +48,8 @@ import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
 import { FormatKeeper } from "./store-format.ts";
 import { PeriodicTasks } from "./periodic-tasks.ts";
+import { EventRecord } from "../insight/event-record.ts";
+import { Recorder } from "../insight/recorder.ts";
 import type { Opened } from "../boot/open-member.ts";
 
 /** A leadership transfer counts as failed after this many election timeouts, as in etcd. */
@@ -87,6 +89,8 @@ export class Member {
   readonly wal: Wal;
   readonly logReaders: LogReaders;
   readonly logTimes: LogTimes;
+  readonly events: EventRecord;
+  readonly recorder: Recorder;
   readonly snapshots: SnapshotTransfer;
   readonly space: StoreSpace;
   readonly storeFormat: FormatKeeper;
@@ -123,6 +127,7 @@ export class Member {
     this.openMachine = opened.openMachine;
     this.wal = opened.wal;
     this.logTimes = opened.logTimes;
+    this.events = new EventRecord(opened.dataDir.eventsPath, logger);
     this.logReaders = new LogReaders(opened.logTimes.hadReaders, performance.now());
     this.requestIds = opened.requestIds;
     this.#machine = opened.machine;
@@ -165,6 +170,7 @@ export class Member {
       logger,
       onFatal: options.onFatal,
     });
+    this.recorder = new Recorder(this);
     this.#periodicTasks = new PeriodicTasks(this, this.version, this.#selfRemoval, this.#retention);
     this.#connect(this.#machine);
   }
@@ -177,6 +183,12 @@ export class Member {
   /** `clients` is flushed at the end of each turn, so that replies leave at once. */
   start(clients: Pick<GrpcServer, "flush">): void {
     this.#clients = clients;
+    const { lastRun, recollection, rebuilt } = this.#options.opened;
+    this.recorder.start({
+      wasShutDown: lastRun.wasShutDown,
+      isBlank: recollection.isBlank,
+      rebuilt,
+    });
     this.#onMembers();
     this.admission.start();
     this.#periodicTasks.start();
@@ -211,6 +223,7 @@ export class Member {
     await this.admission.stop();
     await this.#retention.settle();
     await this.logTimes.close();
+    await this.recorder.stop();
     await this.wal.close();
     await this.#machine.close();
     this.#options.opened.lastRun.onShutdown();
@@ -386,6 +399,7 @@ export class Member {
     const old = this.#machine;
     const oldPath = this.dataDir.storePath();
     this.dataDir.useStore(path);
+    this.events.add({ kind: "dataReplaced", cause: "behind" });
     machine.auth.inheritTokens(old.auth);
     this.#machine = machine;
     this.#connect(machine);
@@ -417,6 +431,7 @@ export class Member {
   }
 
   #onSoftState(next: SoftState, before: SoftState): void {
+    this.recorder.onSoftState(next, before);
     if (next.leader !== before.leader && next.leader !== NO_MEMBER) {
       this.leaderChanges++;
       this.logger.info({ leader: next.leader, term: next.term }, "elected leader");

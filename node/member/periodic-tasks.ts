@@ -67,6 +67,7 @@ export class PeriodicTasks {
       stats.lateHeartbeats += links.all().length;
     }
     this.#lastTickMs = now;
+    this.#context.recorder.onHeartbeat(late);
     loop.tick();
     leases.tick();
     // A removed leader still needs its connections to transfer leadership. Any other removed member probes its peers
@@ -82,6 +83,7 @@ export class PeriodicTasks {
     storeFormat.tick(performance.now());
     void this.#tendStore();
     authenticator.tick(this.#context.machine.auth, performance.now());
+    this.#context.recorder.onSecond();
     links.probe();
     this.#timeKeeper.tick();
     this.#context.freshness.tick();

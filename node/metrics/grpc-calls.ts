@@ -75,6 +75,8 @@ export interface CallStatsOptions {
 export class CallStats implements CallObserver {
   readonly byPath: ReadonlyMap<string, MethodStats>;
   readonly extensive: boolean;
+  /** Set by the record of events. */
+  onFailed: NonNullable<CallObserver["onFailed"]> = () => {};
   readonly #warnMs: number;
   readonly #onSlow: OnSlowCall;
   /** Transactions without writes. */

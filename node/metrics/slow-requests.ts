@@ -29,6 +29,8 @@ export interface SlowRequestsOptions {
 }
 
 export class SlowRequests {
+  /** Set by the record of events. */
+  onCounted: (call: ServerCall, phase: Phase, elapsedMs: number) => void = () => {};
   readonly #options: SlowRequestsOptions;
   readonly #counts = new Map<string, SlowRequestCount>();
   #windowMs = Number.NEGATIVE_INFINITY;
@@ -50,7 +52,9 @@ export class SlowRequests {
     const phases = trace?.phases(this.#options.timeline, now - elapsedMs, now) ?? {
       handle: elapsedMs,
     };
-    this.#count(path, longestPhase(phases));
+    const phase = longestPhase(phases);
+    this.#count(path, phase);
+    if (call !== null) this.onCounted(call, phase, elapsedMs);
     if (!this.#mayLog(now)) return;
     this.#options.logger.warn(
       {

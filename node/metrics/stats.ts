@@ -5,6 +5,7 @@ import { CompactionStats } from "./compaction-stats.ts";
 import { HealthStats } from "./health-stats.ts";
 import { RangeStats } from "./range-stats.ts";
 import { RequestStats } from "./request-stats.ts";
+import { SlowWrites } from "./slow-writes.ts";
 import { TransferStats } from "./transfer-stats.ts";
 import { WatchStats } from "./watch-stats.ts";
 
@@ -22,6 +23,9 @@ export class MemberStats {
   /** Duration of batches written to the store, and of the flushes that make them durable. */
   readonly storeCommits: Histogram = new Histogram(DISK_SECONDS);
   readonly storeFlushes: Histogram = new Histogram(DISK_SECONDS);
+  /** For the record of events. The limits are in milliseconds. */
+  readonly slowLogWrites: SlowWrites = new SlowWrites(50);
+  readonly slowCommits: SlowWrites = new SlowWrites(1_000);
   readonly defragmentations: Histogram = new Histogram(exponentialBounds(0.1, 2, 13));
   /** How many compactions of the whole store are running. */
   defragmenting = 0;

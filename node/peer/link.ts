@@ -73,6 +73,8 @@ export class Link {
   failures = 0;
   /** How often an established connection was lost. */
   disconnects = 0;
+  /** The last attempt to connect found that nothing listens at the peer's address. */
+  isGone = false;
   /** The peer has accepted the link. */
   #connected = false;
   /** From the peer's last answer. */
@@ -275,6 +277,7 @@ export class Link {
   }
 
   #onAnswer(answer: PeerMessages): void {
+    this.isGone = false;
     this.roundTrips.observe((performance.now() - this.#probedAtMs) / 1000);
     if (answer.handshake !== null) this.#events.onAnswer(this.peer, answer.handshake);
     const refusal = answer.handshake?.refusal ?? "";
@@ -312,6 +315,7 @@ export class Link {
   #onEnd(stream: ClientStream, reason: string, wasRefused: boolean): void {
     if (stream !== this.#stream || this.#closed) return;
     this.#stream = null;
+    this.isGone = wasRefused;
     // A URL that has worked gets one more attempt before the others.
     const again = this.#connected ? this.#url : undefined;
     if (this.#connected) this.disconnects++;

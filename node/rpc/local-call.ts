@@ -267,7 +267,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
 
   end(status: Status, text: string): void {
     if (this.ended) return;
-    this.#close(status);
+    this.#close(status, text);
     this.#listener.onEnd(status, text);
   }
 
@@ -302,13 +302,15 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     this.#listener.onEnd(Status.ok, "");
   }
 
-  #close(status: Status): void {
+  #close(status: Status, text: string = ""): void {
     this.ended = true;
     this.#onDrained = null;
     this.#closeReceiver();
     if (this.#method === null) return;
     const elapsedMs = performance.now() - this.#startMs;
-    this.#options.observer?.onEnd(this.#method, this.path, status, elapsedMs, this);
+    const { observer } = this.#options;
+    if (status !== Status.ok) observer?.onFailed?.(this.#method, this, status, text, elapsedMs);
+    observer?.onEnd(this.#method, this.path, status, elapsedMs, this);
   }
 
   /** Deferred, because the service may still be running. */

@@ -85,7 +85,27 @@ export function renewed(context: MemberContext, principal: Principal): Principal
   return { ...principal, authRevision: context.machine.auth.revision };
 }
 
-function tokenOf(call: ServerCall): string | null {
+/**
+ * The name under which a caller appears in events: the user of its token, or else the name in its certificate, also while
+ * authentication is off. Empty if there is none. This does not prolong the token.
+ */
+export function nameOfCaller(
+  context: MemberContext,
+  caller: Pick<ServerCall, "header" | "certificate">,
+): string {
+  const token = tokenOf(caller);
+  if (token === null) {
+    const name = caller.certificate?.subject.CN;
+    return typeof name === "string" ? name : "";
+  }
+  const { scheme } = context.authenticator;
+  if (scheme.kind === "none") return "";
+  if (scheme.kind !== "simple") return scheme.jwt.verify(token, Date.now())?.user ?? "";
+  const parts = parseToken(token);
+  return parts === null ? "" : (context.machine.auth.tokens.userOf(parts) ?? "");
+}
+
+function tokenOf(call: Pick<ServerCall, "header">): string | null {
   const token = call.header("token") ?? call.header("authorization");
   if (token === undefined) return null;
   return token.startsWith(BEARER) ? token.slice(BEARER.length) : token;

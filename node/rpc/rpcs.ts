@@ -26,6 +26,7 @@ import * as auth from "./auth.ts";
 import * as cluster from "./cluster.ts";
 import { downgrade } from "./downgrade.ts";
 import * as election from "./election.ts";
+import * as events from "./events.ts";
 import * as follow from "./follow.ts";
 import * as kv from "./kv.ts";
 import * as lease from "./lease.ts";
@@ -113,6 +114,13 @@ const RPCS: {
     leader: { access: READ_ELECTION, compose: election.leader },
     observe: { access: READ_ELECTION, open: (_, call, { local }) => openObserve(local, call) },
     resign: { access: LEADER_KEY, compose: election.resign },
+  },
+  Events: {
+    list: {
+      access: { needs: "any user; role `root` for addresses, users, and leases", check: "user" },
+      learner: "served",
+      handle: events.list,
+    },
   },
   Follow: {
     status: { access: ROOT_ONLY, onLeader: follow.status },

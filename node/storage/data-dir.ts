@@ -11,6 +11,7 @@
  *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
  *   times                   when the member had applied which entry of the log (log-times.ts)
+ *   events                  what has happened to the member (node/insight/event-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
  *   RUNS, SEEN              the runs of this member, and the newest run of each peer (runs.ts)
  *   LIFE                    only while a process runs: tells the next one that this one was not shut down
@@ -56,7 +57,7 @@ const FORMATS = { log: 1, store: 2, snapshot: 1 } as const;
 export type StoreFormat = 1 | 2;
 
 const MEMBER_ENTRY =
-  /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|times)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
+  /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|times)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
 const STORE = /^store\.\d+$/;
 const LOG_FILE = /^(?:[0-9a-f]{16}\.wal|vote)(?:\.tmp)?$/;
 
@@ -104,6 +105,10 @@ export class DataDir {
 
   get lockPath(): string {
     return join(this.member, "LOCK");
+  }
+
+  get eventsPath(): string {
+    return join(this.member, "events");
   }
 
   get timesPath(): string {

@@ -66,6 +66,11 @@ export class DiskSpace {
     return this.#isFull;
   }
 
+  /** Of the data directory's file system, in bytes. Infinite if it does not tell. */
+  get size(): { readonly free: number; readonly total: number } {
+    return sizeOf(this.#directory);
+  }
+
   /** The store cannot write at all. */
   get isExhausted(): boolean {
     return this.#waiting > 0;

@@ -20,6 +20,8 @@ interface PreviousRun {
 }
 
 export class LastRun {
+  /** Also true if there was no previous process. */
+  readonly wasShutDown: boolean;
   readonly #dataDir: DataDir;
   readonly #previous: PreviousRun;
   #timer: NodeJS.Timeout | null = null;
@@ -27,7 +29,9 @@ export class LastRun {
   /** Records that this process has started. */
   constructor(dataDir: DataDir) {
     this.#dataDir = dataDir;
-    this.#previous = parse(dataDir.readLastRun());
+    const text = dataDir.readLastRun();
+    this.wasShutDown = text === null;
+    this.#previous = parse(text);
     this.#record("opening", this.#previous.shortRuns + 1);
   }
 

@@ -19,6 +19,7 @@ import {
   syncDirectory,
   syncDirectoryNow,
 } from "../../src/process/sync-directory.ts";
+import type { SlowWrites } from "../metrics/slow-writes.ts";
 import { WriteThreadChoice } from "./write-thread-choice.ts";
 
 export interface LogDeviceOptions {
@@ -30,6 +31,8 @@ export interface LogDeviceOptions {
   readonly spins?: number;
   /** Decides which thread writes. By default the event loop makes small writes unless the disk has proved slow. */
   readonly threadChoice?: WriteThreadChoice;
+  /** Gets the time of each write as the writing thread has measured it, so without waits for the event loop. */
+  readonly times?: SlowWrites;
 }
 
 interface OpenFile {
@@ -67,6 +70,7 @@ export class FileLogDevice implements LogDevice {
   readonly #files = new Map<string, OpenFile>();
   readonly #threadChoice: WriteThreadChoice;
   readonly #spins: number;
+  readonly #times: SlowWrites | null;
   #thread: LogThread | null = null;
   /** Starts the thread. Null until a write needs it. */
   #threadStart: NodeJS.Timeout | null = null;
@@ -86,6 +90,7 @@ export class FileLogDevice implements LogDevice {
     this.#directory = options.directory;
     this.#sync = options.sync;
     this.#threadChoice = options.threadChoice ?? new WriteThreadChoice();
+    this.#times = options.times ?? null;
     this.#spins = options.spins ?? 0;
     for (const entry of fs.readdirSync(this.#directory, { withFileTypes: true })) {
       if (entry.isDirectory()) continue;
@@ -259,7 +264,9 @@ export class FileLogDevice implements LogDevice {
     return Promise.resolve().then(() => {
       const startedMs = performance.now();
       const errno = writeDurably(fd, bytes, 0, bytes.length, offset);
-      this.#threadChoice.record(performance.now() - startedMs);
+      const tookMs = performance.now() - startedMs;
+      this.#threadChoice.record(tookMs);
+      this.#times?.observe(tookMs, true);
       return errno;
     });
   }
@@ -272,6 +279,7 @@ export class FileLogDevice implements LogDevice {
   ): Promise<number> {
     const { errno, tookMs } = await thread.write(fd, offset, bytes);
     this.#threadChoice.record(tookMs);
+    this.#times?.observe(tookMs);
     return errno;
   }
 

@@ -63,7 +63,9 @@ export class TimedBackend implements Backend {
     await this.#space?.roomFor("commit");
     const before = performance.now();
     await this.#inner.commit(operations);
-    this.#stats.storeCommits.observe((performance.now() - before) / 1000);
+    const tookMs = performance.now() - before;
+    this.#stats.storeCommits.observe(tookMs / 1000);
+    this.#stats.slowCommits.observe(tookMs);
   }
 
   async flush(): Promise<void> {

@@ -65,6 +65,12 @@ export class SimpleTokens {
     return granted.user;
   }
 
+  /** Returns the token's user, without counting as a use. */
+  userOf({ prefix, index }: TokenParts): string | null {
+    const granted = this.#byDigest.get(digestOf(prefix));
+    return granted?.index === index ? granted.user : null;
+  }
+
   forgetUser(user: string): void {
     for (const [digest, granted] of this.#byDigest) {
       if (granted.user === user) this.#byDigest.delete(digest);

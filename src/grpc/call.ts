@@ -387,7 +387,7 @@ export class Call
 
   #finish(status: Status, text: string): void {
     const block = this.#statusBlock(status, text);
-    this.#close(status);
+    this.#close(status, text);
     this.#stream.finish(block);
   }
 
@@ -412,7 +412,7 @@ export class Call
   }
 
   /** Marks the call as ended. Its stream may still have bytes to send. */
-  #close(status: Status): void {
+  #close(status: Status, text: string = ""): void {
     this.ended = true;
     const { engine } = this.#host;
     if (this.deadlineSlot >= 0) engine.deadlines.leave(this);
@@ -429,6 +429,7 @@ export class Call
     const { observer } = engine.options;
     if (observer === null) return;
     const elapsedMs = engine.clock.now() - this.#startMs;
+    if (status !== Status.ok) observer.onFailed?.(this.#method, this, status, text, elapsedMs);
     observer.onEnd(this.#method, this.#head.path, status, elapsedMs, this);
   }
 

@@ -21,6 +21,7 @@ import { FrameReader, type FrameSink } from "./receive/frame-reader.ts";
 import { ConnectionWriter, type ConnectionWriterOwner } from "./send/connection-writer.ts";
 import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
 import { PeerSettings } from "./peer-settings.ts";
+import type { ServerCall } from "./service.ts";
 import type { Stream } from "./stream.ts";
 import { StreamTable, type StreamTableHost } from "./stream-table.ts";
 
@@ -31,6 +32,16 @@ const HEADER_BLOCK_MS_MAX = 10_000;
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 const KEEPALIVE_PING = Buffer.from("keepaliv", "latin1");
 const DRAIN_PING = Buffer.from("goingawa", "latin1");
+
+/** What a connection has carried in a span of time. The path and the headers are those of its last request. */
+export interface ConnectionTraffic extends Pick<
+  ServerCall,
+  "path" | "header" | "remoteAddress" | "certificate"
+> {
+  readonly calls: number;
+  /** In both directions. */
+  readonly bytes: number;
+}
 
 export class Connection implements FrameSink, ConnectionWriterOwner, StreamTableHost {
   readonly engine: Engine;
@@ -55,6 +66,10 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #blockSinceMs = 0;
   #lastReadMs: number;
   #pingSentAtMs: number | null = null;
+  #receivedBytes = 0;
+  /** The totals at the last `takeTraffic`. */
+  #takenCalls = 0;
+  #takenBytes = 0;
 
   constructor(engine: Engine, socket: ServerSocket, onClosed: (connection: Connection) => void) {
     const { limits } = engine;
@@ -81,6 +96,25 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   get certificate(): PeerCertificate | null {
     if (this.#certificate === undefined) this.#certificate = certificateOf(this.#socket);
     return this.#certificate;
+  }
+
+  /** The traffic since the last call; null if there was none. */
+  takeTraffic(): ConnectionTraffic | null {
+    const calls = this.#streams.opened - this.#takenCalls;
+    const bytes = this.#receivedBytes + this.#writer.sentBytes - this.#takenBytes;
+    if (bytes === 0) return null;
+    this.#takenCalls += calls;
+    this.#takenBytes += bytes;
+    const head = this.#streams.lastHead;
+    return {
+      calls,
+      bytes,
+      // An unknown path is the client's own text.
+      path: head === null || head.method === null ? "" : head.path,
+      header: (name) => head?.values[head.names.indexOf(name)],
+      remoteAddress: this.remoteAddress,
+      certificate: this.certificate,
+    };
   }
 
   onSlowReader(): void {
@@ -175,6 +209,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     const { engine } = this;
     engine.clock.expire();
     engine.counters.bytesReceived += chunk.length;
+    this.#receivedBytes += chunk.length;
     if (this.#endedAtMs !== null || this.#lost) return;
     this.#lastReadMs = engine.clock.now();
     try {

@@ -36,8 +36,9 @@ export function certificateOf(socket: ServerSocket): PeerCertificate | null {
     return null;
   const known = certificates.get(socket);
   if (known !== undefined) return known;
-  const certificate = socket.getPeerCertificate();
-  if (Object.keys(certificate).length === 0) return null;
+  // Null once the socket is destroyed.
+  const certificate = socket.getPeerCertificate() as PeerCertificate | null;
+  if (certificate === null || Object.keys(certificate).length === 0) return null;
   const { subject } = certificate;
   const names: unknown = subject.CN;
   if (Array.isArray(names)) subject.CN = String(names.at(-1));

@@ -8,7 +8,7 @@ import {
   listenShared,
   type TcpAddress,
 } from "./accept.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type ConnectionTraffic } from "./connection.ts";
 import { Crowding } from "./crowding.ts";
 import { type Counters, Engine, type EngineOptions } from "./engine.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
@@ -32,6 +32,8 @@ const SWEEP_MS_MAX = 1_000;
 const SWEEP_MS_MIN = 10;
 /** How long `close` waits for clients to close their half of the connections. */
 const CLOSE_MS_MAX = 100;
+/** Between two calls of `takeTraffic`, the traffic of so many closed connections is kept. */
+const CLOSED_TRAFFIC_MAX = 2_000;
 
 /**
  * libuv accepts one connection from each listener in a turn of the event loop. With a single listener, clients that connect for
@@ -61,6 +63,8 @@ export class GrpcServer {
   #threads: NetworkThreads | null = null;
   #sweeper: NodeJS.Timeout | null = null;
   #draining = false;
+  /** Null until `takeTraffic` is called. */
+  #closedTraffic: ConnectionTraffic[] | null = null;
   /** Called when the last socket has closed. */
   readonly #onAllClosed: Set<() => void> = new Set();
 
@@ -96,6 +100,17 @@ export class GrpcServer {
   /** Sends all output now, instead of at the end of the event-loop turn. */
   flush(): void {
     this.#engine.flush();
+  }
+
+  /** What each HTTP/2 connection has carried since the last call, including those that have closed. */
+  takeTraffic(): readonly ConnectionTraffic[] {
+    const all = this.#closedTraffic ?? [];
+    this.#closedTraffic = [];
+    for (const connection of this.#connections) {
+      const traffic = connection.takeTraffic();
+      if (traffic !== null) all.push(traffic);
+    }
+    return all;
   }
 
   /** Uses new certificates for all further handshakes. */
@@ -329,13 +344,18 @@ export class GrpcServer {
   }
 
   #serve(socket: ServerSocket, first: Buffer | null): Connection {
-    const connection = new Connection(this.#engine, socket, (closed) =>
-      this.#connections.delete(closed),
-    );
+    const connection = new Connection(this.#engine, socket, (closed) => this.#onClosed(closed));
     this.#connections.add(connection);
     if (first !== null) connection.receive(first);
     if (this.#draining) connection.drain();
     return connection;
+  }
+
+  #onClosed(connection: Connection): void {
+    this.#connections.delete(connection);
+    if (this.#closedTraffic === null || this.#closedTraffic.length >= CLOSED_TRAFFIC_MAX) return;
+    const traffic = connection.takeTraffic();
+    if (traffic !== null) this.#closedTraffic.push(traffic);
   }
 
   #startSweeper(): void {

@@ -53,6 +53,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   acceptedMax: number = STREAM_ID_MAX;
   /** The highest stream id that the client has used. */
   lastStreamId = 0;
+  opened = 0;
   readonly #host: StreamTableHost;
   readonly #writer: ConnectionWriter;
   readonly #abuse: AbuseMeter;
@@ -82,6 +83,10 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   get size(): number {
     return this.#streams.size;
+  }
+
+  get lastHead(): RequestHead | null {
+    return this.#head;
   }
 
   get remoteAddress(): string {
@@ -268,6 +273,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.#streams.set(stream.id, stream);
     this.engine.counters.streams++;
     this.engine.counters.streamsOpened++;
+    this.opened++;
   }
 
   onData(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {

@@ -271,6 +271,11 @@ export class Wal {
     return new Promise((resolve) => this.append([], null, resolve));
   }
 
+  /** When the write in flight began; null if there is none. */
+  get writeBeganMs(): number | null {
+    return this.#inFlight?.startedAt ?? null;
+  }
+
   /** Whether the log still has what was before a `reset`. That may include entries that were never committed. */
   get isResetting(): boolean {
     return this.#resets > 0;

@@ -128,6 +128,7 @@ const MEMBER: Program = {
     "integrity/",
     "etcd-database/",
     "follow/",
+    "insight/",
     "rpc/",
     "http/",
     "boot/",

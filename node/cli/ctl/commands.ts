@@ -12,6 +12,7 @@ import { AUTH_COMMANDS } from "./auth.ts";
 import { COMPLETION_COMMAND } from "./completion.ts";
 import type { CtlCommand } from "./context.ts";
 import { ENDPOINT_COMMANDS } from "./endpoint.ts";
+import { EVENTS_COMMAND } from "./events.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { FOLLOW_COMMANDS } from "./follow.ts";
 import { parseLine, takeWord } from "./flags.ts";
@@ -43,6 +44,7 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   ...AUTH_COMMANDS,
   ...ROLE_COMMANDS,
   ...FOLLOW_COMMANDS,
+  EVENTS_COMMAND,
   COMPLETION_COMMAND,
 ];
 

@@ -7,6 +7,8 @@ import { encodeMemberAddRequest, decodeMemberAddRequest, encodeMemberAddResponse
 import type { MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest, MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest, MemberUpdateResponse } from "./cluster.ts";
 import { encodeCampaignRequest, decodeCampaignRequest, encodeCampaignResponse, decodeCampaignResponse, encodeLeaderRequest, decodeLeaderRequest, encodeLeaderResponse, decodeLeaderResponse, encodeProclaimRequest, decodeProclaimRequest, encodeProclaimResponse, decodeProclaimResponse, encodeResignRequest, decodeResignRequest, encodeResignResponse, decodeResignResponse } from "./election.ts";
 import type { CampaignRequest, CampaignResponse, LeaderRequest, LeaderResponse, ProclaimRequest, ProclaimResponse, ResignRequest, ResignResponse } from "./election.ts";
+import { encodeEventsRequest, decodeEventsRequest, encodeEventsResponse, decodeEventsResponse } from "./events.ts";
+import type { EventsRequest, EventsResponse } from "./events.ts";
 import { encodeFollowBeginRequest, decodeFollowBeginRequest, encodeFollowBeginResponse, decodeFollowBeginResponse, encodeFollowPromoteRequest, decodeFollowPromoteRequest, encodeFollowPromoteResponse, decodeFollowPromoteResponse, encodeFollowRoleRequest, decodeFollowRoleRequest, encodeFollowRoleResponse, decodeFollowRoleResponse, encodeFollowStatusRequest, decodeFollowStatusRequest, encodeFollowStatusResponse, decodeFollowStatusResponse, encodeFollowSwitchRequest, decodeFollowSwitchRequest, encodeFollowSwitchResponse, decodeFollowSwitchResponse } from "./follow.ts";
 import type { FollowBeginRequest, FollowBeginResponse, FollowPromoteRequest, FollowPromoteResponse, FollowRoleRequest, FollowRoleResponse, FollowStatusRequest, FollowStatusResponse, FollowSwitchRequest, FollowSwitchResponse } from "./follow.ts";
 import { encodeHealthCheckRequest, decodeHealthCheckRequest, encodeHealthCheckResponse, decodeHealthCheckResponse, encodeHealthListRequest, decodeHealthListRequest, encodeHealthListResponse, decodeHealthListResponse } from "./health.ts";
@@ -415,6 +417,24 @@ export const Election: {
     decodeRequest: decodeResignRequest,
     encodeResponse: encodeResignResponse,
     decodeResponse: decodeResignResponse,
+  },
+};
+
+export const Events: {
+  readonly list: MethodSpec<EventsRequest, EventsResponse, "unary">;
+} = {
+  list: {
+    path: "/quorate.Events/List",
+    service: "quorate.Events",
+    name: "List",
+    kind: "unary",
+    rest: [],
+    requestType: "EventsRequest",
+    responseType: "EventsResponse",
+    encodeRequest: encodeEventsRequest,
+    decodeRequest: decodeEventsRequest,
+    encodeResponse: encodeEventsResponse,
+    decodeResponse: decodeEventsResponse,
   },
 };
 
@@ -1134,6 +1154,7 @@ export const SERVICES: {
   readonly Auth: typeof Auth;
   readonly Cluster: typeof Cluster;
   readonly Election: typeof Election;
+  readonly Events: typeof Events;
   readonly Follow: typeof Follow;
   readonly Health: typeof Health;
   readonly KV: typeof KV;
@@ -1144,6 +1165,6 @@ export const SERVICES: {
   readonly Peer: typeof Peer;
   readonly ServerReflection: typeof ServerReflection;
   readonly Watch: typeof Watch;
-} = { Auth, Cluster, Election, Follow, Health, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Watch };
+} = { Auth, Cluster, Election, Events, Follow, Health, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Watch };
 
 export const METHODS: readonly AnyMethod[] = Object.values(SERVICES).flatMap((methods) => Object.values<AnyMethod>(methods));

@@ -267,6 +267,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#owner.onFinished(stream, reset);
   }
 
+  get sentBytes(): number {
+    return this.#pushedBytes;
+  }
+
   #waiting(): number {
     return (
       this.replies.bytes + this.messages.bytes + this.output.size + this.#socket.writableLength

@@ -3,6 +3,7 @@ import { permission } from "../../../../src/api/gen/auth.ts";
 import * as auth from "../../../../src/api/gen/auth-service.ts";
 import * as cluster from "../../../../src/api/gen/cluster.ts";
 import * as election from "../../../../src/api/gen/election.ts";
+import { encodeEventsRequest, eventsRequest } from "../../../../src/api/gen/events.ts";
 import * as follow from "../../../../src/api/gen/follow.ts";
 import { encodeHealthCheckRequest } from "../../../../src/api/gen/health.ts";
 import * as kv from "../../../../src/api/gen/kv.ts";
@@ -186,6 +187,7 @@ const MAINTENANCE_ROWS: readonly Row[] = [
   row("Maintenance/HashKV", "root", maintenance.encodeHashKVRequest({ revision: 0 })),
   row("Maintenance/Snapshot", "root", maintenance.encodeSnapshotRequest({})),
   row("quorate.Log/Read", "root", log.encodeLogRequest({ kind: OPEN_LOG })),
+  row("quorate.Events/List", "user", encodeEventsRequest(eventsRequest({}))),
   row("quorate.Follow/Role", "public", follow.encodeFollowRoleRequest({})),
   row("quorate.Follow/Status", "root", follow.encodeFollowStatusRequest({})),
   row(

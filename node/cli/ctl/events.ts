@@ -1,0 +1,54 @@
+/** `events`: what the members have recorded, merged by time. */
+import { columns } from "../../../src/base/columns.ts";
+import type { EventsReport } from "../../../src/insight/events-report.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { command, type CtlCommand } from "./context.ts";
+import { CtlError, Exit } from "./exit.ts";
+import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
+
+export const EVENTS_COMMAND: CtlCommand = command({
+  words: "events",
+  help: "prints what has happened to the members: elections, slow disks, stalls, failed calls",
+  flags: {
+    since: momentFlag("since", "24h", "leaves out the events that ended before"),
+    limit: flag.integer(200, "prints only so many of the newest; 0 is no limit", {
+      min: 0,
+      max: 1_000_000,
+    }),
+  },
+  formats: REPORT_FORMATS,
+  misuse: "events command does not take arguments",
+  run: async (ctl) => {
+    const { readEvents } = await import("../../../src/insight/events.ts");
+    const { since: sinceUnixMs, limit } = ctl.flags;
+    const report = await readEvents(await ctl.client(), { sinceUnixMs, limit });
+    showReport(ctl, report, (width) => table(report, width));
+    if (report.vitals.length === 0) throw new CtlError(Exit.error, "no member has told its events");
+    if (report.more && ctl.format === "simple")
+      ctl.warn("Older events are left out: --limit=0 prints all.");
+  },
+});
+
+function table({ events, vitals }: EventsReport, width: number | null): string {
+  if (events.length === 0) return vitals.length === 0 ? "" : "No events in this time.\n";
+  const rows = events.map(({ unixMs, member, severity, text }) => [
+    localTime(unixMs),
+    member,
+    severity,
+    text,
+  ]);
+  return columns(["TIME", "MEMBER", "SEVERITY", "EVENT"], rows, width);
+}
+
+/** By the local clock, as `--since=03:12` is. */
+function localTime(unixMs: number): string {
+  const time = new Date(unixMs);
+  const [month, day, hours, minutes, seconds] = [
+    time.getMonth() + 1,
+    time.getDate(),
+    time.getHours(),
+    time.getMinutes(),
+    time.getSeconds(),
+  ].map((part) => String(part).padStart(2, "0"));
+  return `${month}-${day}T${hours}:${minutes}:${seconds}`;
+}

@@ -1,0 +1,109 @@
+/**
+ * The file `events`. It is advisory: appends are not synced, and it is read up to the first damage.
+ *
+ * ```
+ * 8 bytes   "QEVENTS1": a file that begins otherwise, such as with another version, counts as empty
+ * then any number of records:
+ * 4 bytes   CRC-32C of the rest of the record, big-endian
+ * 2 bytes   length of the message, big-endian
+ *           MemberEvent of events.proto. It replaces an earlier one with the same sequence number.
+ * ```
+ */
+import { open, readFile, rename, rm } from "node:fs/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { decodeMemberEvent, encodeMemberEvent } from "../../src/api/gen/events.ts";
+import type { MemberEvent } from "../../src/api/gen/events.ts";
+import { crc32c } from "../../src/base/checksum.ts";
+
+const MAGIC = Buffer.from("QEVENTS1", "latin1");
+const CRC_BYTES = 4;
+const HEAD_BYTES = CRC_BYTES + 2;
+/** The file is rewritten once it has grown by so much, which drops replaced and evicted events. */
+const GROWTH_BYTES_MAX = 256 * 1024;
+/** So many events are encoded or decoded in one turn of the event loop, which takes about a millisecond. */
+export const EVENTS_PER_TURN = 500;
+
+export class EventFile {
+  readonly #path: string;
+  /** What may be appended before the file is rewritten; 0 if it is not known to end with a whole record. */
+  #roomBytes = 0;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  get needsRewrite(): boolean {
+    return this.#roomBytes <= 0;
+  }
+
+  /** Never rejects. The file still needs a rewrite afterwards, so one that is damaged is never appended to. */
+  async read(): Promise<MemberEvent[]> {
+    const bytes = await readFile(this.#path).catch(() => Buffer.alloc(0));
+    if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return [];
+    const bySequence = new Map<number, MemberEvent>();
+    for (let at = MAGIC.length, count = 1; at + HEAD_BYTES <= bytes.length; count++) {
+      const end = at + HEAD_BYTES + bytes.readUInt16BE(at + CRC_BYTES);
+      const event = end > bytes.length ? null : decodeRecord(bytes.subarray(at, end));
+      if (event === null) break;
+      bySequence.set(event.sequence, event);
+      at = end;
+      if (count % EVENTS_PER_TURN === 0) await nextTurn();
+    }
+    return [...bySequence.values()];
+  }
+
+  async append(events: readonly MemberEvent[]): Promise<void> {
+    const bytes = encodeRecords(events);
+    const roomBytes = this.#roomBytes - bytes.length;
+    this.#roomBytes = 0;
+    await using file = await open(this.#path, "a", 0o600);
+    await file.writeFile(bytes);
+    this.#roomBytes = roomBytes;
+  }
+
+  async rewrite(events: readonly MemberEvent[]): Promise<void> {
+    const draft = `${this.#path}.new`;
+    try {
+      await writeWhole(draft, events);
+      await rename(draft, this.#path);
+    } catch (error) {
+      await rm(draft, { force: true }); // The disk may be full.
+      throw error;
+    }
+    this.#roomBytes = GROWTH_BYTES_MAX;
+  }
+}
+
+async function writeWhole(path: string, events: readonly MemberEvent[]): Promise<void> {
+  const parts: Buffer[] = [MAGIC];
+  for (let at = 0; at < events.length; at += EVENTS_PER_TURN) {
+    if (at > 0) await nextTurn();
+    parts.push(encodeRecords(events.slice(at, at + EVENTS_PER_TURN)));
+  }
+  await using file = await open(path, "w", 0o600);
+  await file.writeFile(Buffer.concat(parts));
+  // A power cut could otherwise leave the name with an empty file.
+  await file.sync();
+}
+
+function encodeRecords(events: readonly MemberEvent[]): Buffer {
+  return Buffer.concat(
+    events.map((event) => {
+      const message = encodeMemberEvent(event);
+      const record = Buffer.allocUnsafe(HEAD_BYTES + message.length);
+      record.writeUInt16BE(message.length, CRC_BYTES);
+      record.set(message, HEAD_BYTES);
+      record.writeUInt32BE(crc32c(record.subarray(CRC_BYTES)));
+      return record;
+    }),
+  );
+}
+
+function decodeRecord(record: Buffer): MemberEvent | null {
+  if (crc32c(record.subarray(CRC_BYTES)) !== record.readUInt32BE()) return null;
+  try {
+    return decodeMemberEvent(record.subarray(HEAD_BYTES));
+  } catch {
+    return null;
+  }
+}

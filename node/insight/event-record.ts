@@ -1,0 +1,265 @@
+/**
+ * The member's record of events. Three rules keep a flood from displacing what happened last night: a condition that lasts or
+ * repeats is one episode, each cause has a budget, and a full record drops from the kind and cause that have the most.
+ */
+import type { EventCauses, EventKind } from "../../src/api/event-kinds.ts";
+import { memberEvent, type MemberEvent } from "../../src/api/gen/events.ts";
+import type { Logger } from "../../src/base/ports.ts";
+import { EventFile } from "./event-file.ts";
+
+export const EVENTS_MAX = 10_000;
+/** A full record drops so many at once. */
+const DROPPED_EVENTS = 200;
+/** Each kind and cause may add so many events at once, and then one in each `REFILL_MS`. */
+export const BURST_EVENTS = 200;
+const REFILL_MS = 30_000;
+/** An episode ends when its condition has not occurred for so long. */
+const QUIET_MS = 30_000;
+/** A longer condition becomes several episodes, so that their figures tell when it was worst. */
+const EPISODE_MS_MAX = 600_000;
+/** Clients choose their user names. */
+export const TEXT_LENGTH_MAX = 64;
+/** A longer one is left out. */
+const DETAIL_BYTES_MAX = 512;
+/** After a failed write. The next one is the whole file. */
+const RETRY_MS = 30_000;
+
+export type NewEvent = {
+  [Kind in EventKind]: Partial<Omit<MemberEvent, "sequence" | "kind" | "cause">> & {
+    readonly kind: Kind;
+    readonly cause: EventCauses[Kind];
+  };
+}[EventKind];
+
+/** Whoever gets it from `EventRecord.episode` adds its figures at once, as whole numbers. */
+export type Episode = { -readonly [Field in keyof MemberEvent]: MemberEvent[Field] };
+
+export interface EventFilter {
+  readonly sinceUnixMs?: number;
+  /** Empty for all. */
+  readonly kinds?: readonly string[];
+  /** Only so many of the newest; 0 for all. */
+  readonly limit?: number;
+}
+
+export interface RecordClock {
+  now(): number;
+  unixMs(): number;
+}
+
+interface OpenEpisode {
+  readonly event: Episode;
+  /** False if the budget was used up. A summary counts the episode then. */
+  readonly isKept: boolean;
+  readonly beganMs: number;
+  readonly openedMs: number;
+  lastMs: number;
+}
+
+const SYSTEM_CLOCK: RecordClock = { now: () => performance.now(), unixMs: () => Date.now() };
+
+export class EventRecord {
+  readonly #file: EventFile;
+  readonly #logger: Logger;
+  readonly #clock: RecordClock;
+  /** By ascending sequence number. */
+  #events: Episode[] = [];
+  #sequence = 0;
+  readonly #open = new Map<string, OpenEpisode>();
+  /** By kind and cause: when the budget is whole again. */
+  readonly #refilledAtMs = new Map<string, number>();
+  readonly #unsaved = new Set<Episode>();
+  #loading: Promise<void> | null = null;
+  #saving: Promise<void> | null = null;
+  /** Infinite until the file was read, and after `close`. */
+  #savesFromMs = Infinity;
+  #isFailing = false;
+
+  constructor(path: string, logger: Logger, clock: RecordClock = SYSTEM_CLOCK) {
+    this.#file = new EventFile(path);
+    this.#logger = logger;
+    this.#clock = clock;
+  }
+
+  /** Reads the events of earlier runs, once. Never rejects. A start need not wait for it: events can be added meanwhile. */
+  load(): Promise<void> {
+    return (this.#loading ??= this.#load());
+  }
+
+  /** Records something that has happened now, unless `unixMs` says otherwise. */
+  add(fields: NewEvent): void {
+    if (this.#spend(fields)) this.#keep(this.#build(fields));
+  }
+
+  /**
+   * Notes that a condition has held for the last `sinceMs`, and returns its episode. Conditions with the same kind, cause, peer,
+   * address, and user share one.
+   */
+  episode(fields: NewEvent, sinceMs: number = 0): Episode {
+    const key = keyOf(fields);
+    const nowMs = this.#clock.now();
+    let open = this.#open.get(key);
+    if (open === undefined || nowMs - open.openedMs >= EPISODE_MS_MAX) {
+      const beganMs = Math.max(nowMs - sinceMs, open?.lastMs ?? -Infinity);
+      this.#end(key);
+      const unixMs = this.#clock.unixMs() - (nowMs - beganMs);
+      const event = this.#build({ ...fields, unixMs, isOngoing: true });
+      const isKept = fields.isSummary === true || this.#spend(fields);
+      open = { event, isKept, beganMs, openedMs: nowMs, lastMs: nowMs };
+      this.#open.set(key, open);
+      if (isKept) this.#keep(event);
+    }
+    open.lastMs = nowMs;
+    open.event.durationMs = Math.round(nowMs - open.beganMs);
+    if (open.isKept) this.#unsaved.add(open.event);
+    return open.event;
+  }
+
+  /** Adds to the episode's `count` things that took `totalMs` together, and `worstMs` at most. */
+  tally(episode: Episode, count: number, totalMs: number, worstMs: number): void {
+    episode.count += count;
+    episode.totalMs += Math.round(totalMs);
+    if (Math.round(worstMs) <= episode.worstMs) return;
+    episode.worstMs = Math.round(worstMs);
+    episode.worstUnixMs = this.#clock.unixMs();
+  }
+
+  /** Ends the episode of a condition that is known to be over, if there is one. */
+  end(fields: NewEvent): void {
+    this.#end(keyOf(fields));
+  }
+
+  list({ sinceUnixMs = 0, kinds = [], limit = 0 }: EventFilter = {}): readonly MemberEvent[] {
+    const wanted = new Set(kinds);
+    const found = this.#events.filter(
+      ({ kind, unixMs, durationMs }) =>
+        unixMs + durationMs >= sinceUnixMs && (wanted.size === 0 || wanted.has(kind)),
+    );
+    return found.slice(-limit);
+  }
+
+  /** 0 without events. */
+  get oldestUnixMs(): number {
+    return this.#events[0]?.unixMs ?? 0;
+  }
+
+  /** Called once a second. */
+  tick(): void {
+    const nowMs = this.#clock.now();
+    for (const [key, { lastMs }] of this.#open) if (nowMs - lastMs >= QUIET_MS) this.#end(key);
+    this.#maybeSave();
+  }
+
+  /** Resolves when the file has all events, or cannot be written. */
+  async close(): Promise<void> {
+    await this.#loading;
+    await this.#saving;
+    this.#maybeSave();
+    this.#savesFromMs = Infinity;
+    await this.#saving;
+  }
+
+  async #load(): Promise<void> {
+    const earlier: Episode[] = await this.#file.read();
+    for (const event of earlier) event.isOngoing = false;
+    const last = earlier.at(-1)?.sequence ?? 0;
+    for (const event of this.#events) event.sequence += last;
+    this.#sequence += last;
+    this.#events = [...earlier, ...this.#events];
+    this.#trim();
+    this.#savesFromMs = -Infinity;
+  }
+
+  #build(fields: NewEvent): Episode {
+    const given = Object.entries({ unixMs: this.#clock.unixMs(), ...fields });
+    return memberEvent(Object.fromEntries(given.map(([name, value]) => [name, storable(value)])));
+  }
+
+  /** Returns false, and counts the event in a summary, if its budget is used up. */
+  #spend({ kind, cause }: NewEvent): boolean {
+    const key = `${kind} ${cause}`;
+    const nowMs = this.#clock.now();
+    const refilledAtMs = Math.max(nowMs, this.#refilledAtMs.get(key) ?? nowMs) + REFILL_MS;
+    if (refilledAtMs - nowMs > BURST_EVENTS * REFILL_MS) {
+      this.episode({ kind, cause, isSummary: true } as NewEvent).count++;
+      return false;
+    }
+    this.#refilledAtMs.set(key, refilledAtMs);
+    return true;
+  }
+
+  #keep(event: Episode): void {
+    event.sequence = ++this.#sequence;
+    this.#events.push(event);
+    this.#unsaved.add(event);
+    this.#trim();
+    this.#maybeSave();
+  }
+
+  #end(key: string): void {
+    const open = this.#open.get(key);
+    if (open !== undefined) open.event.isOngoing = false;
+    this.#open.delete(key);
+  }
+
+  #trim(): void {
+    if (this.#events.length <= EVENTS_MAX) return;
+    const dropped = chooseDropped(this.#events, this.#events.length - EVENTS_MAX + DROPPED_EVENTS);
+    this.#events = this.#events.filter((event) => !dropped.has(event));
+    for (const event of dropped) this.#unsaved.delete(event);
+  }
+
+  #maybeSave(): void {
+    if (this.#unsaved.size === 0 || this.#clock.now() < this.#savesFromMs) return;
+    this.#saving ??= this.#save().finally(() => (this.#saving = null));
+  }
+
+  async #save(): Promise<void> {
+    await Promise.resolve(); // The caller has yet to add its figures to a new episode.
+    const unsaved = [...this.#unsaved];
+    this.#unsaved.clear();
+    try {
+      if (this.#file.needsRewrite) await this.#file.rewrite([...this.#events]);
+      else await this.#file.append(unsaved);
+      this.#isFailing = false;
+    } catch (error) {
+      for (const event of unsaved) this.#unsaved.add(event);
+      this.#savesFromMs = Math.max(this.#savesFromMs, this.#clock.now() + RETRY_MS);
+      if (!this.#isFailing) this.#logger.warn({ reason: String(error) }, "cannot save the events");
+      this.#isFailing = true;
+    }
+  }
+}
+
+function keyOf({ kind, cause, peer, address, user, isSummary }: NewEvent): string {
+  return [kind, cause, peer, isSummary, address, user].join(" ");
+}
+
+function storable(value: unknown): unknown {
+  if (typeof value === "string") return value.slice(0, TEXT_LENGTH_MAX);
+  // A copy, since encoders share one buffer.
+  if (value instanceof Uint8Array)
+    return Uint8Array.from(value.length > DETAIL_BYTES_MAX ? [] : value);
+  if (typeof value !== "number") return value;
+  return Number.isSafeInteger(Math.round(value)) ? Math.round(value) : 0;
+}
+
+/** Each time the oldest event of the most frequent cause within the most frequent kind. */
+function chooseDropped(events: readonly MemberEvent[], count: number): Set<MemberEvent> {
+  const kinds = [...Map.groupBy(events.toReversed(), ({ kind }) => kind).values()].map((all) => ({
+    length: all.length,
+    causes: [...Map.groupBy(all, ({ cause }) => cause).values()],
+  }));
+  const dropped = new Set<MemberEvent>();
+  for (let left = count; left > 0; left--) {
+    const kind = longest(kinds);
+    kind.length--;
+    const oldest = longest(kind.causes).pop();
+    if (oldest !== undefined) dropped.add(oldest);
+  }
+  return dropped;
+}
+
+function longest<Group extends { readonly length: number }>(groups: readonly Group[]): Group {
+  return groups.reduce((best, group) => (group.length > best.length ? group : best));
+}

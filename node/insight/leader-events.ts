@@ -1,0 +1,77 @@
+/** Records elections, and why this member lost the leader before them. */
+import type { EventCauses } from "../../src/api/event-kinds.ts";
+import type { SoftState } from "../../src/raft/ready.ts";
+import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { Condition } from "./condition.ts";
+
+/** In election timeouts. The members of a cluster do not start at the same moment. */
+const START_ELECTIONS = 5;
+
+interface Loss {
+  readonly cause: EventCauses["noLeader"];
+  readonly formerLeader: MemberId;
+  readonly term: number;
+  readonly atMs: number;
+}
+
+export class LeaderEvents {
+  readonly #context: MemberContext;
+  readonly #noLeader: Condition;
+  /** Null while there is a leader. */
+  #loss: Loss | null;
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+    this.#noLeader = new Condition(context.events);
+    const { term } = context.raftStatus();
+    this.#loss = { cause: "start", formerLeader: NO_MEMBER, term, atMs: performance.now() };
+  }
+
+  get leaderlessMs(): number {
+    return this.#loss === null ? 0 : Math.ceil(performance.now() - this.#loss.atMs);
+  }
+
+  onSoftState(next: SoftState, before: SoftState): void {
+    if (next.leader === before.leader && next.term === before.term) return;
+    if (before.leader !== NO_MEMBER) {
+      const cause = this.#causeOfLoss(next, before);
+      const { leader: formerLeader, term } = before;
+      this.#loss = { cause, formerLeader, term, atMs: performance.now() };
+    }
+    if (next.leader !== NO_MEMBER && this.#loss !== null) this.#onLeader(next, this.#loss);
+  }
+
+  /** Called at each heartbeat. */
+  tick(): void {
+    if (this.#loss === null) return;
+    const { cause, formerLeader, term } = this.#loss;
+    const elections = cause === "start" ? START_ELECTIONS : 1;
+    if (this.leaderlessMs < elections * this.#context.config.electionMs) return;
+    this.#noLeader.holds({ kind: "noLeader", cause, formerLeader, term }, this.leaderlessMs);
+  }
+
+  #causeOfLoss(next: SoftState, before: SoftState): Loss["cause"] {
+    const { links, loop } = this.#context;
+    if (loop.transferTerm === next.term && next.term > before.term) return "transfer";
+    if (before.role === "leader") return next.term === before.term ? "quorumLost" : "deposed";
+    if (links.all().some(({ peer, isGone }) => peer === before.leader && isGone))
+      return "leaderGone";
+    return next.leader === NO_MEMBER ? "leaderSilent" : "unknown";
+  }
+
+  #onLeader({ leader: peer, term }: SoftState, loss: Loss): void {
+    const { events, loop } = this.#context;
+    const fields = { peer, term, formerLeader: loss.formerLeader, totalMs: this.leaderlessMs };
+    this.#noLeader.end();
+    this.#loss = null;
+    const hasVoted = term > loss.term && this.#context.raftStatus().vote !== NO_MEMBER;
+    if (loss.cause === "start" && !hasVoted)
+      events.add({ kind: "leaderFound", cause: "start", ...fields });
+    else if (term === loss.term) events.add({ kind: "leaderFound", cause: "contact", ...fields });
+    else {
+      const cause = loop.transferTerm === term ? "transfer" : loss.cause;
+      events.add({ kind: "election", cause, ...fields });
+    }
+  }
+}

@@ -1,0 +1,114 @@
+/** Records slow and unreachable peers, from the probe that each link sends once a second. */
+import type { PeerVitals } from "../../src/api/gen/events.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import type { Link } from "../peer/link.ts";
+import { Condition } from "./condition.ts";
+import type { EventRecord } from "./event-record.ts";
+import { Recent } from "./recent.ts";
+
+const SLOW_MS = 20;
+/** One slow or missing answer is no news: it may have waited for either event loop. */
+const PROBES_IN_A_ROW = 3;
+/** For a peer that has not answered yet. The members of a cluster do not start at the same moment. */
+const FIRST_PROBES = 5;
+
+export class PeerEvents {
+  readonly #context: MemberContext;
+  readonly #peers = new Map<Link, Peer>();
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+  }
+
+  /** Called once a second. */
+  tick(): void {
+    const links = this.#links();
+    for (const link of links) this.#peerOf(link).tick();
+    for (const [link, peer] of this.#peers) {
+      if (links.includes(link)) continue;
+      peer.unreachable.end();
+      this.#peers.delete(link);
+    }
+  }
+
+  vitals(): PeerVitals[] {
+    const { lastIndex, progress } = this.#context.raftStatus();
+    return this.#links().map((link) => {
+      const match = progress.find(({ id }) => id === link.peer)?.match ?? lastIndex;
+      return { ...this.#peerOf(link).vitals(), lagEntries: lastIndex - match };
+    });
+  }
+
+  /** The link to a removed member stays open for a while. */
+  #links(): readonly Link[] {
+    const { links, machine } = this.#context;
+    return links.all().filter(({ peer }) => !machine.members.isRemoved(peer));
+  }
+
+  #peerOf(link: Link): Peer {
+    const peer = this.#peers.get(link) ?? new Peer(link, this.#context.events);
+    this.#peers.set(link, peer);
+    return peer;
+  }
+}
+
+class Peer {
+  readonly unreachable: Condition;
+  readonly #link: Link;
+  readonly #record: EventRecord;
+  readonly #roundTrips = new Recent();
+  /** The link's histogram at the last look. */
+  #seen = { count: 0, sum: 0 };
+  #answeredMs = performance.now();
+  #missed = 0;
+  #slow = 0;
+
+  constructor(link: Link, record: EventRecord) {
+    this.#link = link;
+    this.#record = record;
+    this.unreachable = new Condition(record);
+  }
+
+  tick(): void {
+    const { count, sum } = this.#link.roundTrips;
+    const seen = this.#seen;
+    this.#seen = { count, sum };
+    if (count === seen.count || this.#link.activeSinceMs === null) this.#onMissed();
+    else this.#onAnswer((1000 * (sum - seen.sum)) / (count - seen.count));
+  }
+
+  vitals(): Omit<PeerVitals, "lagEntries"> {
+    const { peer, activeSinceMs, refusal } = this.#link;
+    return {
+      id: peer,
+      isConnected: activeSinceMs !== null,
+      stateMs: Math.round(performance.now() - (activeSinceMs ?? this.#answeredMs)),
+      isRejecting: refusal !== "",
+      roundTripMicros: Math.round(1000 * this.#roundTrips.at(0.5)),
+      roundTripLeastMicros: Math.round(1000 * this.#roundTrips.at(0)),
+    };
+  }
+
+  #onAnswer(ms: number): void {
+    this.#answeredMs = performance.now();
+    this.#missed = 0;
+    this.unreachable.end();
+    this.#roundTrips.push(ms);
+    this.#slow = ms >= SLOW_MS ? this.#slow + 1 : 0;
+    if (this.#slow < PROBES_IN_A_ROW) return;
+    const fields = { kind: "slowPeer", cause: "", peer: this.#link.peer } as const;
+    this.#record.tally(this.#record.episode(fields, PROBES_IN_A_ROW * 1000), 1, ms, ms);
+  }
+
+  #onMissed(): void {
+    const { peer, isGone, refusal, protocolMax } = this.#link;
+    const needed = isGone ? 1 : PROBES_IN_A_ROW;
+    if (++this.#missed < (protocolMax === 0 ? FIRST_PROBES : needed)) return;
+    this.#roundTrips.clear();
+    this.#slow = 0;
+    const unanswered = isGone ? "gone" : "silent";
+    const cause = refusal === "" ? unanswered : "rejecting";
+    const sinceMs = performance.now() - this.#answeredMs;
+    this.unreachable.holds({ kind: "peerUnreachable", cause, peer }, sinceMs);
+  }
+}

@@ -1,0 +1,94 @@
+/** Records CPU throttling, memory pressure, and jumps of the wall clock. */
+import type { ProcessVitals } from "../../src/api/gen/events.ts";
+import type { ControlGroup, CpuQuota } from "../runtime/control-group.ts";
+import { memoryLimitBytes } from "../runtime/process-limits.ts";
+import type { EventRecord } from "./event-record.ts";
+import { Recent } from "./recent.ts";
+
+/** Of the scheduler's periods in a second, or of the second itself. */
+const PERCENT_MIN = 10;
+const MEMORY_SHARE_MIN = 0.9;
+/** A clock that is slewed moves far less in a second. */
+const JUMP_MS_MIN = 1_000;
+
+export class ProcessEvents {
+  readonly #record: EventRecord;
+  readonly #group: ControlGroup;
+  #lookedMs = performance.now();
+  #lookedUnixMs = Date.now();
+  #quota: CpuQuota | null = null;
+  #memoryWaitMs: number | null = null;
+  #memoryLimitBytes = 0;
+  readonly #periods = new Recent();
+  readonly #throttledPeriods = new Recent();
+
+  constructor(record: EventRecord, group: ControlGroup) {
+    this.#record = record;
+    this.#group = group;
+  }
+
+  /** Called once a second. */
+  tick(): void {
+    const elapsedMs = performance.now() - this.#lookedMs;
+    const jumpMs = Date.now() - this.#lookedUnixMs - elapsedMs;
+    this.#lookedMs += elapsedMs;
+    this.#lookedUnixMs += elapsedMs + jumpMs;
+    if (Math.abs(jumpMs) >= JUMP_MS_MIN) {
+      const cause = jumpMs > 0 ? "forward" : "backward";
+      this.#record.add({ kind: "clockJump", cause, worstMs: Math.abs(jumpMs) });
+    }
+    if (!this.#group.isKnown) return;
+    this.#lookAtCpu(elapsedMs);
+    this.#lookAtMemory(elapsedMs);
+  }
+
+  vitals(): ProcessVitals {
+    const { user, system } = process.cpuUsage();
+    return {
+      cpuMicros: user + system,
+      cpuLimitMillis: Math.round((this.#quota?.cpus ?? 0) * 1000),
+      throttledPercent: percentOf(this.#throttledPeriods.sum, this.#periods.sum),
+      residentBytes: process.memoryUsage.rss(),
+      memoryLimitBytes: this.#memoryLimitBytes,
+    };
+  }
+
+  #lookAtCpu(elapsedMs: number): void {
+    const before = this.#quota;
+    const now = this.#group.cpuQuota();
+    this.#quota = now;
+    const isSame = now !== null && before !== null && now.directory === before.directory;
+    const periods = isSame ? now.periods - before.periods : 0;
+    const throttled = isSame ? now.throttledPeriods - before.throttledPeriods : 0;
+    this.#periods.push(periods);
+    this.#throttledPeriods.push(throttled);
+    const percent = percentOf(throttled, periods);
+    if (!isSame || percent < PERCENT_MIN) return;
+    const episode = this.#record.episode({ kind: "cpuThrottled", cause: "" }, elapsedMs);
+    this.#record.tally(episode, throttled, now.throttledMs - before.throttledMs, 0);
+    episode.percent = Math.max(episode.percent, percent);
+  }
+
+  #lookAtMemory(elapsedMs: number): void {
+    const limitBytes = memoryLimitBytes() ?? 0;
+    this.#memoryLimitBytes = limitBytes;
+    const bytes = limitBytes === 0 ? 0 : process.memoryUsage.rss();
+    if (bytes > limitBytes * MEMORY_SHARE_MIN) {
+      const episode = this.#record.episode({ kind: "memoryPressure", cause: "limit", limitBytes });
+      episode.bytes = Math.max(episode.bytes, bytes);
+    }
+    const before = this.#memoryWaitMs;
+    const now = this.#group.memoryWaitMs();
+    this.#memoryWaitMs = now;
+    const waitedMs = before === null || now === null ? 0 : Math.min(now - before, elapsedMs);
+    const percent = percentOf(waitedMs, elapsedMs);
+    if (percent < PERCENT_MIN) return;
+    const episode = this.#record.episode({ kind: "memoryPressure", cause: "reclaim" }, elapsedMs);
+    this.#record.tally(episode, 1, waitedMs, 0);
+    episode.percent = Math.max(episode.percent, percent);
+  }
+}
+
+export function percentOf(part: number, whole: number): number {
+  return whole > 0 ? Math.max(0, Math.min(100, Math.round((100 * part) / whole))) : 0;
+}

@@ -1,0 +1,127 @@
+/** Watches a running member: fills its record of events, and tells its vitals. It reads counters that exist for other reasons. */
+import type { MemberVitals } from "../../src/api/gen/events.ts";
+import type { SoftState } from "../../src/raft/ready.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { ControlGroup } from "../runtime/control-group.ts";
+import { QUORATE_VERSION } from "../runtime/version.ts";
+import { CallEvents, type Listeners } from "./call-events.ts";
+import { DelayEvents } from "./delay-events.ts";
+import { LeaderEvents } from "./leader-events.ts";
+import { PeerEvents } from "./peer-events.ts";
+import { ProcessEvents } from "./process-events.ts";
+import { SpaceEvents } from "./space-events.ts";
+
+export interface LastEnd {
+  readonly wasShutDown: boolean;
+  /** The member has never seen an election. */
+  readonly isBlank: boolean;
+  readonly rebuilt: boolean;
+}
+
+/** The parts that belong to the process instead of the member. */
+export interface Serving extends Listeners {
+  readonly stuck: () => string | null;
+}
+
+export class Recorder {
+  readonly #context: MemberContext;
+  readonly #startedUnixMs = Date.now();
+  readonly #delays: DelayEvents;
+  readonly #leader: LeaderEvents;
+  readonly #peers: PeerEvents;
+  readonly #process: ProcessEvents;
+  readonly #space: SpaceEvents;
+  /** Both are null until `attach`. */
+  #serving: Serving | null = null;
+  #calls: CallEvents | null = null;
+
+  constructor(context: MemberContext) {
+    const group = new ControlGroup();
+    this.#context = context;
+    this.#delays = new DelayEvents(context, group);
+    this.#leader = new LeaderEvents(context);
+    this.#peers = new PeerEvents(context);
+    this.#process = new ProcessEvents(context.events, group);
+    this.#space = new SpaceEvents(context);
+  }
+
+  attach(serving: Serving): void {
+    this.#serving = serving;
+    this.#calls = new CallEvents(this.#context, serving);
+  }
+
+  start(last: LastEnd): void {
+    this.#delays.start();
+    void this.#recordStart(last);
+  }
+
+  async stop(): Promise<void> {
+    const { events } = this.#context;
+    this.#delays.stop();
+    this.flush();
+    events.add({ kind: "stop", cause: "" });
+    await events.close();
+  }
+
+  onHeartbeat(lateMs: number): void {
+    this.#delays.onHeartbeat(lateMs);
+    this.#leader.tick();
+  }
+
+  onSecond(): void {
+    this.#delays.tick();
+    this.#peers.tick();
+    this.#process.tick();
+    this.#space.tick();
+    this.#calls?.tick();
+    this.#context.events.tick();
+  }
+
+  onSoftState(next: SoftState, before: SoftState): void {
+    this.#leader.onSoftState(next, before);
+  }
+
+  /** Records at once what would wait for the next second. */
+  flush(): void {
+    this.#calls?.flush();
+    this.#space.tick();
+  }
+
+  vitals(): MemberVitals {
+    const { config, loop } = this.#context;
+    const tls = this.#serving?.tls;
+    const certificates = (tls === undefined ? [] : [tls.client, tls.peer])
+      .flatMap(({ material }) => material.loaded)
+      .map(({ use, notAfter }) => ({ use, notAfterUnixMs: notAfter.getTime() }));
+    return {
+      unixMs: Date.now(),
+      startedUnixMs: this.#startedUnixMs,
+      heartbeatMs: config.heartbeatMs,
+      electionMs: config.electionMs,
+      leaderlessMs: this.#leader.leaderlessMs,
+      applyBacklog: loop.applyBacklog,
+      stuck: this.#serving?.stuck() ?? "",
+      loopDelayMs: this.#delays.loopDelayMs,
+      peers: this.#peers.vitals(),
+      disk: { ...this.#delays.vitals(), ...this.#space.vitals() },
+      process: this.#process.vitals(),
+      certificates,
+      traffic: this.#calls?.vitals() ?? null,
+    };
+  }
+
+  async #recordStart({ wasShutDown, isBlank, rebuilt }: LastEnd): Promise<void> {
+    const { events, logTimes } = this.#context;
+    const unixMs = this.#startedUnixMs;
+    const markUnixMs = logTimes.last?.unixMs ?? 0;
+    await events.load();
+    const lastSeenUnixMs = events
+      .list()
+      .map((event) => event.unixMs + event.durationMs)
+      .reduce((last, end) => (end < unixMs ? Math.max(last, end) : last), markUnixMs);
+    const orderly = isBlank && lastSeenUnixMs === 0 ? "first" : "clean";
+    const cause = wasShutDown ? orderly : "unclean";
+    events.add({ kind: "start", cause, unixMs, lastSeenUnixMs, version: QUORATE_VERSION });
+    if (rebuilt) events.add({ kind: "dataReplaced", cause: "damaged", unixMs });
+  }
+}

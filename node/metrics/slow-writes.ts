@@ -1,0 +1,40 @@
+export interface TakenWrites {
+  readonly worstMs: number;
+  /** The longest write that the event loop did itself. */
+  readonly loopWorstMs: number;
+  readonly count: number;
+  readonly totalMs: number;
+  readonly slowCount: number;
+  readonly slowTotalMs: number;
+}
+
+/** Sums up the writes since the last `take`. A histogram cannot tell the longest. */
+export class SlowWrites {
+  readonly slowMs: number;
+  #sums = noWrites();
+
+  constructor(slowMs: number) {
+    this.slowMs = slowMs;
+  }
+
+  observe(ms: number, isOnLoop: boolean = false): void {
+    const sums = this.#sums;
+    sums.count++;
+    sums.totalMs += ms;
+    if (ms > sums.worstMs) sums.worstMs = ms;
+    if (ms < this.slowMs) return;
+    sums.slowCount++;
+    sums.slowTotalMs += ms;
+    if (isOnLoop && ms > sums.loopWorstMs) sums.loopWorstMs = ms;
+  }
+
+  take(): TakenWrites {
+    const sums = this.#sums;
+    this.#sums = noWrites();
+    return sums;
+  }
+}
+
+function noWrites(): { -readonly [Field in keyof TakenWrites]: number } {
+  return { worstMs: 0, loopWorstMs: 0, count: 0, totalMs: 0, slowCount: 0, slowTotalMs: 0 };
+}

@@ -1,0 +1,94 @@
+/** Events.List: this member's record of events, and its vitals. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  decodeEventsRequest,
+  encodeEventsResponse,
+  eventsResponse,
+  memberEvent,
+  type EventsRequest,
+  type EventsResponse,
+  type MemberEvent,
+} from "../../src/api/gen/events.ts";
+import { copyBytes } from "../../src/base/bytes.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { failWith } from "../consensus/propose.ts";
+import { EVENTS_PER_TURN } from "../insight/event-file.ts";
+import { headerOf } from "./headers.ts";
+import type { Principal } from "./principal.ts";
+
+/** What any user may see. A new field is only for root until it is listed here. */
+const PUBLIC_FIELDS = [
+  "sequence",
+  "unixMs",
+  "kind",
+  "cause",
+  "durationMs",
+  "isOngoing",
+  "count",
+  "worstMs",
+  "worstUnixMs",
+  "totalMs",
+  "peer",
+  "formerLeader",
+  "term",
+  "bytes",
+  "limitBytes",
+  "percent",
+  "method",
+  "lastSeenUnixMs",
+  "isSummary",
+  "version",
+] as const satisfies readonly (keyof MemberEvent)[];
+
+export function list(
+  context: MemberContext,
+  call: UnaryCall,
+  message: Uint8Array,
+  principal: Principal | null,
+): void {
+  const isRedacted = principal !== null && context.machine.authorizer.checkRoot(principal) !== null;
+  answer(context, call, decodeEventsRequest(message), isRedacted).catch((error: unknown) =>
+    failWith(call, error),
+  );
+}
+
+async function answer(
+  context: MemberContext,
+  call: UnaryCall,
+  { sinceUnixMs, kinds, limit, vitalsOnly }: EventsRequest,
+  isRedacted: boolean,
+): Promise<void> {
+  const { events, recorder } = context;
+  await events.load();
+  recorder.flush();
+  const found = vitalsOnly ? [] : events.list({ sinceUnixMs, kinds });
+  const newest = found.slice(-limit);
+  // Messages of one type can be concatenated.
+  const parts: Uint8Array[] = [];
+  for (let at = 0; at < newest.length && !call.ended; at += EVENTS_PER_TURN) {
+    if (at > 0) await nextTurn();
+    const some = newest.slice(at, at + EVENTS_PER_TURN);
+    parts.push(encode({ events: some.map(isRedacted ? redacted : withoutDetail) }));
+  }
+  const rest = encode({
+    header: headerOf(context, context.machine.store.revision),
+    more: newest.length < found.length,
+    isRedacted,
+    oldestUnixMs: events.oldestUnixMs,
+    vitals: recorder.vitals(),
+  });
+  call.replyWhole([...parts, rest]);
+}
+
+function encode(fields: Partial<EventsResponse>): Uint8Array {
+  return copyBytes(encodeEventsResponse(eventsResponse(fields)));
+}
+
+function withoutDetail(event: MemberEvent): MemberEvent {
+  return event.detail.length === 0 ? event : { ...event, detail: new Uint8Array(0) };
+}
+
+function redacted(event: MemberEvent): MemberEvent {
+  return memberEvent(Object.fromEntries(PUBLIC_FIELDS.map((name) => [name, event[name]])));
+}

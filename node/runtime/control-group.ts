@@ -1,0 +1,92 @@
+/** What Linux tells of the time that it has withheld from this process. Other systems tell nothing. */
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+/** The counters are totals. */
+export interface CpuQuota {
+  /** Of the group that has the quota. */
+  readonly directory: string;
+  readonly cpus: number;
+  readonly periods: number;
+  readonly throttledPeriods: number;
+  readonly throttledMs: number;
+}
+
+export class ControlGroup {
+  readonly #root: string;
+  readonly isKnown: boolean;
+
+  /** `root` contains `proc` and `sys`. */
+  constructor(root: string = "/") {
+    this.#root = root;
+    this.isKnown = read(root, "proc/self/cgroup") !== "";
+  }
+
+  /**
+   * The nearest quota of this process's group or one above it, in version 1 or 2; null if there is none. Looking upward also finds
+   * that of a container which has its own group mounted as the root, but sees the host's path.
+   */
+  cpuQuota(): CpuQuota | null {
+    const version1 = this.#pathIn(/^\d+:(?:[^:\n]*,)?cpu(?:,[^:\n]*)?:(\/.*)$/m);
+    for (let path = version1 ?? this.#pathIn(VERSION_2); path !== null;) {
+      const directory = join(this.#root, "sys/fs/cgroup", version1 === null ? "" : "cpu", path);
+      const cpus = version1 === null ? cpusOfVersion2(directory) : cpusOfVersion1(directory);
+      if (cpus > 0) return { directory, cpus, ...countersIn(read(directory, "cpu.stat")) };
+      path = path === "/" ? null : dirname(path);
+    }
+    return null;
+  }
+
+  /** For how long all tasks of the group have waited for memory at once. Only version 2 tells; null otherwise. */
+  memoryWaitMs(): number | null {
+    const path = this.#pathIn(VERSION_2);
+    const text = path === null ? "" : read(this.#root, "sys/fs/cgroup", path, "memory.pressure");
+    const micros = /^full .*total=(\d+)$/m.exec(text)?.[1];
+    return micros === undefined ? null : Number(micros) / 1000;
+  }
+
+  /** For how long the main thread has been ready to run, but without a CPU. */
+  runQueueMs(): number {
+    if (!this.isKnown) return 0;
+    return Number(read(this.#root, "proc/self/schedstat").split(" ")[1] ?? 0) / 1e6;
+  }
+
+  /** Reads the file each time, since a process can be moved to another group. */
+  #pathIn(line: RegExp): string | null {
+    return this.isKnown ? (line.exec(read(this.#root, "proc/self/cgroup"))?.[1] ?? null) : null;
+  }
+}
+
+const VERSION_2 = /^0::(\/.*)$/m;
+
+/** Without a quota, the file has -1. */
+function cpusOfVersion1(directory: string): number {
+  const quota = Number(read(directory, "cpu.cfs_quota_us"));
+  const period = quota > 0 ? Number(read(directory, "cpu.cfs_period_us")) : 0;
+  return period > 0 ? quota / period : 0;
+}
+
+/** Without a quota, the file begins with "max". */
+function cpusOfVersion2(directory: string): number {
+  const [quota = 0, period = 0] = read(directory, "cpu.max").split(" ").map(Number);
+  return quota > 0 && period > 0 ? quota / period : 0;
+}
+
+function countersIn(stat: string): Omit<CpuQuota, "directory" | "cpus"> {
+  const counter = (name: string): number =>
+    Number(new RegExp(`^${name} (\\d+)$`, "m").exec(stat)?.[1] ?? 0);
+  return {
+    periods: counter("nr_periods"),
+    throttledPeriods: counter("nr_throttled"),
+    // Version 2 has the first, and version 1 the second, in nanoseconds.
+    throttledMs: counter("throttled_usec") / 1e3 + counter("throttled_time") / 1e6,
+  };
+}
+
+function read(...parts: readonly string[]): string {
+  try {
+    return readFileSync(join(...parts), "utf8");
+  } catch {
+    return "";
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * The kinds of `MemberEvent`, each with its causes and the fields that it uses. They are text on the wire, and a newer member may send
+ * others. In an episode, `unixMs` and `durationMs` span what `count`, `totalMs`, and `worstMs` sum up.
+ */
+export interface EventCauses {
+  /** The cause is how the last run ended. `version`; `lastSeenUnixMs`: the last run was alive until then at least. */
+  readonly start: "first" | "clean" | "unclean";
+  /** The member was shut down. */
+  readonly stop: "";
+  /**
+   * `peer` leads in the new `term`, after `formerLeader` and `totalMs` without a leader. With "start", this member has known no
+   * leader before. "unknown" is for a member that was not asked to vote.
+   */
+  readonly election: LeaderLoss | "transfer" | "start" | "unknown";
+  /** An episode of at least an election timeout without a leader, after `formerLeader` in `term`. */
+  readonly noLeader: LeaderLoss | "transfer" | "start" | "unknown";
+  /** The member follows `peer` in `term` without an election: after its start, or after `totalMs` without contact. */
+  readonly leaderFound: "start" | "contact";
+  /** An episode of slow writes. `worstMs` also grows while a write of the WAL hangs. */
+  readonly slowDisk: "wal" | "store";
+  /**
+   * An episode in which the event loop stood still. It was "busy" with work, waited for the "disk", was "throttled" by its CPU limit,
+   * "starved" by other processes, or else "paused": stopped, frozen, swapped out, or blocked in a system call.
+   */
+  readonly stall: "busy" | "disk" | "throttled" | "starved" | "paused";
+  /** An episode. `percent`: the highest share of throttled periods in a second; `totalMs`: time throttled, summed over CPUs. */
+  readonly cpuThrottled: "";
+  /**
+   * An episode in which the process had up to `bytes` of its `limitBytes` ("limit"), or its control group waited for memory for
+   * `totalMs`, up to `percent` of a second ("reclaim").
+   */
+  readonly memoryPressure: "limit" | "reclaim";
+  /** An episode in which `count` round trips to `peer` were slow, several in a row. */
+  readonly slowPeer: "";
+  /** An episode without a link to `peer`: nothing listens at its address, it does not answer, or it rejects this member. */
+  readonly peerUnreachable: "gone" | "silent" | "rejecting";
+  /**
+   * An episode of `count` calls. The cause is a name in `API_ERRORS`, or else of a gRPC status, such as "noSpace" or "deadlineExceeded".
+   * `method`, `address`, and `user` are those of the first call.
+   */
+  readonly failedCalls: string;
+  /** An episode of calls beyond --warning-unary-request-duration, like `failedCalls`. The cause is the phase that took longest. */
+  readonly slowCalls: string;
+  /** An episode of `count` connections that were rejected: there were too many, or TLS failed on the port for clients or peers. */
+  readonly rejectedConnections: "limit" | "clientTls" | "peerTls";
+  /** An episode in which `address` and `user` made `count` calls with `bytes` in both directions, up to `percent` of all; `method`. */
+  readonly heavyCaller: "";
+  /** An alarm of the member `peer`. */
+  readonly alarmRaised: AlarmCause;
+  readonly alarmCleared: AlarmCause;
+  /** An episode with as little as `bytes` free of `limitBytes`. While the disk is "full", writes are rejected. */
+  readonly diskSpace: "low" | "full";
+  /** The wall clock was set by `worstMs`, or the machine was suspended for so long. */
+  readonly clockJump: "forward" | "backward";
+  /** The member's data was replaced by a peer's snapshot, because it was "behind" or "damaged". */
+  readonly dataReplaced: "behind" | "damaged";
+  /** The cause is the reason. `leaseId`, `ttlSeconds`, `keys`, `revision`, `address`, `user`; `lastSeenUnixMs`: the last renewal. */
+  readonly leaseEnded: string;
+}
+
+export type EventKind = keyof EventCauses;
+
+/** The leader's process is gone, or it is silent. On the leader itself: it heard no quorum, or learned of a newer term. */
+export type LeaderLoss = "leaderGone" | "leaderSilent" | "quorumLost" | "deposed";
+
+export type AlarmCause = "nospace" | "corrupt" | "freeze" | "other";

@@ -1,0 +1,245 @@
+/** How one event reads: its sentence and its severity. Kinds and causes of a newer release are shown by their names. */
+import { API_ERRORS } from "../api/api-errors.ts";
+import type { EventCauses, EventKind } from "../api/event-kinds.ts";
+import { age, size } from "../base/columns.ts";
+import type { EventSeverity, ShownEvent } from "./events-report.ts";
+
+type Facts = Omit<ShownEvent, "severity" | "text">;
+
+interface Reading {
+  readonly text: (event: Facts) => string;
+  /** `electionMs` is the member's election timeout: a longer delay can cost the cluster its leader. */
+  readonly severity: (event: Facts, electionMs: number) => EventSeverity;
+}
+
+/** Failed calls that the cluster is to blame for. The others are answers, such as that a lease is unknown. */
+const OUR_FAILURES = new Set([
+  ...["noSpace", "corrupt", "dataLoss", "internal", "tooManyRequests", "resourceExhausted"],
+  ...["noLeader", "leaderChanged", "unavailable", "deadlineExceeded", "unhealthy"],
+  ...["timeout", "timeoutLeaderFail", "timeoutConnectionLost", "timeoutWaitApplied"],
+]);
+
+const info = (): EventSeverity => "info";
+const warning = (): EventSeverity => "warning";
+const problem = (): EventSeverity => "problem";
+
+function byDelay(ms: number, electionMs: number): EventSeverity {
+  if (ms >= electionMs) return "problem";
+  return ms >= electionMs / 2 ? "warning" : "info";
+}
+
+const READINGS: { readonly [Kind in EventKind]: Reading } = {
+  start: {
+    text: (event) => {
+      const { version, lastSeenUnixMs, unixMs } = event;
+      const seen =
+        lastSeenUnixMs === 0
+          ? ""
+          : `, ${span(unixMs - lastSeenUnixMs)} after its last sign of life`;
+      const how = byCause<"start">(event, {
+        first: "for the first time",
+        clean: "after a shutdown",
+        unclean: `after a crash, a kill, or a power cut${seen}`,
+      });
+      return `Started Quorate ${version} ${how}`;
+    },
+    severity: ({ cause }) => (cause === "unclean" ? "warning" : "info"),
+  },
+  stop: { text: () => "Shut down", severity: info },
+  election: {
+    text: (event) =>
+      `${event.peer} was elected in term ${event.term} after ${span(event.totalMs)} without a leader: ${lossText(event)}`,
+    severity: ({ cause }) =>
+      ["transfer", "start", "unknown"].includes(cause) ? "info" : "warning",
+  },
+  noLeader: { text: (event) => `No leader${lasted(event)}: ${lossText(event)}`, severity: problem },
+  leaderFound: {
+    text: ({ cause, peer, term, totalMs }) =>
+      `Follows ${peer} in term ${term}${cause === "contact" ? ` again, after ${span(totalMs)} without a leader` : ""}`,
+    severity: ({ cause }) => (cause === "contact" ? "warning" : "info"),
+  },
+  slowDisk: {
+    text: (event) => {
+      const { count, worstMs } = event;
+      const target = byCause<"slowDisk">(event, { wal: "the WAL", store: "the store" });
+      if (count === 0) return `A write to ${target} had not ended after ${span(worstMs)}`;
+      if (count === 1) return `A write to ${target} took ${span(worstMs)}`;
+      return `${count} slow writes to ${target}${within(event)}, the longest ${span(worstMs)}`;
+    },
+    // No call waits for a single commit of the store.
+    severity: ({ cause, worstMs }, electionMs) =>
+      byDelay(cause === "wal" ? worstMs : worstMs / 10, electionMs),
+  },
+  stall: {
+    text: (event) => {
+      const { count, worstMs } = event;
+      const often = count > 1 ? `${count} times${within(event)}, for up to` : "for";
+      const why = byCause<"stall">(event, {
+        busy: "it was busy",
+        disk: "it waited for the disk",
+        throttled: "the CPU limit throttled it",
+        starved: "other processes had the CPUs",
+        paused: "the process was paused or blocked",
+      });
+      return `The event loop stood still ${often} ${span(worstMs)}: ${why}`;
+    },
+    severity: ({ worstMs }, electionMs) => byDelay(worstMs, electionMs),
+  },
+  cpuThrottled: {
+    text: (event) =>
+      `The CPU limit throttled the process for ${span(event.totalMs)}${within(event)}, in up to ${event.percent}% of the periods`,
+    severity: ({ totalMs, durationMs }) => (totalMs >= durationMs / 4 ? "warning" : "info"),
+  },
+  memoryPressure: {
+    text: (event) =>
+      byCause<"memoryPressure">(event, {
+        limit: `Used up to ${size(event.bytes)} of the memory limit of ${size(event.limitBytes)}${lasted(event)}`,
+        reclaim: `Waited ${span(event.totalMs)} for memory${within(event)}`,
+      }),
+    severity: warning,
+  },
+  slowPeer: {
+    text: (event) =>
+      `Round trips to ${event.peer} took ${span(event.totalMs / Math.max(1, event.count))} on average${lasted(event)}, the longest ${span(event.worstMs)}`,
+    severity: ({ totalMs, count }, electionMs) =>
+      totalMs / count >= electionMs / 10 ? "warning" : "info",
+  },
+  peerUnreachable: {
+    text: (event) =>
+      `No link to ${event.peer}${lasted(event)}: ${byCause<"peerUnreachable">(event, {
+        gone: "nothing listens at its address",
+        silent: "it does not answer",
+        rejecting: "it rejects this member",
+      })}`,
+    severity: warning,
+  },
+  failedCalls: {
+    text: (event) => {
+      const { count, cause } = event;
+      const known = Object.entries(API_ERRORS).find(([name]) => name === cause)?.[1].text;
+      const first = callText(event);
+      const error = `"${known?.replace("etcdserver: ", "") ?? cause}"`;
+      if (count === 1) return `${first} failed with ${error}`;
+      return `${count} calls failed with ${error}${within(event)}, first ${first}`;
+    },
+    severity: ({ cause }) => (OUR_FAILURES.has(cause) ? "warning" : "info"),
+  },
+  slowCalls: {
+    text: (event) => {
+      const { count, cause, worstMs } = event;
+      if (count === 1)
+        return `${callText(event)} took ${span(worstMs)}, mostly in the phase ${cause}`;
+      return `${count} calls took up to ${span(worstMs)}${within(event)}, mostly in the phase ${cause}, first ${callText(event)}`;
+    },
+    severity: ({ worstMs }, electionMs) => (worstMs >= electionMs ? "warning" : "info"),
+  },
+  rejectedConnections: {
+    text: (event) =>
+      `Rejected ${event.count} ${event.count === 1 ? "connection" : "connections"}${within(event)}: ${byCause<"rejectedConnections">(
+        event,
+        {
+          limit: "too many were open",
+          clientTls: "TLS failed on the port for clients",
+          peerTls: "TLS failed on the port for peers",
+        },
+      )}`,
+    severity: ({ cause }) => (cause === "clientTls" ? "info" : "warning"),
+  },
+  heavyCaller: {
+    text: (event) => {
+      const { count, bytes, method, percent } = event;
+      const who = event.address === "" ? "One caller" : callerText(event);
+      const calls = `${count} calls${method === "" ? "" : ` such as ${method}`}`;
+      return `${who} made ${calls} with ${size(bytes)}${within(event)}, up to ${percent}% of the load`;
+    },
+    severity: info,
+  },
+  alarmRaised: {
+    text: (event) => `${alarmText(event)} was raised`,
+    severity: ({ cause }) => (cause === "freeze" ? "info" : "problem"),
+  },
+  alarmCleared: { text: (event) => `${alarmText(event)} was cleared`, severity: info },
+  diskSpace: {
+    text: (event) =>
+      `The disk was ${event.cause === "full" ? "full" : "nearly full"}${lasted(event)}, with as little as ${size(event.bytes)} free of ${size(event.limitBytes)}`,
+    severity: ({ cause }) => (cause === "full" ? "problem" : "warning"),
+  },
+  clockJump: {
+    text: ({ cause, worstMs }) => `The clock jumped ${cause} by ${span(worstMs)}`,
+    severity: warning,
+  },
+  dataReplaced: {
+    text: ({ cause }) => `Replaced its data with a peer's snapshot, because it was ${cause}`,
+    severity: ({ cause }) => (cause === "behind" ? "info" : "warning"),
+  },
+  leaseEnded: {
+    text: (event) => {
+      const from = event.address === "" ? "" : ` of ${callerText(event)}`;
+      return `${event.leaseId === "" ? "A lease" : `Lease ${event.leaseId}`}${from} ended: ${event.cause}`;
+    },
+    severity: ({ cause }) =>
+      /^(?:leaderLost|serverSlow|memberLost)$/.test(cause) ? "problem" : "info",
+  },
+};
+
+export function eventText(event: Facts): string {
+  const { kind, cause, count } = event;
+  const name = cause === "" ? kind : `${kind} (${cause})`;
+  if (event.isSummary)
+    return `${count} more of ${name}${within(event)}, too many to keep one by one.`;
+  return `${readingOf(kind)?.text(event) ?? name}.`;
+}
+
+export function severityOf(event: Facts, electionMs: number): EventSeverity {
+  return readingOf(event.kind)?.severity(event, electionMs) ?? "info";
+}
+
+function readingOf(kind: string): Reading | undefined {
+  return Object.hasOwn(READINGS, kind) ? READINGS[kind as EventKind] : undefined;
+}
+
+function byCause<Kind extends EventKind>(
+  { cause }: Facts,
+  texts: Readonly<Record<EventCauses[Kind], string>>,
+): string {
+  return Object.hasOwn(texts, cause) ? texts[cause as EventCauses[Kind]] : cause;
+}
+
+function lossText(event: Facts): string {
+  const former = event.formerLeader;
+  return byCause<"election">(event, {
+    transfer: `${former} transferred the leadership`,
+    leaderGone: `the process of ${former} was gone`,
+    leaderSilent: `${former} was silent`,
+    quorumLost: `${former} heard from no quorum, and stepped down`,
+    deposed: `the others had given up on ${former}`,
+    start: "this member had just started",
+    unknown: `this member did not see why ${former} was replaced`,
+  });
+}
+
+function alarmText({ cause, peer }: Facts): string {
+  if (cause === "freeze") return "The freeze for a switch to another cluster";
+  return `The alarm ${cause.toUpperCase()}${peer === "" ? "" : ` of ${peer}`}`;
+}
+
+function callText(event: Facts): string {
+  return event.address === "" ? event.method : `${event.method} from ${callerText(event)}`;
+}
+
+function callerText({ address, user }: Facts): string {
+  return user === "" ? address : `${user} at ${address}`;
+}
+
+function lasted({ durationMs, isOngoing }: Facts): string {
+  return durationMs === 0 ? "" : ` for ${span(durationMs)}${isOngoing ? " so far" : ""}`;
+}
+
+function within({ durationMs }: Facts): string {
+  return durationMs < 1000 ? "" : ` in ${span(durationMs)}`;
+}
+
+function span(ms: number): string {
+  if (ms < 1000) return `${Math.max(0, Math.round(ms))}ms`;
+  return ms < 10_000 ? `${(ms / 1000).toFixed(1)}s` : age(ms);
+}

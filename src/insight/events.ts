@@ -1,0 +1,114 @@
+/** Reads the record of events and the vitals of every member that can be reached. */
+import {
+  diskVitals,
+  type EventsResponse,
+  type MemberEvent,
+  memberVitals,
+  processVitals,
+  trafficVitals,
+} from "../api/gen/events.ts";
+import { Events } from "../api/gen/methods.ts";
+import type { Client } from "../client/client.ts";
+import { eventText, severityOf } from "./event-text.ts";
+import type { EventsOptions, EventsReport, ShownEvent, ShownVitals } from "./events-report.ts";
+import { askEach, type ReachedMember, type Survey, surveyMembers } from "./members.ts";
+import { idText, printable } from "./report.ts";
+
+type NameOf = (id: bigint) => string;
+
+export async function readEvents(
+  client: Client,
+  { sinceUnixMs = 0, limit = 0, kinds = [], vitalsOnly = false }: EventsOptions = {},
+  survey?: Survey,
+): Promise<EventsReport> {
+  const { reached, unreached } = survey ?? (await surveyMembers(client));
+  const names = new Map([...reached, ...unreached].map(({ id, label }) => [id, label]));
+  const nameOf: NameOf = (id) => names.get(id) ?? shownId(id);
+  const request = { sinceUnixMs: Math.floor(sinceUnixMs), limit, kinds, vitalsOnly };
+  // Each member by itself, so that a slow one does not blur the clocks of the others.
+  const ask = async (some: Survey) => {
+    const askedUnixMs = Date.now();
+    const { answers, gaps } = await askEach(client, some, Events.list, request, "its events");
+    const clock = { askedUnixMs, answeredUnixMs: Date.now() };
+    return { answers: answers.map(({ member, response }) => ({ member, response, clock })), gaps };
+  };
+  const results = await Promise.all([
+    ask({ reached: [], unreached }),
+    ...reached.map((member) => ask({ reached: [member], unreached: [] })),
+  ]);
+  const answers = results.flatMap((result) => result.answers);
+  const gaps = results.flatMap((result) => result.gaps);
+  if (!vitalsOnly && answers.some(({ response }) => response.isRedacted))
+    gaps.push("Only users with the role root see the addresses, users, and leases in events.");
+  const events = answers
+    .flatMap(({ member, response }) => shownEvents(member, response, nameOf))
+    .toSorted((a, b) => a.unixMs - b.unixMs);
+  const newest = events.slice(-limit);
+  return {
+    events: newest,
+    more: newest.length < events.length || answers.some(({ response }) => response.more),
+    vitals: answers.map(({ member, response, clock }) => ({
+      ...shownVitals(member, response, nameOf),
+      ...clock,
+    })),
+    gaps,
+  };
+}
+
+function shownEvents(
+  { id, label }: ReachedMember,
+  { events, vitals }: EventsResponse,
+  nameOf: NameOf,
+): ShownEvent[] {
+  return events.map((event) => {
+    const facts = { ...factsOf(event, nameOf), member: label, memberId: idText(id) };
+    return {
+      ...facts,
+      severity: severityOf(facts, vitals?.electionMs ?? 0),
+      text: eventText(facts),
+    };
+  });
+}
+
+function factsOf(
+  { detail: _, ...event }: MemberEvent,
+  nameOf: NameOf,
+): Omit<ShownEvent, "member" | "memberId" | "severity" | "text"> {
+  const { peer, formerLeader, leaseId } = event;
+  const texts = Object.entries(event).flatMap(([name, value]) =>
+    typeof value === "string" && value !== "" ? [[name, printable(value)] as const] : [],
+  );
+  return {
+    ...event,
+    ...Object.fromEntries(texts),
+    peer: nameOf(peer),
+    peerId: shownId(peer),
+    formerLeader: nameOf(formerLeader),
+    formerLeaderId: shownId(formerLeader),
+    leaseId: leaseId === 0n ? "" : leaseId.toString(16).padStart(16, "0"),
+  };
+}
+
+function shownVitals(
+  { id, label }: ReachedMember,
+  response: EventsResponse,
+  nameOf: NameOf,
+): Omit<ShownVitals, "askedUnixMs" | "answeredUnixMs"> {
+  const vitals = response.vitals ?? memberVitals({});
+  return {
+    ...vitals,
+    member: label,
+    memberId: idText(id),
+    oldestUnixMs: response.oldestUnixMs,
+    stuck: printable(vitals.stuck),
+    peers: vitals.peers.map((peer) => ({ ...peer, id: idText(peer.id), name: nameOf(peer.id) })),
+    certificates: vitals.certificates.map((one) => ({ ...one, use: printable(one.use) })),
+    disk: vitals.disk ?? diskVitals({}),
+    process: vitals.process ?? processVitals({}),
+    traffic: vitals.traffic ?? trafficVitals({}),
+  };
+}
+
+function shownId(id: bigint): string {
+  return id === 0n ? "" : idText(id);
+}

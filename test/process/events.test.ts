@@ -1,0 +1,165 @@
+/** What real members record about faults, and who may read it. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "../../src/client/client.ts";
+import type { ShownEvent } from "../../src/insight/events-report.ts";
+import { readEvents } from "../../src/insight/events.ts";
+import { commandOf, type Cluster } from "../support/cluster.ts";
+import { succeed, until } from "../support/tools.ts";
+import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
+import { awaitLeader, withMembers } from "./support.ts";
+
+function clientOf({ members }: Cluster, name: string | null = null): Client {
+  const user = name === null ? undefined : { name, password: "password" };
+  return new Client({ endpoints: members.map(({ endpoint }) => endpoint), user });
+}
+
+/** Waits for an event with these fields. `meanwhile` runs before each look. */
+async function awaitEvent(
+  client: Client,
+  fields: Partial<ShownEvent>,
+  meanwhile: () => Promise<unknown> = () => sleep(50),
+): Promise<ShownEvent> {
+  const matches = (event: ShownEvent): boolean =>
+    Object.entries(fields).every(([name, value]) => event[name as keyof ShownEvent] === value);
+  for (const end = performance.now() + 30_000; ;) {
+    await meanwhile();
+    const { events } = await readEvents(client);
+    const found = events.findLast(matches);
+    if (found !== undefined) return found;
+    const seen = events.map(({ member, text }) => `${member}: ${text}`).join("\n");
+    assert.ok(performance.now() < end, `no ${JSON.stringify(fields)} among\n${seen}`);
+  }
+}
+
+describe("the members' events", () => {
+  it("tell why leaders changed, also without a quorum and after a kill", async () => {
+    // With the default timeout, a busy machine causes no elections of its own.
+    await withMembers(
+      3,
+      ["--heartbeat-interval=100", "--election-timeout=1000"],
+      async (cluster) => {
+        await using client = clientOf(cluster);
+        const first = await awaitLeader(cluster);
+        await awaitEvent(client, { member: first.name, kind: "election", cause: "start" });
+        const target = (await client.cluster.list()).find(({ name }) => name !== first.name);
+        assert.ok(target);
+        await client.maintenance.moveLeader(target.id, { endpoint: first.endpoint });
+        const transfer = { cause: "transfer", formerLeader: first.name, peer: target.name };
+        for (const { name } of cluster.members)
+          await awaitEvent(client, { member: name, kind: "election", ...transfer });
+
+        const killed = await awaitLeader(cluster);
+        await killed.stop("SIGKILL");
+        await awaitEvent(client, {
+          kind: "election",
+          cause: "leaderGone",
+          formerLeader: killed.name,
+        });
+        const last = await awaitLeader(cluster);
+        const stopped = cluster.members.find((member) => member.running && member !== last);
+        assert.ok(stopped);
+        await stopped.stop("SIGTERM");
+        const alone = { member: last.name, isOngoing: true };
+        await awaitEvent(client, { ...alone, kind: "noLeader", cause: "quorumLost" });
+        await awaitEvent(client, {
+          ...alone,
+          kind: "peerUnreachable",
+          cause: "gone",
+          peer: killed.name,
+        });
+        const { vitals, gaps } = await readEvents(client, { vitalsOnly: true });
+        assert.equal(gaps.length, 2);
+        assert.ok((vitals[0]?.leaderlessMs ?? 0) >= 1000);
+        assert.deepEqual(
+          vitals[0]?.peers.map(({ isConnected }) => isConnected),
+          [false, false],
+        );
+
+        for (const member of [killed, stopped]) cluster.restart(member);
+        await awaitEvent(client, { member: killed.name, kind: "start", cause: "unclean" });
+        await awaitEvent(client, { member: killed.name, kind: "start", cause: "first" });
+        await awaitEvent(client, { member: stopped.name, kind: "start", cause: "clean" });
+        await awaitEvent(client, { member: stopped.name, kind: "stop" });
+        await awaitEvent(client, { member: last.name, kind: "noLeader", isOngoing: false });
+      },
+    );
+  });
+
+  it("tell a paused process from a disk that hangs", async () => {
+    await withSlowableMembers(1, [], async (cluster) => {
+      await using client = clientOf(cluster);
+      const member = cluster.member(0);
+      process.kill(member.pid ?? Number.NaN, "SIGSTOP");
+      await sleep(700);
+      process.kill(member.pid ?? Number.NaN, "SIGCONT");
+      const stall = await awaitEvent(client, { kind: "stall", cause: "paused" });
+      assert.ok(stall.worstMs >= 600, stall.text);
+
+      slowDisk(member, "forever");
+      // Only the log's thread hangs, which takes large writes once it has started.
+      const puts: Promise<unknown>[] = [];
+      await until("a write hangs", 30_000, async () => {
+        puts.push(
+          client.kv.put("key", Buffer.alloc(20_000), { timeoutMs: 30_000 }).catch(() => {}),
+        );
+        const { vitals } = await readEvents(client, { vitalsOnly: true });
+        return (vitals[0]?.disk.hangingMs ?? 0) >= 600;
+      });
+      const disk = await awaitEvent(client, { kind: "slowDisk", cause: "wal", isOngoing: true });
+      assert.ok(disk.worstMs >= 600, disk.text);
+      assert.equal(disk.severity, "problem");
+      slowDisk(member, 0);
+      await Promise.all(puts);
+      await awaitEvent(client, { kind: "slowCalls", method: "KV/Put" });
+    });
+  });
+
+  it("name callers to root alone, and contain no key", async () => {
+    await withMembers(1, ["--bcrypt-cost=4", "--quota-backend-bytes=4000000"], async (cluster) => {
+      await using open = clientOf(cluster);
+      for (const name of ["root", "rita"]) {
+        await open.auth.addUser(name, "password");
+        await open.auth.addRole(name);
+        await open.auth.grantRole(name, name);
+      }
+      await open.auth.grantPermission("rita", "readwrite", { prefix: "secret/own" });
+      await open.auth.enable();
+      await using root = clientOf(cluster, "root");
+      await using rita = clientOf(cluster, "rita");
+      await assert.rejects(readEvents(open));
+
+      const caller = { user: "rita", address: "127.0.0.1", method: "KV/Range" };
+      for (let call = 0; call < 5; call++) await assert.rejects(rita.kv.get("secret/other"));
+      await awaitEvent(root, {
+        kind: "failedCalls",
+        cause: "permissionDenied",
+        count: 5,
+        ...caller,
+      });
+      const put = (): Promise<unknown> => rita.kv.put("secret/own", Buffer.alloc(1e6, "secret"));
+      await put();
+      const read = (): Promise<unknown> =>
+        Promise.all(Array.from({ length: 8 }, () => rita.kv.get("secret/own")));
+      await awaitEvent(root, { kind: "heavyCaller", ...caller }, read);
+      const alarm = { kind: "alarmRaised", cause: "nospace", peer: "m0" };
+      await awaitEvent(root, alarm, () => put().catch(() => {}));
+      await awaitEvent(root, { kind: "failedCalls", cause: "noSpace" });
+
+      const seen = await readEvents(rita);
+      assert.ok(seen.events.some(({ kind }) => kind === "heavyCaller"));
+      assert.doesNotMatch(JSON.stringify(seen), /rita|127\.0\.0\.1/);
+      assert.match(seen.gaps.join(), /role root/);
+      const ctl = [...commandOf("quorate"), "ctl", `--endpoints=${cluster.endpoints}`];
+      const printed = await succeed([...ctl, "--user=root:password", "events", "--since=1h"]);
+      assert.match(printed, /m0 +problem +The alarm NOSPACE of m0 was raised\./);
+      await cluster.member(0).stop("SIGTERM");
+      const file = readFileSync(join(cluster.member(0).dataDir, "member/events"), "latin1");
+      assert.match(file, /rita/);
+      assert.doesNotMatch(file + printed, /secret/);
+    });
+  });
+});
