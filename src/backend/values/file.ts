@@ -23,6 +23,8 @@ import { PUT_KEY_BYTES } from "./summary.ts";
 
 /** Size of one read of many records: less than a millisecond of work. */
 export const CHUNK_BYTES: number = 512 * 1024;
+/** A sync delays the WAL's next write until the disk has taken all of it, so many small ones are better than a large one. */
+const SYNC_BYTES: number = 512 * 1024;
 /** The ending of a rewritten file until it is complete. */
 export const DRAFT = ".draft";
 
@@ -47,6 +49,7 @@ export class ValueFile {
   #handle: FileHandle;
   /** The store, and each view that may need the file. */
   #holders = 1;
+  #unsyncedBytes = 0;
 
   static async create(path: string): Promise<ValueFile> {
     const handle = await open(path, "wx+", 0o600);
@@ -88,6 +91,10 @@ export class ValueFile {
     return this.index.bytes - this.deadBytes;
   }
 
+  get isSyncDue(): boolean {
+    return this.#unsyncedBytes >= SYNC_BYTES;
+  }
+
   /** Writes whole records with ascending revisions, without a sync. They can be read when this resolves. */
   async append(rows: readonly BackendRow[]): Promise<void> {
     const positions = rows.map(([recordKey]) => positionOf(recordKey));
@@ -111,6 +118,7 @@ export class ValueFile {
   }
 
   async sync(): Promise<void> {
+    this.#unsyncedBytes = 0;
     await this.#handle.datasync();
   }
 
@@ -223,6 +231,7 @@ export class ValueFile {
 
   async #write(parts: readonly Uint8Array[], offset: number): Promise<void> {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
+    this.#unsyncedBytes += size;
     let { bytesWritten: done } = await this.#handle.writev(parts, offset);
     // A short write hides its cause, which the next one reports.
     while (done < size) {

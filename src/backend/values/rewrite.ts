@@ -107,6 +107,7 @@ export async function rewrite(
       const large = checkedLarge(slice);
       if (large.length === 0) continue;
       await (draft ??= await files.createDraft()).append(large);
+      if (draft.isSyncDue) await draft.sync();
       const stored = await records.getMany(large.map(([key]) => key));
       for (const [at, [key, value]] of large.entries()) {
         if (!isLarge(key, stored[at] ?? EMPTY)) continue;
