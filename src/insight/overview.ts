@@ -1,0 +1,92 @@
+/** The members as they are now. Polled, it gives the rates of writes and the growth of the store. */
+import type { Client } from "../client/client.ts";
+import { type ListedMember, type ReachedMember, surveyMembers } from "./members.ts";
+import { idText, printable, type Report } from "./report.ts";
+
+export interface MemberStatus {
+  readonly version: string;
+  readonly revision: number;
+  readonly term: number;
+  readonly appliedIndex: number;
+  /** Entries that the most advanced member has applied and this one has not. Includes those of the time between their answers. */
+  readonly lag: number;
+  readonly storeBytes: number;
+  readonly usedBytes: number;
+  /** 0 if the member does not tell. */
+  readonly quotaBytes: number;
+  /** How long it took to answer. */
+  readonly answerMs: number;
+  /** Alarms, and that it has no leader. */
+  readonly errors: readonly string[];
+}
+
+export interface MemberOverview {
+  readonly id: string;
+  readonly name: string;
+  readonly clientUrls: readonly string[];
+  readonly role: "leader" | "follower" | "learner" | "unreachable";
+  /** Null if it cannot be reached. */
+  readonly status: MemberStatus | null;
+  /** Why it cannot be reached. */
+  readonly reason: string | null;
+}
+
+export interface Overview extends Report {
+  readonly unixMs: number;
+  /** Null if no member has answered. */
+  readonly clusterId: string | null;
+  /** By name. */
+  readonly members: readonly MemberOverview[];
+}
+
+export async function readOverview(client: Client): Promise<Overview> {
+  const unixMs = Date.now();
+  const { reached, unreached } = await surveyMembers(client);
+  const term = Math.max(...reached.map(({ status }) => status.raftTerm));
+  const applied = Math.max(...reached.map(({ status }) => status.raftAppliedIndex));
+  const roleOf = ({ id, isLearner, status }: ReachedMember): MemberOverview["role"] => {
+    if (isLearner) return "learner";
+    return status.leader === id && status.raftTerm === term ? "leader" : "follower";
+  };
+  const members: MemberOverview[] = [
+    ...reached.map((member) => ({
+      ...namesOf(member),
+      role: roleOf(member),
+      status: statusOf(member, applied),
+      reason: null,
+    })),
+    ...unreached.map((member) => ({
+      ...namesOf(member),
+      role: "unreachable" as const,
+      status: null,
+      reason: member.reason,
+    })),
+  ];
+  const clusterId = reached[0]?.status.header?.clusterId;
+  return {
+    unixMs,
+    clusterId: clusterId === undefined ? null : idText(clusterId),
+    members: members.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })),
+    gaps: [],
+  };
+}
+
+function namesOf(member: ListedMember): Pick<MemberOverview, "id" | "name" | "clientUrls"> {
+  const { id, label, clientUrls } = member;
+  return { id: idText(id), name: label, clientUrls: clientUrls.map(printable) };
+}
+
+function statusOf({ status, statusMs }: ReachedMember, newestIndex: number): MemberStatus {
+  return {
+    version: printable(status.version),
+    revision: status.header?.revision ?? 0,
+    term: status.raftTerm,
+    appliedIndex: status.raftAppliedIndex,
+    lag: newestIndex - status.raftAppliedIndex,
+    storeBytes: status.dbSize,
+    usedBytes: status.dbSizeInUse,
+    quotaBytes: Math.max(0, status.dbSizeQuota),
+    answerMs: statusMs,
+    errors: status.errors.map(printable),
+  };
+}
