@@ -150,6 +150,11 @@ const MEMBER: Program = {
     "prom-client": ["collectors/", "http/"],
     ws: ["http/gateway/"],
     yaml: ["config/"],
+    "d3-hierarchy": ["console/page/"],
+    preact: ["console/page/"],
+    "preact/": ["console/page/"],
+    uplot: ["console/page/"],
+    "uplot/": ["console/page/"],
   },
 };
 
@@ -254,13 +259,13 @@ function matches(entry: string, target: string): boolean {
 
 describe("layering", () => {
   it("every import in src, node and operator is allowed by the table", () => {
-    const files = readTree(["src", "node", "operator"], /\.[cm]?[jt]s$/);
+    const files = readTree(["src", "node", "operator"], /\.[cm]?[jt]sx?$/);
     assert.ok(files.length > 10, "the sources were found");
     assert.deepEqual(violations(files), []);
   });
 
   it("nothing outside test imports test", () => {
-    const files = readTree(["src", "node", "operator"], /\.ts$/);
+    const files = readTree(["src", "node", "operator"], /\.tsx?$/);
     const guilty = files.filter(({ path, text }) =>
       importsOf(text).some((specifier) => resolveImport(path, specifier).startsWith("test/")),
     );

@@ -33,7 +33,7 @@ export function commentWidth({ path, text }: SourceFile): string[] {
   });
 }
 export function fileName({ path }: SourceFile): string[] {
-  const name = basename(path).replace(/(\.test|\.d)?\.[cm]?[jt]s$/, "");
+  const name = basename(path).replace(/(\.test|\.d)?\.[cm]?[jt]sx?$/, "");
   return /^[a-z0-9]+(-[a-z0-9]+)*$/.test(name) ? [] : [`${path} is not kebab-case`];
 }
 

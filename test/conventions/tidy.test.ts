@@ -7,7 +7,7 @@ import * as rules from "./rules.ts";
 import { ROOT, type SourceFile, readTree } from "./scan.ts";
 
 const PRODUCT = ["src", "node", "operator"];
-const CODE = readTree([...PRODUCT, "test"], /\.[cm]?[jt]s$/);
+const CODE = readTree([...PRODUCT, "test"], /\.[cm]?[jt]sx?$/);
 const PROSE = readTree([...PRODUCT, "docs", "test", "charts"], /\.md$/).concat(rootFiles(/\.md$/));
 const OTHER = readTree(
   ["charts", "manifests", "test", ".ci"],
@@ -36,6 +36,7 @@ function entryPoints(): string[] {
     ...Object.values(PACKAGE.bin),
     ...readTree(["src/client/examples"], /\.mjs$/).map(({ path }) => path),
     "node/main.ts",
+    "node/console/page/main.tsx",
     "operator/main.ts",
     "operator/plugin/main.ts",
     "operator/plugin/completion/main.ts",

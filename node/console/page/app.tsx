@@ -1,0 +1,134 @@
+/** The frame around the pages: navigation, the cluster's health, the theme, and the keyboard's shortcuts. */
+import type { VNode } from "preact";
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Icon } from "./base/icon.tsx";
+import { linkTo, type Page, PAGES, type Route, useRoute } from "./base/route.ts";
+import { Empty } from "./base/states.tsx";
+import { store, stored } from "./base/stored.ts";
+import { ClusterPage } from "./cluster/cluster.tsx";
+import { healthOf, type Pulse, usePulse } from "./cluster/pulse.ts";
+import { KeysPage } from "./keys/keys.tsx";
+import { LeasesPage } from "./leases/leases.tsx";
+import { UsagePage } from "./usage/usage.tsx";
+
+const TITLES: Readonly<Record<Page, string>> = {
+  cluster: "Cluster",
+  keys: "Keys",
+  usage: "Usage",
+  leases: "Leases",
+};
+const THEMES = ["system", "light", "dark"] as const;
+
+export function App(): VNode {
+  const route = useRoute();
+  const pulse = usePulse();
+  const health = healthOf(pulse.overview);
+  const main = useRef<HTMLElement>(null);
+  useEffect(() => {
+    addEventListener("keydown", onShortcut);
+    return () => removeEventListener("keydown", onShortcut);
+  }, []);
+  useEffect(() => {
+    document.title = `${TITLES[route.page]} · Quorate`;
+    scrollTo(0, 0);
+  }, [route.page]);
+  return (
+    <>
+      <button class="skip" onClick={() => main.current?.focus()}>
+        Skip to the content
+      </button>
+      <aside class="side">
+        <a class="brand" href={linkTo("cluster")}>
+          <svg viewBox="0 0 28 28" aria-hidden="true">
+            <rect width="28" height="28" rx="7" />
+            <circle cx="13.5" cy="13.5" r="6" />
+            <path d="M15.5 15.5l5 5" />
+          </svg>
+          Quorate
+        </a>
+        <nav aria-label="Pages">
+          {PAGES.map((page, at) => (
+            <a
+              key={page}
+              href={linkTo(page)}
+              aria-current={page === route.page && "page"}
+              aria-keyshortcuts={`${at + 1}`}
+            >
+              <Icon name={page} />
+              {TITLES[page]}
+              <kbd aria-hidden="true">{at + 1}</kbd>
+            </a>
+          ))}
+        </nav>
+        <p class={`health ${health.tone}`} role="status" aria-label="Health">
+          <span class="dot" />
+          {health.title}
+        </p>
+        <ThemeButton />
+      </aside>
+      <main ref={main} tabIndex={-1}>
+        <Content key={route.page} route={route} pulse={pulse} />
+      </main>
+    </>
+  );
+}
+
+function Content({ route, pulse }: { readonly route: Route; readonly pulse: Pulse }): VNode {
+  const [thrown] = useErrorBoundary(reportError) as [unknown, unknown];
+  if (pulse.overview.error?.status === 401) {
+    return (
+      <Empty icon="leases" title="This browser is not logged in">
+        Open the address that the console printed when it started. Its token changes with each
+        start.
+      </Empty>
+    );
+  }
+  if (thrown instanceof Error) {
+    return (
+      <Empty icon="problem" title="This page has failed">
+        Reload it, and please report this: {thrown.message}
+      </Empty>
+    );
+  }
+  switch (route.page) {
+    case "cluster":
+      return <ClusterPage query={route.query} pulse={pulse} />;
+    case "keys":
+      return <KeysPage query={route.query} />;
+    case "usage":
+      return <UsagePage query={route.query} />;
+    case "leases":
+      return <LeasesPage query={route.query} />;
+  }
+}
+
+function ThemeButton(): VNode {
+  const [theme, setTheme] = useState(
+    () => THEMES.find((one) => one === stored("theme")) ?? "system",
+  );
+  useLayoutEffect(() => {
+    document.documentElement.dataset["theme"] = theme;
+  }, [theme]);
+  const onClick = (): void => {
+    const next = THEMES[THEMES.indexOf(theme) + 1] ?? "system";
+    store("theme", next);
+    setTheme(next);
+  };
+  return (
+    <button class="theme" onClick={onClick} aria-label={`Theme: ${theme}`}>
+      <Icon name="theme" />
+      <span>Theme: {theme}</span>
+    </button>
+  );
+}
+
+function onShortcut(event: KeyboardEvent): void {
+  const { key, target, altKey, ctrlKey, metaKey } = event;
+  if (altKey || ctrlKey || metaKey || target instanceof HTMLInputElement) return;
+  const page = PAGES[Number(key) - 1];
+  const search = document.querySelector<HTMLInputElement>("input[type=search]");
+  if (page !== undefined) location.assign(linkTo(page));
+  else if (key === "/" && search !== null) search.focus();
+  else return;
+  event.preventDefault();
+}

@@ -1,0 +1,63 @@
+/** Numbers and times as the pages show them. */
+import { size } from "../../../../src/base/columns.ts";
+
+const WHOLE = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
+const ROUGH = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+const CLOCK = new Intl.DateTimeFormat("en-US", { timeStyle: "medium", hourCycle: "h23" });
+const DAY = new Intl.DateTimeFormat("en-US", { month: "short", day: "numeric" });
+
+export const NONE = "–";
+
+export function count(value: number): string {
+  return WHOLE.format(value);
+}
+
+/** "1 key", "2,000 keys". */
+export function counted(value: number, noun: string): string {
+  return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+}
+
+/** Three digits, such as "12.3K". */
+export function rough(value: number): string {
+  return ROUGH.format(Math.round(value * 100) / 100);
+}
+
+export function bytes(value: number): string {
+  return `${value < 0 ? "−" : ""}${size(Math.round(Math.abs(value)))}`;
+}
+
+export function percent(share: number): string {
+  return share > 0 && share < 0.001
+    ? "<0.1%"
+    : `${Number((share * 100).toFixed(share < 0.1 ? 1 : 0))}%`;
+}
+
+export function duration(ms: number): string {
+  if (ms < 1_000) return `${rough(ms)} ms`;
+  const seconds = ms / 1_000;
+  if (seconds < 120) return `${Number(seconds.toFixed(seconds < 10 ? 1 : 0))} s`;
+  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 172_800) return `${Math.round(seconds / 3_600)} h`;
+  return counted(Math.round(seconds / 86_400), "day");
+}
+
+export function clock(unixMs: number): string {
+  return CLOCK.format(unixMs);
+}
+
+/** The local time, with the day unless that is today. */
+export function moment(unixMs: number): string {
+  const isToday = new Date(unixMs).toDateString() === new Date().toDateString();
+  return isToday ? clock(unixMs) : `${DAY.format(unixMs)}, ${clock(unixMs)}`;
+}
+
+/** An error message as a sentence. */
+export function sentence(text: string): string {
+  return text
+    .replace(/^\p{Ll}(?=\p{Ll}* )/u, (first) => first.toUpperCase())
+    .replace(/(?<![.!?])$/, ".");
+}
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

@@ -1,0 +1,131 @@
+/** What all pages are made of. */
+import type { ComponentChildren, VNode } from "preact";
+import { useId } from "preact/hooks";
+import { moment } from "./format.ts";
+import { linkWith } from "./route.ts";
+import "./parts.css";
+
+export type Tone = "ok" | "info" | "warning" | "problem" | "accent";
+
+export interface Parent {
+  readonly children?: ComponentChildren;
+}
+
+interface Titled extends Parent {
+  readonly title: string;
+  readonly note?: ComponentChildren;
+}
+
+export function PageHead({ title, note, children }: Titled): VNode {
+  return (
+    <header class="page-head">
+      <div>
+        <h1>{title}</h1>
+        <p class="muted">{note}</p>
+      </div>
+      {children}
+    </header>
+  );
+}
+
+export function Card(props: Titled & { readonly tools?: ComponentChildren }): VNode {
+  const id = useId();
+  return (
+    <section class="card" aria-labelledby={id}>
+      <header>
+        <h2 id={id}>{props.title}</h2>
+        <span class="muted">{props.note}</span>
+        {props.tools}
+      </header>
+      {props.children}
+    </section>
+  );
+}
+
+export function Stat({ title, note, tone, children }: Titled & { readonly tone?: Tone }): VNode {
+  return (
+    <div class="stat">
+      <dt>{title}</dt>
+      <dd class={`figure ${tone ?? ""}`}>{children}</dd>
+      <dd class="muted">{note}</dd>
+    </div>
+  );
+}
+
+export function Badge({ tone, children }: Parent & { readonly tone: Tone }): VNode {
+  return <span class={`badge ${tone}`}>{children}</span>;
+}
+
+/** Illustrates a figure that stands beside it. `share` is between 0 and 1. */
+export function Meter({ share, tone }: { readonly share: number; readonly tone: Tone }): VNode {
+  return (
+    <span class={`meter ${tone}`} aria-hidden="true">
+      {share > 0 && <span style={{ width: `${Math.min(1, share) * 100}%` }} />}
+    </span>
+  );
+}
+
+export function fillTone(share: number): Tone {
+  return share >= 0.95 ? "problem" : share >= 0.8 ? "warning" : "accent";
+}
+
+export function Time({ unixMs }: { readonly unixMs: number }): VNode {
+  const exact = new Date(unixMs).toISOString();
+  return (
+    <time dateTime={exact} title={exact}>
+      {moment(unixMs)}
+    </time>
+  );
+}
+
+/** The values that a parameter of the fragment can have. */
+export interface Choice<Value extends string> {
+  readonly parameter: string;
+  readonly title: string;
+  readonly labels: Readonly<Record<Value, string>>;
+  readonly initial: NoInfer<Value>;
+}
+
+export function chosen<Value extends string>(
+  { parameter, labels, initial }: Choice<Value>,
+  query: Readonly<Record<string, string>>,
+): Value {
+  const given = query[parameter] ?? "";
+  return Object.hasOwn(labels, given) ? (given as Value) : initial;
+}
+
+export function Choices<Value extends string>(props: {
+  readonly choice: Choice<Value>;
+  readonly value: Value;
+}): VNode {
+  const { parameter, title, labels, initial } = props.choice;
+  return (
+    <nav class="choices" aria-label={title}>
+      {Object.entries<string>(labels).map(([value, label]) => (
+        <a
+          key={value}
+          href={linkWith({ [parameter]: value === initial ? undefined : value })}
+          aria-current={value === props.value}
+        >
+          {label}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+const HOUR_MS = 3_600_000;
+
+export const PERIOD_MS = {
+  "1h": HOUR_MS,
+  "6h": 6 * HOUR_MS,
+  "24h": 24 * HOUR_MS,
+  "7d": 168 * HOUR_MS,
+};
+
+export const PERIOD: Choice<keyof typeof PERIOD_MS> = {
+  parameter: "since",
+  title: "Period",
+  labels: { "1h": "1 hour", "6h": "6 hours", "24h": "24 hours", "7d": "7 days" },
+  initial: "1h",
+};

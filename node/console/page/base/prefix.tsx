@@ -1,0 +1,66 @@
+/** Ways to choose a prefix. */
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { Icon } from "./icon.tsx";
+
+const TYPING_MS = 250;
+
+interface PrefixProps {
+  readonly prefix: string;
+  readonly linkOf: (prefix: string) => string;
+}
+
+/** Follows the link when the typing pauses, without an entry in the browser's history for each letter. */
+export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
+  const [draft, setDraft] = useState<string | null>(null);
+  const timer = useRef(0);
+  useEffect(() => () => clearTimeout(timer.current), []);
+  useEffect(() => setDraft((typed) => (typed === prefix ? null : typed)), [prefix, draft]);
+  const onInput = (typed: string): void => {
+    setDraft(typed);
+    clearTimeout(timer.current);
+    timer.current = window.setTimeout(() => location.replace(linkOf(typed)), TYPING_MS);
+  };
+  return (
+    <label class="search">
+      <Icon name="search" />
+      <input
+        type="search"
+        aria-label="Prefix"
+        aria-keyshortcuts="/"
+        placeholder="Search by prefix"
+        title="Write any byte as \xNN, and a backslash as \\"
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck={false}
+        value={draft ?? prefix}
+        onInput={(event) => onInput(event.currentTarget.value)}
+      />
+      <kbd aria-hidden="true">/</kbd>
+    </label>
+  );
+}
+
+/** A link to each folder above the prefix. */
+export function Crumbs({ prefix, linkOf }: PrefixProps): VNode {
+  const names = prefix.match(/\/*[^/]+\/?|\/+/g) ?? [];
+  return (
+    <nav class="crumbs" aria-label="Path">
+      <a href={linkOf("")} aria-current={names.length === 0}>
+        All keys
+      </a>
+      {names.map((name, at) => (
+        <span key={at}>
+          <Icon name="chevron" />
+          <a
+            class="key"
+            href={linkOf(names.slice(0, at + 1).join(""))}
+            aria-current={at === names.length - 1}
+          >
+            {name}
+          </a>
+        </span>
+      ))}
+    </nav>
+  );
+}

@@ -1,0 +1,47 @@
+/** A view is its URL's fragment, such as `#/keys?prefix=/registry/`, so that each has a link and the browser's history works. */
+import { useEffect, useState } from "preact/hooks";
+
+export const PAGES = ["cluster", "keys", "usage", "leases"] as const;
+export type Page = (typeof PAGES)[number];
+export type Query = Readonly<Record<string, string | number | undefined>>;
+
+export interface Route {
+  readonly page: Page;
+  readonly query: Readonly<Record<string, string>>;
+}
+
+export function useRoute(): Route {
+  const [route, setRoute] = useState(currentRoute);
+  useEffect(() => {
+    const onChange = (): void => setRoute(currentRoute());
+    onChange();
+    addEventListener("hashchange", onChange);
+    return () => removeEventListener("hashchange", onChange);
+  }, []);
+  return route;
+}
+
+export function linkTo(page: Page, query: Query = {}): string {
+  return `#/${page}${queryText(query)}`;
+}
+
+/** The present view with other parameters. `undefined` removes one. */
+export function linkWith(changes: Query): string {
+  const { page, query } = currentRoute();
+  return linkTo(page, { ...query, ...changes });
+}
+
+/** With the question mark, unless it is empty. Slashes stay readable. */
+export function queryText(query: object): string {
+  const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
+  const text = new URLSearchParams(given).toString().replaceAll("%2F", "/");
+  return text === "" ? "" : `?${text}`;
+}
+
+function currentRoute(): Route {
+  const [, name, query] = /^#\/([^?]*)\??(.*)/s.exec(location.hash) ?? [];
+  return {
+    page: PAGES.find((page) => page === name) ?? "cluster",
+    query: Object.fromEntries(new URLSearchParams(query)),
+  };
+}

@@ -1,0 +1,82 @@
+/** Loading, empty, failed, and incomplete. */
+import type { ComponentChildren, VNode } from "preact";
+import { counted, sentence } from "./format.ts";
+import { Icon, type IconName } from "./icon.tsx";
+import type { Parent } from "./parts.tsx";
+import type { Polled, ServerError } from "./server.ts";
+
+/** More gaps than this are folded. */
+const GAPS_SHOWN_MAX = 2;
+
+/** Shows the answer with its gaps, or why there is none. After an error, the last answer stays, marked as old. */
+export function Loaded<Data extends object | null>(props: {
+  readonly from: Polled<Data>;
+  readonly children: (data: Data) => ComponentChildren;
+}): VNode {
+  const { data, error } = props.from;
+  if (data === undefined) return error === null ? <Loading /> : <Failed error={error} />;
+  return (
+    <>
+      {error !== null && (
+        <p class="notice warning" role="alert">
+          <Icon name="warning" />
+          <span>This is out of date. {sentence(error.message)}</span>
+        </p>
+      )}
+      {props.children(data)}
+      {data !== null && "gaps" in data && <Gaps gaps={data.gaps as readonly string[]} />}
+    </>
+  );
+}
+
+export function Loading(): VNode {
+  return (
+    <div class="loading" role="status" aria-label="Loading">
+      <span />
+      <span />
+      <span />
+    </div>
+  );
+}
+
+export function Empty(props: Parent & { readonly icon: IconName; readonly title: string }): VNode {
+  return (
+    <div class="empty">
+      <Icon name={props.icon} />
+      <strong>{props.title}</strong>
+      <p>{props.children}</p>
+    </div>
+  );
+}
+
+export function Failed({ error }: { readonly error: ServerError }): VNode {
+  const isDenied = error.status === 403;
+  return (
+    <div class={isDenied ? "" : "failed"} role="alert">
+      <Empty
+        icon={isDenied ? "leases" : "problem"}
+        title={isDenied ? "This user may not see this" : "Cannot load this"}
+      >
+        {sentence(error.message)} {error.status === 0 || error.status >= 500 ? "Retrying…" : ""}
+      </Empty>
+    </div>
+  );
+}
+
+export function Gaps({ gaps }: { readonly gaps: readonly string[] }): VNode | null {
+  if (gaps.length === 0) return null;
+  const lines = gaps.map((gap) => <p key={gap}>{gap}</p>);
+  return (
+    <div class="notice gaps" role="note" aria-label="Not seen">
+      <Icon name="info" />
+      {gaps.length <= GAPS_SHOWN_MAX ? (
+        <div>{lines}</div>
+      ) : (
+        <details>
+          <summary>{counted(gaps.length, "thing")} could not be seen</summary>
+          {lines}
+        </details>
+      )}
+    </div>
+  );
+}

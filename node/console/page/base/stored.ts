@@ -1,0 +1,20 @@
+/** What outlives a tab. A browser may forbid storage; then it lasts until the page is reloaded. */
+type Name = "token" | "theme";
+
+const unsaved = new Map<Name, string>();
+
+export function stored(name: Name): string | null {
+  try {
+    return unsaved.get(name) ?? localStorage.getItem(`quorate-${name}`);
+  } catch {
+    return null;
+  }
+}
+
+export function store(name: Name, value: string): void {
+  try {
+    localStorage.setItem(`quorate-${name}`, value);
+  } catch {
+    unsaved.set(name, value);
+  }
+}

@@ -1,0 +1,86 @@
+/** A table that sorts by its columns. On a narrow screen, each row becomes a block of labeled cells. */
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { count, NONE } from "./format.ts";
+import "./table.css";
+
+const ROWS_MAX = 500;
+
+export interface Column<Row> {
+  readonly title: string;
+  /** Null if it is not known. A column of nothing else is left out. */
+  readonly cell: (row: Row) => ComponentChildren;
+  /** Makes it a column of numbers, which sorts with the largest first. */
+  readonly number?: (row: Row) => number | null;
+  /** Takes a whole line on a narrow screen, as the first column does. */
+  readonly isWide?: boolean;
+}
+
+export function numberColumn<Row>(
+  title: string,
+  number: (row: Row) => number | null,
+  format: (value: number) => string,
+): Column<Row> {
+  const cell = (row: Row): string | null => {
+    const value = number(row);
+    return value === null ? null : format(value);
+  };
+  return { title, number, cell };
+}
+
+export function Table<Row>(props: {
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  readonly idOf: (row: Row) => string;
+}): VNode {
+  const [sortedBy, setSortedBy] = useState<string | null>(null);
+  const columns = props.columns.filter(({ cell }) => props.rows.some((row) => cell(row) !== null));
+  const number = columns.find(({ title }) => title === sortedBy)?.number;
+  const rank = (row: Row): number => number?.(row) ?? -Number.MAX_VALUE;
+  const rows = props.rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, ROWS_MAX);
+  const classOf = (column: Column<Row>): string =>
+    column.number === undefined ? (column.isWide === true ? "wide" : "") : "number";
+  return (
+    <div class="table">
+      <table>
+        <thead>
+          <tr>
+            {columns.map((column) => {
+              const { title } = column;
+              const isSorted = title === sortedBy;
+              return (
+                <th
+                  key={title}
+                  class={classOf(column)}
+                  aria-sort={isSorted ? "descending" : undefined}
+                >
+                  {column.number === undefined ? (
+                    title
+                  ) : (
+                    <button onClick={() => setSortedBy(isSorted ? null : title)}>{title}</button>
+                  )}
+                </th>
+              );
+            })}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => (
+            <tr key={props.idOf(row)}>
+              {columns.map((column) => (
+                <td key={column.title} class={classOf(column)} data-title={column.title}>
+                  {column.cell(row) ?? <span class="muted">{NONE}</span>}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {rows.length < props.rows.length && (
+        <p class="more">
+          The first {count(rows.length)} of {count(props.rows.length)}.
+        </p>
+      )}
+    </div>
+  );
+}

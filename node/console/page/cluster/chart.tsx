@@ -1,0 +1,127 @@
+/** Lines over time. The legend has the latest values, or those under the pointer. */
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import Plot from "uplot";
+import "uplot/dist/uPlot.min.css";
+import { clock, NONE } from "../base/format.ts";
+import { useSize } from "../base/size.ts";
+
+const SPAN_MS_MIN = 60_000;
+
+export interface Line {
+  readonly name: string;
+  readonly color: string;
+  /** One for each time. Null breaks the line. */
+  readonly values: (number | null)[];
+}
+
+export interface Unit {
+  readonly format: (value: number) => string;
+  /** The axis reaches at least this high, so that noise does not look like a peak. */
+  readonly topMin: number;
+  readonly steps?: number[];
+}
+
+interface ChartProps {
+  readonly title: string;
+  readonly unit: Unit;
+  readonly times: number[];
+  readonly lines: readonly Line[];
+}
+
+export function Chart({ title, unit, times, lines }: ChartProps): VNode {
+  const box = useRef<HTMLDivElement>(null);
+  const plot = useRef<Plot>(null);
+  const [width, height] = useSize(box);
+  const [pointed, setPointed] = useState<number | null>(null);
+  const names = JSON.stringify(lines.map(({ name, color }) => [name, color]));
+  useEffect(() => {
+    if (box.current === null) return undefined;
+    const made = new Plot(optionsOf(box.current, unit, lines, setPointed), undefined, box.current);
+    plot.current = made;
+    return () => made.destroy();
+  }, [names]);
+  useEffect(() => plot.current?.setSize({ width, height }), [names, width, height]);
+  useEffect(
+    () => plot.current?.setData([times, ...lines.map(({ values }) => values)]),
+    [times, lines],
+  );
+  const pointedMs = pointed === null ? undefined : times[pointed];
+  return (
+    <figure class="chart" aria-label={title}>
+      <figcaption>
+        <h2>{title}</h2>
+        <span class="muted">{pointedMs !== undefined && clock(pointedMs)}</span>
+      </figcaption>
+      <div class="plot" ref={box} aria-hidden="true" />
+      <ul class="legend">
+        {lines.map(({ name, color, values }) => {
+          const value = values.at(pointed ?? -1) ?? null;
+          return (
+            <li key={name}>
+              <span class="dot" style={{ color }} />
+              {name} <b>{value === null ? NONE : unit.format(value)}</b>
+            </li>
+          );
+        })}
+      </ul>
+    </figure>
+  );
+}
+
+function optionsOf(
+  box: HTMLElement,
+  { format, topMin, steps }: Unit,
+  lines: readonly Line[],
+  onPoint: (index: number | null) => void,
+): Plot.Options {
+  const axis: Plot.Axis = {
+    stroke: () => getComputedStyle(box).color,
+    font: `11px ${getComputedStyle(box).fontFamily}`,
+    ticks: { show: false },
+    gap: 6,
+  };
+  return {
+    width: box.clientWidth,
+    height: box.clientHeight,
+    ms: 1,
+    padding: [8, 4, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, drag: { x: false, y: false } },
+    hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
+    scales: {
+      x: { range: (_, first, last) => [Math.min(first, last - SPAN_MS_MIN), last] },
+      y: { range: (_, _least, most) => [0, Math.max(topMin, most * 1.15)] },
+    },
+    axes: [
+      {
+        ...axis,
+        size: 22,
+        space: 80,
+        grid: { show: false },
+        values: (plot, ticks) =>
+          ticks.map((unixMs) =>
+            plot.valToPos(unixMs, "x") > plot.width - 64 ? "" : clock(unixMs),
+          ),
+      },
+      {
+        ...axis,
+        size: (_, labels: string[] | null) =>
+          12 + 6.5 * Math.max(3, ...(labels ?? []).map(({ length }) => length)),
+        space: 26,
+        grid: { stroke: "#8892a426", width: 1 },
+        values: (_, ticks) => ticks.map((value) => format(value)),
+        ...(steps && { incrs: steps }),
+      },
+    ],
+    series: [
+      {},
+      ...lines.map(({ color }) => ({
+        stroke: color,
+        width: 1.75,
+        fill: `${color}0d`,
+        points: { show: false },
+      })),
+    ],
+  };
+}

@@ -1,0 +1,167 @@
+/** How the cluster is now, and what has happened to it. */
+import type { VNode } from "preact";
+import { colorAt } from "../base/colors.ts";
+import { bytes, count, duration, NONE, percent, rough, sentence } from "../base/format.ts";
+import {
+  Badge,
+  Card,
+  Choices,
+  chosen,
+  fillTone,
+  Meter,
+  PageHead,
+  PERIOD,
+  PERIOD_MS,
+  Stat,
+  type Tone,
+} from "../base/parts.tsx";
+import type { Route } from "../base/route.ts";
+import { useAnswer } from "../base/server.ts";
+import { Loaded } from "../base/states.tsx";
+import { type Column, numberColumn, Table } from "../base/table.tsx";
+import { Charts, revisionOf, revisionRate } from "./charts.tsx";
+import { Findings, Headline } from "./findings.tsx";
+import { healthOf, type Member, type Overview, type Pulse } from "./pulse.ts";
+import { Timeline } from "./timeline.tsx";
+import "./cluster.css";
+
+const FINDINGS_EVERY_MS = 15_000;
+
+const ROLE_TONES: Readonly<Record<Member["role"], Tone>> = {
+  leader: "accent",
+  follower: "info",
+  learner: "info",
+  unreachable: "problem",
+};
+
+export function ClusterPage({
+  query,
+  pulse,
+}: Pick<Route, "query"> & { readonly pulse: Pulse }): VNode {
+  const { data } = pulse.overview;
+  const period = chosen(PERIOD, query);
+  const backMs = PERIOD_MS[period];
+  // When a role changes, the findings and events tell why at once.
+  const version = data?.members.map(({ role }) => role).join();
+  const diagnosis = useAnswer("findings", {}, { everyMs: FINDINGS_EVERY_MS, backMs, version });
+  return (
+    <>
+      <PageHead
+        title="Cluster"
+        note={
+          data?.clusterId && (
+            <>
+              ID <code>{data.clusterId}</code>
+            </>
+          )
+        }
+      />
+      {data !== undefined && <Summary overview={data} pulse={pulse} />}
+      <Headline findings={diagnosis.data?.findings ?? []} />
+      <Card title="Members">
+        <Loaded from={pulse.overview}>
+          {({ members }) => (
+            <Table columns={columnsOf(members, pulse)} rows={members} idOf={({ id }) => id} />
+          )}
+        </Loaded>
+      </Card>
+      {data !== undefined && <Charts pulse={pulse} />}
+      <Findings diagnosis={diagnosis} tools={<Choices choice={PERIOD} value={period} />} />
+      <Timeline
+        backMs={backMs}
+        version={version}
+        query={query}
+        members={data?.members.map(({ name }) => name) ?? []}
+      />
+    </>
+  );
+}
+
+function Summary({
+  overview,
+  pulse,
+}: {
+  readonly overview: Overview;
+  readonly pulse: Pulse;
+}): VNode {
+  const health = healthOf(pulse.overview);
+  const leader = overview.members.find(({ role }) => role === "leader");
+  const [fullest] = overview.members
+    .flatMap(({ status }) => status ?? [])
+    .toSorted((a, b) => b.storeBytes - a.storeBytes);
+  const rate = revisionRate(overview, pulse.overviews.at(-2)?.data);
+  return (
+    <dl class="stats">
+      <Stat title="Status" tone={health.tone} note={health.note}>
+        {health.title}
+      </Stat>
+      <Stat title="Leader" note={leader?.status && `Term ${count(leader.status.term)}`}>
+        {leader?.name ?? NONE}
+      </Stat>
+      <Stat title="Revision" note={rate !== null && `${rough(rate)} per second`}>
+        {fullest === undefined ? NONE : count(revisionOf(overview))}
+      </Stat>
+      <Stat
+        title="Store"
+        note={
+          fullest !== undefined &&
+          fullest.quotaBytes > 0 &&
+          `${percent(fullest.storeBytes / fullest.quotaBytes)} of the ${bytes(fullest.quotaBytes)} quota`
+        }
+      >
+        {fullest === undefined ? NONE : bytes(fullest.storeBytes)}
+      </Stat>
+    </dl>
+  );
+}
+
+function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
+  const vitalsOf = ({ id, status }: Member) =>
+    status && pulse.vitals.at(-1)?.data.vitals.find(({ memberId }) => memberId === id);
+  const upMs = (member: Member): number | null => {
+    const vitals = vitalsOf(member);
+    return vitals ? Math.round((vitals.unixMs - vitals.startedUnixMs) / 1000) * 1000 : null;
+  };
+  return [
+    {
+      title: "Name",
+      cell: (member) => <Name member={member} color={colorAt(members.indexOf(member))} />,
+    },
+    { title: "Role", cell: ({ role }) => <Badge tone={ROLE_TONES[role]}>{role}</Badge> },
+    { title: "Version", cell: ({ status }) => status?.version ?? null },
+    numberColumn("Uptime", upMs, duration),
+    numberColumn("Connections", (member) => vitalsOf(member)?.traffic.connections ?? null, count),
+    numberColumn("Lag", ({ status }) => status?.lag ?? null, count),
+    numberColumn("Answers in", ({ status }) => status && Math.ceil(status.answerMs), duration),
+    {
+      title: "Store",
+      number: ({ status }) => status?.storeBytes ?? null,
+      cell: ({ status }) => {
+        if (status === null) return null;
+        const share = status.storeBytes / status.quotaBytes;
+        return (
+          <>
+            {bytes(status.storeBytes)}
+            {status.quotaBytes > 0 && <Meter share={share} tone={fillTone(share)} />}
+          </>
+        );
+      },
+    },
+  ];
+}
+
+function Name({ member, color }: { readonly member: Member; readonly color: string }): VNode {
+  const { id, name, clientUrls, status, reason } = member;
+  return (
+    <div class="member">
+      <span class="dot" style={{ color }} />
+      <strong title={`ID ${id}`}>{name}</strong>
+      <span class="muted key">{clientUrls.join(" ")}</span>
+      {(status?.errors ?? [reason ?? "it does not answer"]).map((error) => (
+        <p key={error} class="problem">
+          {sentence(error)}
+        </p>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,127 @@
+/** The members' events: a lane for each member, and the list with the newest first. */
+import type { VNode } from "preact";
+import { count, moment } from "../base/format.ts";
+import { Icon } from "../base/icon.tsx";
+import { Badge, Card, type Choice, Choices, chosen, Time } from "../base/parts.tsx";
+import type { Route } from "../base/route.ts";
+import { type Answer, useAnswer } from "../base/server.ts";
+import { Empty, Loaded } from "../base/states.tsx";
+
+const EVERY_MS = 5_000;
+const EVENTS_MAX = 500;
+const SPAN_MS_MIN = 60_000;
+
+const FILTER: Choice<"all" | "trouble"> = {
+  parameter: "events",
+  title: "Severity",
+  labels: { all: "All", trouble: "Warnings and problems" },
+  initial: "all",
+};
+
+type MemberEvent = Answer<"events">["events"][number];
+
+interface TimelineProps extends Pick<Route, "query"> {
+  readonly backMs: number;
+  readonly version: unknown;
+  readonly members: readonly string[];
+}
+
+export function Timeline({ backMs, version, query, members }: TimelineProps): VNode {
+  const report = useAnswer("events", {}, { everyMs: EVERY_MS, backMs, version });
+  const filter = chosen(FILTER, query);
+  return (
+    <Card title="Events" tools={<Choices choice={FILTER} value={filter} />}>
+      <Loaded from={report}>
+        {({ events, more }) => {
+          const matching = events.filter(({ severity }) => filter === "all" || severity !== "info");
+          const shown = matching.slice(-EVENTS_MAX);
+          return (
+            <>
+              {shown.length === 0 ? (
+                <Empty icon="clock" title="No events to show">
+                  Members record elections, stalls, slow disks, and failed calls.
+                </Empty>
+              ) : (
+                <>
+                  <Lanes events={shown} members={members} backMs={backMs} />
+                  <ol class="events" tabIndex={0} aria-label="Events, newest first">
+                    {shown.toReversed().map((event) => (
+                      <EventRow key={idOf(event)} event={event} />
+                    ))}
+                  </ol>
+                </>
+              )}
+              {(more || shown.length < matching.length) && (
+                <p class="more">Older events than these {count(shown.length)} are left out.</p>
+              )}
+            </>
+          );
+        }}
+      </Loaded>
+    </Card>
+  );
+}
+
+/** From the first event until now. The list has the same facts for those who cannot see or point. */
+function Lanes(
+  props: Pick<TimelineProps, "members" | "backMs"> & { readonly events: readonly MemberEvent[] },
+): VNode {
+  const { events, members, backMs } = props;
+  const endMs = Date.now();
+  const spanMs = Math.min(backMs, Math.max(SPAN_MS_MIN, (endMs - (events[0]?.unixMs ?? 0)) * 1.03));
+  const share = (unixMs: number): number => Math.max(0, Math.min(1, 1 - (endMs - unixMs) / spanMs));
+  const reveal = (event: MemberEvent): void => document.getElementById(idOf(event))?.focus();
+  return (
+    <div class="lanes" aria-hidden="true">
+      {[...new Set([...members, ...events.map(({ member }) => member)])].map((name) => (
+        <div key={name}>
+          <span>{name}</span>
+          <div class="lane">
+            {events
+              .filter(({ member }) => member === name)
+              .map((event) => (
+                <span
+                  key={idOf(event)}
+                  class={event.severity}
+                  title={`${moment(event.unixMs)} ${event.text}`}
+                  onClick={() => reveal(event)}
+                  style={{
+                    left: `${share(event.unixMs) * 100}%`,
+                    right: `${(1 - share(event.unixMs + event.durationMs)) * 100}%`,
+                  }}
+                />
+              ))}
+          </div>
+        </div>
+      ))}
+      <div>
+        <span />
+        <div class="axis muted">
+          <span>{moment(endMs - spanMs)}</span>
+          <span>{moment(endMs - spanMs / 2)}</span>
+          <span>now</span>
+        </div>
+      </div>
+    </div>
+  );
+}
+
+function EventRow({ event }: { readonly event: MemberEvent }): VNode {
+  const { unixMs, severity, member, text, isOngoing } = event;
+  return (
+    <li id={idOf(event)} tabIndex={-1}>
+      <span class={severity} role="img" aria-label={severity}>
+        <Icon name={severity} />
+      </span>
+      <Time unixMs={unixMs} />
+      <strong>{member}</strong>
+      <p>
+        {text} {isOngoing && <Badge tone={severity}>ongoing</Badge>}
+      </p>
+    </li>
+  );
+}
+
+function idOf({ memberId, sequence }: MemberEvent): string {
+  return `event-${memberId}-${sequence}`;
+}

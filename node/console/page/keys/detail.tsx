@@ -1,0 +1,175 @@
+/** One key: its value, and its versions with their differences. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { bytes, count } from "../base/format.ts";
+import { Icon } from "../base/icon.tsx";
+import { Badge, Card, Time } from "../base/parts.tsx";
+import { linkTo, linkWith } from "../base/route.ts";
+import { type Answer, useAnswer } from "../base/server.ts";
+import { Empty, Loaded } from "../base/states.tsx";
+import { CHANGE_TONES } from "./changes.tsx";
+import { Diff, FORMAT_NAMES, Value } from "./value.tsx";
+
+const EVERY_MS = 2_000;
+
+type Version = Answer<"history">["versions"][number];
+
+interface DetailProps {
+  readonly name: string;
+  readonly before: number | undefined;
+}
+
+export function Detail({ name, before }: DetailProps): VNode {
+  const stored = useAnswer("value", { key: name }, { everyMs: EVERY_MS });
+  const isKnown = stored.data !== undefined || stored.error !== null;
+  return (
+    <>
+      <section class="card detail" aria-label="Value">
+        <header>
+          <h2 class="key">{name}</h2>
+          <a
+            class="button"
+            href={linkWith({ key: undefined, before: undefined })}
+            aria-label="Close"
+          >
+            <Icon name="close" />
+          </a>
+        </header>
+        <Loaded from={stored}>
+          {(data) =>
+            data === null ? (
+              <Empty icon="key" title="This key does not exist">
+                If it was deleted, its versions may still be below.
+              </Empty>
+            ) : (
+              <>
+                <Facts {...data} />
+                <Value value={data.value} />
+              </>
+            )
+          }
+        </Loaded>
+      </section>
+      {isKnown && <Versions name={name} before={before} newest={stored.data?.modRevision} />}
+    </>
+  );
+}
+
+function Facts({
+  value,
+  version,
+  createRevision,
+  modRevision,
+  lease,
+}: NonNullable<Answer<"value">>): VNode {
+  const facts = {
+    Format: FORMAT_NAMES[value.format],
+    Size: bytes(value.bytes),
+    Version: count(version),
+    Revision: count(modRevision),
+    "First revision": count(createRevision),
+    Manager: value.manager,
+    Lease: lease && (
+      <a class="key" href={linkTo("leases", { lease })}>
+        {lease}
+      </a>
+    ),
+  };
+  return (
+    <dl class="facts">
+      {Object.entries(facts).map(
+        ([title, fact]) =>
+          fact !== null && (
+            <div key={title}>
+              <dt>{title}</dt>
+              <dd>{fact}</dd>
+            </div>
+          ),
+      )}
+    </dl>
+  );
+}
+
+function Versions({
+  name,
+  before,
+  newest,
+}: DetailProps & { readonly newest: number | undefined }): VNode {
+  const [isHeld, setIsHeld] = useState(false);
+  // The versions of a busy key would move away under the reader's eyes.
+  const isFollowing = before === undefined && !isHeld;
+  const [followed, setFollowed] = useState(newest);
+  const history = useAnswer("history", { key: name, before }, { version: followed });
+  if (isFollowing && history.data !== undefined && followed !== newest) setFollowed(newest);
+  const hasNewer = before !== undefined || followed !== newest;
+  const tools = hasNewer && !isFollowing && (
+    <a class="button" href={linkWith({ before: undefined })} onClick={() => setIsHeld(false)}>
+      Show the newest
+    </a>
+  );
+  return (
+    <Card title="Versions" tools={tools}>
+      <Loaded from={history}>
+        {({ versions, nextBeforeRevision }) => (
+          <>
+            {versions.length === 0 && <Empty icon="clock" title="No versions are kept" />}
+            <ol class="versions" onClick={() => setIsHeld(true)}>
+              {versions.map((version, at) => (
+                <VersionRow key={version.revision} version={version} isFirst={at === 0} />
+              ))}
+            </ol>
+            {nextBeforeRevision !== null && (
+              <p class="more">
+                <a href={linkWith({ before: nextBeforeRevision })}>Older versions</a>
+              </p>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function VersionRow({
+  version,
+  isFirst,
+}: {
+  readonly version: Version;
+  readonly isFirst: boolean;
+}): VNode {
+  const { revision, kind, unixMs, isTimeVague, by, source, value, diff } = version;
+  const [choice, setChoice] = useState<boolean | null>(null);
+  const [showsWhole, setShowsWhole] = useState(false);
+  const isOpen = value !== null && (choice ?? (isFirst && diff !== null));
+  return (
+    <li>
+      <button
+        class="version"
+        aria-expanded={isOpen}
+        disabled={value === null}
+        onClick={() => setChoice(!isOpen)}
+      >
+        <Icon name="chevron" />
+        <Badge tone={CHANGE_TONES[kind]}>{kind}</Badge>
+        <b>Revision {count(revision)}</b>
+        <span class="muted by">
+          {by !== "unknown" && by} {source === "archive" && "(from the archive)"}
+        </span>
+        {unixMs !== null && (
+          <span class="muted">
+            {isTimeVague && "before "}
+            <Time unixMs={unixMs} />
+          </span>
+        )}
+      </button>
+      {isOpen && (diff === null || showsWhole ? <Value value={value} /> : <Diff diff={diff} />)}
+      {isOpen && diff !== null && (
+        <p class="more">
+          <button class="link" onClick={() => setShowsWhole(!showsWhole)}>
+            {showsWhole ? "Show the differences" : "Show the whole value"}
+          </button>
+        </p>
+      )}
+    </li>
+  );
+}

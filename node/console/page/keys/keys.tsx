@@ -1,0 +1,32 @@
+/** The keys of a prefix, one key with its versions, and the changes as they happen. */
+import type { VNode } from "preact";
+import { PageHead } from "../base/parts.tsx";
+import { PrefixSearch } from "../base/prefix.tsx";
+import { linkWith, type Route } from "../base/route.ts";
+import { Changes } from "./changes.tsx";
+import { Detail } from "./detail.tsx";
+import { Tree } from "./tree.tsx";
+import "./keys.css";
+
+export function KeysPage({ query }: Pick<Route, "query">): VNode {
+  const { prefix = "", from, key, before } = query;
+  const linkOf = (typed: string): string =>
+    linkWith({ prefix: typed, from: undefined, key: undefined, before: undefined });
+  return (
+    <>
+      <PageHead title="Keys" note="Values, their versions, and changes as they happen">
+        <PrefixSearch prefix={prefix} linkOf={linkOf} />
+      </PageHead>
+      <div class={key === undefined ? "browser" : "browser has-key"}>
+        <Tree prefix={prefix} from={from} selected={key} linkOf={linkOf} />
+        <div class="stack">
+          {key === undefined ? (
+            <Changes key={prefix} prefix={prefix} />
+          ) : (
+            <Detail key={key} name={key} before={Number(before) || undefined} />
+          )}
+        </div>
+      </div>
+    </>
+  );
+}

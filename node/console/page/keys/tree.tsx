@@ -1,0 +1,187 @@
+/** Folders and keys. An open folder shows one page of entries and links to the next, so a million keys cost no more than a few. */
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { count, counted } from "../base/format.ts";
+import { Icon } from "../base/icon.tsx";
+import { Crumbs } from "../base/prefix.tsx";
+import { linkWith } from "../base/route.ts";
+import { type Answer, useAnswer } from "../base/server.ts";
+import { Empty, Loaded } from "../base/states.tsx";
+
+const EVERY_MS = 3_000;
+/** There may be many open folders. */
+const FOLDER_EVERY_MS = 10_000;
+/** A lone folder opens by itself down to this level. A key may have any number of slashes, and each level is a request. */
+const OPENED_LEVEL_MAX = 8;
+
+type Level = Answer<"keys">;
+type Entry = Level["entries"][number];
+
+interface Place {
+  readonly prefix: string;
+  readonly selected: string | undefined;
+  readonly depth: number;
+}
+
+export function Tree(props: {
+  readonly prefix: string;
+  readonly from: string | undefined;
+  readonly selected: string | undefined;
+  readonly linkOf: (prefix: string) => string;
+}): VNode {
+  const { prefix, from, selected, linkOf } = props;
+  const level = useAnswer("keys", { prefix, from }, { everyMs: EVERY_MS });
+  return (
+    <section class="card tree" aria-label="Tree">
+      <header>
+        <Crumbs prefix={prefix} linkOf={linkOf} />
+        <span class="muted total">{level.data && counted(level.data.keys, "key")}</span>
+      </header>
+      {from !== undefined && (
+        <p class="more">
+          From <span class="key">{from}</span> on.{" "}
+          <a href={linkWith({ from: undefined })}>Back to the first</a>
+        </p>
+      )}
+      <Loaded from={level}>
+        {(data) =>
+          data.entries.length === 0 && data.next === null ? (
+            <Empty
+              icon="search"
+              title={prefix === "" ? "There are no keys" : "No key has this prefix"}
+            >
+              {prefix === "" ? (
+                <code>quorate ctl put greeting hello</code>
+              ) : (
+                "The search matches only the beginning of a key."
+              )}
+            </Empty>
+          ) : (
+            <div role="tree" aria-label="Keys" tabIndex={0} onKeyDown={onTreeKey}>
+              <Entries level={data} prefix={prefix} selected={selected} depth={1} />
+            </div>
+          )
+        }
+      </Loaded>
+    </section>
+  );
+}
+
+function Entries({ level, ...place }: Place & { readonly level: Level }): VNode {
+  const { entries, next } = level;
+  return (
+    <>
+      {entries.map((entry) =>
+        entry.kind === "folder" ? (
+          <Folder
+            key={`folder ${entry.text}`}
+            entry={entry}
+            isAlone={entries.length === 1}
+            {...place}
+          />
+        ) : (
+          <a
+            key={`key ${entry.text}`}
+            role="treeitem"
+            tabIndex={-1}
+            aria-level={place.depth}
+            aria-selected={entry.text === place.selected}
+            href={linkWith({ key: entry.text, before: undefined })}
+          >
+            <Icon name="key" />
+            <Name entry={entry} prefix={place.prefix} />
+            {entry.hasLease && (
+              <span class="muted" role="img" aria-label="has a lease" title="Has a lease">
+                <Icon name="clock" />
+              </span>
+            )}
+          </a>
+        ),
+      )}
+      {next !== null && (
+        <a
+          class="next"
+          role="treeitem"
+          tabIndex={-1}
+          aria-level={place.depth}
+          href={linkWith({ prefix: place.prefix, from: next.text })}
+        >
+          Next page
+        </a>
+      )}
+    </>
+  );
+}
+
+function Folder(
+  props: Place & { readonly entry: Entry & { kind: "folder" }; readonly isAlone: boolean },
+): VNode {
+  const { entry, isAlone, prefix, selected, depth } = props;
+  const mayOpen = depth <= OPENED_LEVEL_MAX;
+  const hasSelected = mayOpen && selected?.startsWith(entry.text) === true;
+  const [isOpen, setIsOpen] = useState(hasSelected || (mayOpen && isAlone));
+  useEffect(() => setIsOpen((was) => was || hasSelected), [selected]);
+  return (
+    <>
+      <div
+        role="treeitem"
+        tabIndex={-1}
+        aria-level={depth}
+        aria-expanded={isOpen}
+        onClick={() => setIsOpen(!isOpen)}
+      >
+        <Icon name="chevron" />
+        <Icon name="folder" />
+        <Name entry={entry} prefix={prefix} />
+        <span class="muted">{count(entry.keys)}</span>
+      </div>
+      {isOpen && <Contents prefix={entry.text} selected={selected} depth={depth + 1} />}
+    </>
+  );
+}
+
+function Contents(place: Place): VNode {
+  const level = useAnswer("keys", { prefix: place.prefix }, { everyMs: FOLDER_EVERY_MS });
+  return (
+    <div role="group">
+      <Loaded from={level}>{(data) => <Entries level={data} {...place} />}</Loaded>
+    </div>
+  );
+}
+
+/** What follows the prefix's last slash. A key that ends with a slash has nothing there. */
+function Name({ entry, prefix }: { readonly entry: Entry; readonly prefix: string }): VNode {
+  const name = entry.text
+    .split("/")
+    .slice(prefix.split("/").length - 1)
+    .join("/");
+  return (
+    <span class="key name" title={entry.text}>
+      {name === "" ? entry.text : name}
+    </span>
+  );
+}
+
+/** The keys of a tree view in the ARIA Authoring Practices. */
+function onTreeKey(event: KeyboardEvent & { readonly currentTarget: HTMLElement }): void {
+  if (event.altKey || event.ctrlKey || event.metaKey) return;
+  const items = [...event.currentTarget.querySelectorAll<HTMLElement>("[role=treeitem]")];
+  const at = items.findIndex((item) => item === event.target);
+  const item = items[at];
+  if (item === undefined && event.target !== event.currentTarget) return;
+  const parent = item?.closest("[role=group]")?.previousElementSibling as HTMLElement | undefined;
+  const actions: Readonly<Record<string, () => void>> = {
+    ArrowDown: () => items[at + 1]?.focus(),
+    ArrowUp: () => items[at - 1]?.focus(),
+    ArrowRight: () => (item?.ariaExpanded === "false" ? item.click() : items[at + 1]?.focus()),
+    ArrowLeft: () => (item?.ariaExpanded === "true" ? item.click() : parent?.focus()),
+    Home: () => items[0]?.focus(),
+    End: () => items.at(-1)?.focus(),
+    Enter: () => item?.click(),
+    " ": () => item?.click(),
+  };
+  const action = actions[event.key];
+  if (action === undefined) return;
+  event.preventDefault();
+  action();
+}

@@ -1,0 +1,86 @@
+/** Values and their differences, as text. */
+import type { ComponentChildren, VNode } from "preact";
+import { useMemo } from "preact/hooks";
+import type { ValueDiff } from "../../../../src/insight/history-report.ts";
+import type { ShownValue, ValueFormat } from "../../../../src/insight/shown-value.ts";
+import { bytes } from "../base/format.ts";
+import { Gaps } from "../base/states.tsx";
+
+/** A longer value is one text node, without colors and line numbers. */
+const COLORED_LINES_MAX = 2_000;
+/** The indentation, and the name of a field in JSON or YAML. */
+const FIELD = /^([ -]{0,200})("[^"]{0,200}"|[\w./-]{1,200})(?=:(?: |$))/;
+const DIFF_CLASSES: Readonly<Record<string, string>> = {
+  "+": "added",
+  "-": "removed",
+  "@": "hunk",
+};
+
+export const FORMAT_NAMES: Readonly<Record<ValueFormat, string>> = {
+  text: "Text",
+  json: "JSON",
+  binary: "Binary",
+  "kubernetes-protobuf": "Kubernetes, protobuf",
+  "kubernetes-json": "Kubernetes, JSON",
+  "kubernetes-cbor": "Kubernetes, CBOR",
+  encrypted: "Encrypted",
+};
+
+export function Value({ value }: { readonly value: ShownValue }): VNode {
+  const { text, format, isCut, isHidden, gaps } = value;
+  const content = useMemo(() => {
+    const lines = text.split("\n", COLORED_LINES_MAX + 1);
+    if (lines.length > COLORED_LINES_MAX || format === "binary")
+      return <div class="plain">{text}</div>;
+    const hasFields = format === "json" || format.startsWith("kubernetes");
+    return lines.map((line, at) => (
+      <div key={at} class="line">
+        {hasFields ? colored(line) : line}
+      </div>
+    ));
+  }, [text, format]);
+  if (value.bytes === 0) return <p class="more">The value is empty.</p>;
+  return (
+    <>
+      <pre class="code" tabIndex={0}>
+        {content}
+      </pre>
+      {isCut && <p class="more">This is only the beginning of {bytes(value.bytes)}.</p>}
+      {isHidden && (
+        <p class="more">
+          The content of this Secret is hidden. Start the console with <code>--show-secrets</code>{" "}
+          to see it.
+        </p>
+      )}
+      <Gaps gaps={gaps} />
+    </>
+  );
+}
+
+export function Diff({ diff: { lines, isCut } }: { readonly diff: ValueDiff }): VNode {
+  if (lines.length === 0) return <p class="more">The text is the same as before.</p>;
+  return (
+    <>
+      <pre class="code diff" tabIndex={0}>
+        {lines.map((line, at) => (
+          <div key={at} class={DIFF_CLASSES[line.charAt(0)]}>
+            {line}
+          </div>
+        ))}
+      </pre>
+      {isCut && <p class="more">There are more differences than these.</p>}
+    </>
+  );
+}
+
+function colored(line: string): ComponentChildren {
+  const [found, indentation, name] = FIELD.exec(line) ?? [];
+  if (found === undefined) return line;
+  return (
+    <>
+      {indentation}
+      <span class="field">{name}</span>
+      {line.slice(found.length)}
+    </>
+  );
+}

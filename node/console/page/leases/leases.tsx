@@ -1,0 +1,282 @@
+/** Who holds what, why a lease has ended, and who watches. */
+import type { VNode } from "preact";
+import type { EndReason } from "../../../../src/api/lease-ends.ts";
+import type {
+  EndedLease,
+  ShownLease,
+  ShownLock,
+  ShownWatcher,
+} from "../../../../src/insight/holders-report.ts";
+import { bytes, count, counted } from "../base/format.ts";
+import {
+  Badge,
+  Card,
+  type Choice,
+  Choices,
+  chosen,
+  PageHead,
+  PERIOD,
+  PERIOD_MS,
+  Time,
+} from "../base/parts.tsx";
+import { PrefixSearch } from "../base/prefix.tsx";
+import { linkTo, linkWith, type Route } from "../base/route.ts";
+import { useAnswer } from "../base/server.ts";
+import { Empty, Loaded } from "../base/states.tsx";
+import { type Column, numberColumn, Table } from "../base/table.tsx";
+import { clientCell, keysCell, remainingCell } from "./cells.tsx";
+
+const EVERY_MS = 3_000;
+
+const VIEW: Choice<"leases" | "ended" | "locks" | "watchers"> = {
+  parameter: "view",
+  title: "View",
+  labels: { leases: "Leases", ended: "Ended", locks: "Locks", watchers: "Watchers" },
+  initial: "leases",
+};
+
+const REASONS: Readonly<Record<EndReason, string>> = {
+  revoked: "revoked",
+  neverRenewed: "never renewed",
+  clientSilent: "client silent",
+  disconnected: "disconnected",
+  rejected: "renewal rejected",
+  leaderLost: "leader lost",
+  serverSlow: "server slow",
+  memberLost: "member lost",
+  unknown: "unknown",
+};
+
+type ViewProps = Pick<Route, "query">;
+
+export function LeasesPage({ query }: ViewProps): VNode {
+  const view = chosen(VIEW, query);
+  const View = { leases: Leases, ended: Ended, locks: Locks, watchers: Watchers }[view];
+  return (
+    <>
+      <PageHead
+        title="Leases, locks, and watchers"
+        note="Who holds what, who waits, and why a lease has ended"
+      >
+        <Choices choice={VIEW} value={view} />
+      </PageHead>
+      <View query={query} />
+    </>
+  );
+}
+
+const LEASE_COLUMNS: readonly Column<ShownLease>[] = [
+  { title: "Lease", cell: ({ id }) => <code>{id}</code> },
+  { title: "Keys", cell: keysCell, isWide: true },
+  { title: "Holder", cell: ({ holder }) => clientCell(holder), isWide: true },
+  {
+    title: "Renewed",
+    cell: ({ renewedUnixMs }) => renewedUnixMs && <Time unixMs={renewedUnixMs} />,
+  },
+  { title: "Ends in", cell: remainingCell, number: ({ remainingSeconds }) => remainingSeconds },
+];
+
+function Leases({ query: { lease } }: ViewProps): VNode {
+  const report = useAnswer("leases", {}, { everyMs: EVERY_MS });
+  const tools = lease !== undefined && (
+    <a class="button" href={linkWith({ lease: undefined })}>
+      Show all
+    </a>
+  );
+  return (
+    <Card title="Leases" note={report.data && count(report.data.total)} tools={tools}>
+      <Loaded from={report}>
+        {({ leases, total }) => {
+          const rows = leases.filter(({ id }) => lease === undefined || id === lease);
+          return (
+            <>
+              {rows.length === 0 ? (
+                <Empty
+                  icon="clock"
+                  title={lease === undefined ? "There are no leases" : "This lease is not listed"}
+                >
+                  See the <a href={linkTo("leases", { view: "ended" })}>leases that have ended</a>.
+                </Empty>
+              ) : (
+                <Table columns={LEASE_COLUMNS} rows={rows} idOf={({ id }) => id} />
+              )}
+              {leases.length < total && (
+                <p class="more">The list ends after {counted(leases.length, "lease")}.</p>
+              )}
+            </>
+          );
+        }}
+      </Loaded>
+    </Card>
+  );
+}
+
+const ENDED_COLUMNS: readonly Column<EndedLease>[] = [
+  { title: "Ended", cell: ({ endedUnixMs }) => <Time unixMs={endedUnixMs} /> },
+  {
+    title: "Reason",
+    cell: ({ reason, isClusterFault }) => {
+      const isPlanned = reason === "revoked" || reason === "neverRenewed";
+      return (
+        <Badge tone={isClusterFault ? "problem" : isPlanned ? "info" : "warning"}>
+          {REASONS[reason]}
+        </Badge>
+      );
+    },
+  },
+  { title: "Lease", cell: ({ id }) => <code>{id}</code>, isWide: true },
+  { title: "Keys", cell: keysCell, isWide: true },
+  { title: "Why", cell: ({ text }) => <p class="prose">{text}</p>, isWide: true },
+];
+
+function Ended({ query }: ViewProps): VNode {
+  const period = chosen(PERIOD, query);
+  const report = useAnswer("endedLeases", {}, { everyMs: EVERY_MS, backMs: PERIOD_MS[period] });
+  return (
+    <Card title="Ended leases" tools={<Choices choice={PERIOD} value={period} />}>
+      <Loaded from={report}>
+        {({ ended, more }) => (
+          <>
+            {ended.length === 0 ? (
+              <Empty icon="clock" title="No ended lease is on record for this period" />
+            ) : (
+              <Table
+                columns={ENDED_COLUMNS}
+                rows={ended}
+                idOf={({ id, endedUnixMs }) => `${id} ${endedUnixMs}`}
+              />
+            )}
+            {more && <p class="more">Older ones are left out.</p>}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+const LOCK_COLUMNS: readonly Column<ShownLock>[] = [
+  {
+    title: "Name",
+    cell: ({ name, holder }) => (
+      <>
+        <a class="key" href={linkTo("keys", { prefix: `${name.text}/` })}>
+          {name.text}
+        </a>
+        {holder.value !== "" && (
+          <p class="muted">
+            Leader: <span class="key">{holder.value}</span>
+          </p>
+        )}
+      </>
+    ),
+  },
+  {
+    title: "Holder",
+    cell: ({ holder }) =>
+      clientCell(holder.lease?.holder) ?? <code>{holder.lease?.id ?? "no lease"}</code>,
+    isWide: true,
+  },
+  {
+    title: "Asked",
+    cell: ({ holder }) => holder.queuedUnixMs && <Time unixMs={holder.queuedUnixMs} />,
+  },
+  {
+    title: "Ends in",
+    cell: ({ holder }) => remainingCell(holder.lease),
+    number: ({ holder }) => holder.lease?.remainingSeconds ?? null,
+  },
+  { title: "Waiting", cell: waitersCell, isWide: true },
+];
+
+function waitersCell({ waiters, waiterCount }: ShownLock): VNode {
+  if (waiterCount === 0) return <span class="muted">None</span>;
+  return (
+    <details>
+      <summary>{counted(waiterCount, "client")}</summary>
+      {waiters.map(({ key, lease, queuedUnixMs }) => (
+        <p key={key.text}>
+          <span class="key">{lease?.holder?.address ?? key.text}</span>{" "}
+          {queuedUnixMs !== null && (
+            <span class="muted">
+              since <Time unixMs={queuedUnixMs} />
+            </span>
+          )}
+        </p>
+      ))}
+    </details>
+  );
+}
+
+function Locks({ query: { prefix = "" } }: ViewProps): VNode {
+  const report = useAnswer("locks", { prefix }, { everyMs: EVERY_MS });
+  const search = <PrefixSearch prefix={prefix} linkOf={(typed) => linkWith({ prefix: typed })} />;
+  return (
+    <Card title="Locks and elections" tools={search}>
+      <Loaded from={report}>
+        {({ locks, more }) => (
+          <>
+            {locks.length === 0 ? (
+              <Empty icon="leases" title="No lock is held">
+                A lock or an election shows here while its keys are named after their leases.
+              </Empty>
+            ) : (
+              <Table columns={LOCK_COLUMNS} rows={locks} idOf={({ name }) => name.text} />
+            )}
+            {more && <p class="more">There are more. Search by prefix to see them.</p>}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+const WATCHER_COLUMNS: readonly Column<ShownWatcher>[] = [
+  {
+    title: "Watches",
+    cell: ({ key: { text }, kind, rangeText }) => (
+      <a
+        class="key"
+        href={linkTo(
+          "keys",
+          kind === "key" ? { key: text } : kind === "prefix" ? { prefix: text } : { from: text },
+        )}
+      >
+        {rangeText}
+      </a>
+    ),
+  },
+  {
+    title: "Client",
+    cell: ({ client }) => client.address && <span class="key">{client.address}</span>,
+  },
+  { title: "User", cell: ({ client }) => client.user },
+  { title: "Member", cell: ({ member }) => member },
+  numberColumn("Lag in revisions", ({ lagRevisions }) => lagRevisions, count),
+  numberColumn("Queued", ({ queuedBytes }) => queuedBytes, bytes),
+];
+
+function Watchers(): VNode {
+  const report = useAnswer("watchers", {}, { everyMs: EVERY_MS });
+  return (
+    <Card title="Watchers" note={report.data && count(report.data.total)}>
+      <Loaded from={report}>
+        {({ watchers, total }) => (
+          <>
+            {watchers.length === 0 ? (
+              <Empty icon="eye" title="No watchers to show" />
+            ) : (
+              <Table
+                columns={WATCHER_COLUMNS}
+                rows={watchers}
+                idOf={(watcher) => `${watchers.indexOf(watcher)}`}
+              />
+            )}
+            {watchers.length < total && (
+              <p class="more">These are the {count(watchers.length)} that lag most.</p>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
