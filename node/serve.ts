@@ -313,6 +313,7 @@ function buildListeners(
   let http: HttpHandler | null = null;
   const shared = config.listenClientHttpUrls.length === 0;
   const answer: HttpHandler = (request, respond) => http?.(request, respond);
+  const onDisconnected = (address: string): void => member.holders.onDisconnected(address);
   const clients = new GrpcServer({
     router,
     http: shared ? answer : null,
@@ -323,10 +324,11 @@ function buildListeners(
     roomBytes: () => member.loop.roomBytes,
     networkThreads: config.networkThreads,
     manyClients: true,
+    onDisconnected,
   });
   let registry: Promise<Registry> | null = null;
   http = buildHttp(member, status, stalls, access, () => (registry ??= metrics(observer, clients)));
-  const alone = { router: new Map(), http, limits, observer: null, onError };
+  const alone = { router: new Map(), http, limits, observer: null, onError, onDisconnected };
   return {
     clients,
     plain: new GrpcServer({ ...alone, streams, manyClients: true }),

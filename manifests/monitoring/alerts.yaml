@@ -295,6 +295,16 @@ groups:
             The member refuses client connections because too many are open.
           description: >-
             A client opens connections without closing them, or there are more clients than one member supports.
+      - alert: QuorateLeasesLost
+        expr: |
+          increase(quorate_lease_ended_total{job=~".*(etcd|quorate).*|.+/.+", reason=~"leaderLost|serverSlow|memberLost"}[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Clients have lost leases or locks because the cluster could not renew them.
+          description: >-
+            quorate ctl lease history names the leases, their clients, and the member that failed them.
       - alert: QuorateWatchersBehind
         expr: |
           quorate_watch_backlog_revisions{job=~".*(etcd|quorate).*|.+/.+"} > 100000

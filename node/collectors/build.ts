@@ -9,6 +9,7 @@ import { exposeCalls } from "./grpc-calls.ts";
 import { exposeDisk } from "./disk.ts";
 import { exposeFollow } from "./follow.ts";
 import { exposeIntegrity } from "./integrity.ts";
+import { exposeLeases } from "./leases.ts";
 import { exposeNetwork } from "./network.ts";
 import { exposeQuorate } from "./quorate.ts";
 import { exposeProcess } from "./process.ts";
@@ -37,6 +38,7 @@ export function buildMetrics(parts: MetricsParts): Registry {
   exposeNetwork(registry, parts);
   exposeQuorate(registry, parts);
   exposeIntegrity(registry, parts.member.integrity);
+  exposeLeases(registry, parts.member);
   exposeFollow(registry, parts.member);
   exposeTls(registry, parts.tls);
   exposeProcess(registry);

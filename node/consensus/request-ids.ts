@@ -6,6 +6,7 @@
  * An id is kept as two numbers, since a bigint is four times as expensive as a key of a `Map`.
  */
 import type { MemberId } from "../../src/raft/types.ts";
+import type { RequestId } from "../../src/state-machine/command.ts";
 
 const COUNTER_BITS = 256;
 const MILLISECONDS = 2 ** 40;
@@ -13,11 +14,18 @@ const MILLISECONDS = 2 ** 40;
 export class RequestIds {
   /** The upper 16 bits, the same in all ids of this member. */
   readonly prefix: number;
+  readonly #first: number;
   #next: number;
 
   constructor(member: MemberId, startedAtMs: number) {
     this.prefix = Number(BigInt.asUintN(16, member));
     this.#next = (Math.floor(startedAtMs) % MILLISECONDS) * COUNTER_BITS + 1;
+    this.#first = this.#next;
+  }
+
+  /** Whether this process has issued the id. */
+  hasIssued({ prefix, sequence }: RequestId): boolean {
+    return prefix === this.prefix && sequence >= this.#first && sequence < this.#next;
   }
 
   /** The lower 48 bits of a new id. */

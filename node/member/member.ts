@@ -27,6 +27,7 @@ import { Freshness } from "../rpc/freshness.ts";
 import { SourceReader } from "../follow/source-reader.ts";
 import { SuccessorWatch } from "../follow/successor-watch.ts";
 import { LeaseManager } from "../consensus/lease-manager.ts";
+import { LeaseHolders } from "../insight/lease-holders.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import { RaftLoop } from "../consensus/raft-loop.ts";
@@ -78,6 +79,7 @@ export class Member {
   readonly loop: RaftLoop;
   readonly watch: WatchStore;
   readonly leases: LeaseManager;
+  readonly holders: LeaseHolders;
   readonly sourceReader: SourceReader = new SourceReader(this);
   readonly successor: SuccessorWatch = new SuccessorWatch(this);
   readonly freshness: Freshness = new Freshness(this);
@@ -157,6 +159,7 @@ export class Member {
     });
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
     this.leases = new LeaseManager(this, config.electionMs, performance);
+    this.holders = new LeaseHolders(this);
     this.#retention = new LogRetention({
       wal: this.wal,
       readers: {
@@ -364,6 +367,7 @@ export class Member {
       onReply: (sequence, reply) =>
         this.loop.proposals.settle(sequence, reply, this.loop.applied + 1),
       onChanges: (revision, changes) => this.watch.onChanges(revision, changes),
+      onRevoking: (lease, origin, request) => this.holders.onRevoking(lease, origin, request),
       onMembers: () => {
         this.#storage.membershipIndex = this.loop.applied + 1;
         this.#onMembers();

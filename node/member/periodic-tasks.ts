@@ -69,6 +69,7 @@ export class PeriodicTasks {
     this.#lastTickMs = now;
     this.#context.recorder.onHeartbeat(late);
     loop.tick();
+    this.#context.holders.tick(now);
     leases.tick();
     // A removed leader still needs its connections to transfer leadership. Any other removed member probes its peers
     // often, to learn whether they have applied the removal.

@@ -81,7 +81,7 @@ export class PeerCalls {
     const ended = new Promise<void>((resolve) => setImmediate(resolve));
     const answer = ended.then(() => {
       if (this.#renewals?.ids === ids) this.#renewals = null;
-      return this.ask(leader, Peer.leaseRenew, { ids });
+      return this.ask(leader, Peer.leaseRenew, { ids, tellsHolders: true });
     });
     return { leader, ids, answer };
   }

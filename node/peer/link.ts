@@ -2,6 +2,7 @@
  * Sends Raft messages to one peer, over one long stream. All messages of a `Ready` share one gRPC message. Messages
  * that cannot be sent are dropped and reported, since Raft repeats what still matters.
  */
+import type { LeaseNews } from "../../src/api/gen/holders.ts";
 import { encodePeerMessages, decodePeerMessages } from "../../src/api/gen/peer.ts";
 import type { Handshake, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
@@ -41,6 +42,8 @@ export interface LinkEvents {
 
 /** With more bytes queued, the peer counts as unreachable. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
+/** With more bytes queued, news is dropped, so that it does not delay Raft. */
+const NEWS_QUEUED_BYTES_MAX = 8 * 1024 * 1024;
 /** The peer answers a probe each second. After so long without an answer it counts as unreachable. */
 const SILENCE_MS_MAX = 4_000;
 
@@ -162,7 +165,16 @@ export class Link {
       this.#reportLoss();
       return;
     }
-    const bytes = encodePeerMessages({ handshake: null, messages });
+    const bytes = encodePeerMessages({ handshake: null, messages, leaseNews: null });
+    this.bytesSent += bytes.length;
+    stream.send(bytes);
+    stream.flush();
+  }
+
+  sendNews(leaseNews: LeaseNews): void {
+    const stream = this.#stream;
+    if (stream === null || stream.queuedBytes > NEWS_QUEUED_BYTES_MAX) return;
+    const bytes = encodePeerMessages({ handshake: null, messages: [], leaseNews });
     this.bytesSent += bytes.length;
     stream.send(bytes);
     stream.flush();
@@ -180,7 +192,9 @@ export class Link {
 
   #sendProbe(stream: ClientStream): void {
     this.#probedAtMs = performance.now();
-    stream.send(encodePeerMessages({ handshake: this.#makeHandshake(), messages: [] }));
+    stream.send(
+      encodePeerMessages({ handshake: this.#makeHandshake(), messages: [], leaseNews: null }),
+    );
     stream.flush();
   }
 

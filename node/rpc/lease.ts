@@ -28,7 +28,8 @@ import {
 import { grantedTtl, LEASE_TTL_MAX, NO_LEASE } from "../../src/lease/lessor.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
-import { fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
+import { type Answer, fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
+import type { ClientConnection } from "../insight/lease-holder.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, lostIdentity, outdated, renewed, type Principal } from "./principal.ts";
@@ -47,12 +48,17 @@ export const grant: Unary = (context, call, message, principal) => {
   }
   const id = request.id === NO_LEASE ? freshLease(context) : request.id;
   const ttl = grantedTtl(request.ttl, context.config.electionMs);
+  const connection = context.holders.connectionOf(call);
+  const answer: Answer = (_context, _call, reply) => {
+    context.holders.onGranted(id, connection, principal?.user ?? connection.name);
+    answerGrant(context, call, reply);
+  };
   proposeCall(
     context,
     call,
     CommandField.leaseGrant,
     encodeLeaseGrantRequest({ id, ttl }),
-    answerGrant,
+    answer,
     principal,
   );
 };
@@ -72,7 +78,8 @@ function answerGrant(context: MemberContext, call: UnaryCall, reply: Reply): voi
 }
 
 export const revoke: Unary = (context, call, message, principal) => {
-  decodeLeaseRevokeRequest(message);
+  const { id } = decodeLeaseRevokeRequest(message);
+  context.holders.onRevokeRequested(id, context.holders.connectionOf(call));
   proposeCall(context, call, CommandField.leaseRevoke, message, answerRevoke, principal);
 };
 
@@ -86,6 +93,7 @@ export function openKeepAlive(context: MemberContext, call: StreamCall): StreamR
 class KeepAliveCall implements StreamReceiver {
   readonly #context: MemberContext;
   readonly #call: StreamCall;
+  readonly #connection: ClientConnection;
   /** Settles when the last pending response was sent. Null if none is pending: the next one is then sent at once. */
   #pending: Promise<void> | null = null;
   #halfClosed = false;
@@ -95,6 +103,11 @@ class KeepAliveCall implements StreamReceiver {
   constructor(context: MemberContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
+    this.#connection = context.holders.connectionOf(call);
+  }
+
+  get #user(): string {
+    return this.#principal?.user ?? this.#connection.name;
   }
 
   onMessage(message: Uint8Array): void {
@@ -111,6 +124,7 @@ class KeepAliveCall implements StreamReceiver {
         this.#answer(id, revision, renewal.ttl);
         return;
       }
+      this.#context.holders.onAttempt(id, this.#connection, this.#user);
       this.#answerLater(id, revision, renewedTtl(this.#context, id, renewal));
     } catch (error) {
       failWith(this.#call, error);
@@ -151,12 +165,17 @@ class KeepAliveCall implements StreamReceiver {
     const { auth, following } = context.machine;
     if (following.isActive) throw toError(FOLLOW_ERRORS.following);
     const error = auth.enabled ? this.#permissionError(id) : null;
-    if (error !== null) throw toError(error);
-    return await renewedTtl(context, id, context.leases.renew(id));
+    if (error === null) return await renewedTtl(context, id, context.leases.renew(id));
+    context.holders.onRejected(id, this.#connection);
+    throw toError(error);
   }
 
   #answerLater(id: bigint, revision: number, ttl: Promise<number>): void {
-    ttl.catch(() => {}); // `step` handles the error, once the responses before it were sent
+    const { outages } = this.#context.holders;
+    const askedMs = performance.now();
+    const onSettled = (): void => outages.onAnswer(askedMs, performance.now());
+    outages.onWait(askedMs);
+    ttl.then(onSettled, onSettled); // `step` handles the error, once the responses before it were sent
     const step: Promise<void> = Promise.resolve(this.#pending)
       .then(() => ttl)
       .then((seconds) => this.#answer(id, revision, seconds))
@@ -170,6 +189,7 @@ class KeepAliveCall implements StreamReceiver {
   }
 
   #answer(id: bigint, revision: number, ttl: number): void {
+    if (ttl > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
     const header = headerOf(this.#context, revision);
     this.#call.send(encodeLeaseKeepAliveResponse({ header, id, ttl }));
   }

@@ -152,6 +152,7 @@ class PeerStream implements StreamReceiver {
         const received = fromWire(wire, from, memberId);
         if (received !== null) this.#context.loop.receive(received);
       }
+      if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
       this.#received.set(from, (this.#received.get(from) ?? 0) + message.length);
     } catch (error) {
       // Any other error is a bug in this member and must not look like a lost connection.
@@ -188,7 +189,7 @@ class PeerStream implements StreamReceiver {
     const error = foreign === "" ? admission.meet(theirs, this) : foreign;
     const evidence = foreign === "" ? admission.evidenceFor(from) : null;
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
-    this.#call.send(encodePeerMessages({ handshake, messages: [] }));
+    this.#call.send(encodePeerMessages({ handshake, messages: [], leaseNews: null }));
     if (error === "") {
       this.#theirs = theirs;
       this.#context.links.onPeerHandshake(theirs, this);
@@ -201,13 +202,14 @@ class PeerStream implements StreamReceiver {
 
 async function renew(
   context: MemberContext,
-  { ids }: LeaseRenewRequest,
+  { ids, tellsHolders }: LeaseRenewRequest,
 ): Promise<LeaseRenewResponse> {
   const renewals = await Promise.all(ids.map(async (id) => context.leases.renew(id)));
   const ttls = renewals.map((renewal) => {
     if (renewal.kind === "renewed") return renewal.ttl;
     throw new QuorateError("unavailable", API_ERRORS.notPrimaryLessor.text);
   });
+  if (!tellsHolders) for (const id of ids) context.holders.onRenewedByOlderMember(id);
   return { ttls };
 }
 

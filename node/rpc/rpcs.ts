@@ -28,6 +28,7 @@ import { downgrade } from "./downgrade.ts";
 import * as election from "./election.ts";
 import * as events from "./events.ts";
 import * as follow from "./follow.ts";
+import * as holders from "./holders.ts";
 import * as kv from "./kv.ts";
 import * as lease from "./lease.ts";
 import * as lock from "./lock.ts";
@@ -55,6 +56,12 @@ const READ_ELECTION = checkedLater(
   "`read` on the keys that begin with the election's name and `/`",
 );
 const LEADER_KEY = checkedLater("`readwrite` on the leader's key");
+
+const READ_LISTED = {
+  needs:
+    "any user, who gets only what concerns keys that it may `read`, and only the addresses of its own clients",
+  check: "user",
+} as const;
 
 type Services = Omit<typeof SERVICES, "Peer">;
 
@@ -133,6 +140,12 @@ const RPCS: {
     check: { always: ({ health }, call, message) => health.check(call, message) },
     list: { always: ({ health }, call) => health.list(call) },
     watch: { alwaysOpen: ({ health }, call) => health.openWatch(call) },
+  },
+  Holders: {
+    listLeases: { access: READ_LISTED, learner: "served", handle: holders.listLeases },
+    listEndedLeases: { access: READ_LISTED, learner: "served", handle: holders.listEndedLeases },
+    listLocks: { access: READ_LISTED, learner: "served", handle: holders.listLocks },
+    listWatchers: { access: READ_LISTED, learner: "served", handle: holders.listWatchers },
   },
   KV: {
     range: {

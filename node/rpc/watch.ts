@@ -6,6 +6,7 @@ import {
   FilterType,
   watchResponse,
 } from "../../src/api/gen/watch.ts";
+import type { ClientInfo } from "../../src/api/gen/holders.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../src/api/gen/watch.ts";
 import type { Grants } from "../../src/auth/permission.ts";
 import { copyBytes, toKey } from "../../src/base/bytes.ts";
@@ -17,6 +18,7 @@ import type {
   WatchStream,
 } from "../../src/mvcc/watch/watcher.ts";
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
+import { certificateName } from "../insight/lease-holders.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, identityOf, lostIdentity, type Principal } from "./principal.ts";
@@ -34,8 +36,14 @@ export function openWatch(context: MemberContext, call: StreamCall): StreamRecei
 type KeyRange = Pick<WatchCreateRequest, "key" | "rangeEnd">;
 
 /** Without the detour of a request, because one change of a role can concern a hundred thousand watchers. */
-function mayWatch({ read }: Grants, { key, end, isSingleKey }: Watcher): boolean {
+export function mayWatch({ read }: Grants, { key, end, isSingleKey }: Watcher): boolean {
   return isSingleKey ? read.has(key) : read.covers({ from: key, end });
+}
+
+type WatchClient = Pick<ClientInfo, "address" | "user">;
+
+export function clientOfWatcher({ stream: { sink } }: Watcher): WatchClient {
+  return sink instanceof WatchCall ? sink.client : { address: "", user: "" };
 }
 
 class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
@@ -54,6 +62,11 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
     this.#call = call;
     this.#stream = context.watch.open(this);
     context.authenticator.openStreams.add(this);
+  }
+
+  get client(): WatchClient {
+    const user = this.#principal?.user ?? certificateName(this.#call);
+    return { address: this.#call.remoteAddress, user };
   }
 
   get queuedBytes(): number {

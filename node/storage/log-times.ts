@@ -15,6 +15,7 @@
  */
 import { open, readFile, rename } from "node:fs/promises";
 import type { LogMark } from "../../src/api/gen/log.ts";
+import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 
@@ -36,6 +37,8 @@ export class LogTimes {
   #isStale: boolean;
   #saving: Promise<void> | null = null;
   #isFailing = false;
+  /** When `note` was last called, whether or not it added a mark. */
+  #notedUnixMs = 0;
 
   /** A file that is missing, damaged or cannot be read costs only marks. */
   static async open(path: string, logger: Logger): Promise<LogTimes> {
@@ -66,18 +69,29 @@ export class LogTimes {
 
   /** The oldest mark at this entry or a later one; null if there is none. */
   from(index: number): LogMark | null {
-    let low = 0;
-    let high = this.#count;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#indexOf(middle) < index) low = middle + 1;
-      else high = middle;
-    }
-    return low === this.#count ? null : this.#mark(low);
+    const position = this.#search((at) => this.#indexOf(at) < index);
+    return position === this.#count ? null : this.#mark(position);
+  }
+
+  /** The marks between which the store has reached a revision. `now` stands in for the mark that is still to come. */
+  around(
+    revision: number,
+    now: Omit<LogMark, "isLate">,
+  ): { readonly previous: LogMark | null; readonly next: LogMark } {
+    // The marks may be those of another log: see `note`.
+    if ((this.last?.index ?? 0) > now.index)
+      return { previous: null, next: { ...now, isLate: true } };
+    const position = this.#search((at) => this.#mark(at).revision < revision);
+    const isLate = Math.abs(now.unixMs - this.#notedUnixMs) > MARK_DELAY_MS_MAX;
+    return {
+      previous: position === 0 ? null : this.#mark(position - 1),
+      next: position === this.#count ? { ...now, isLate } : this.#mark(position),
+    };
   }
 
   /** Called once a second. Returns false, and notes nothing, if no entry was applied since the last mark. */
   note(mark: LogMark, readers: number): boolean {
+    this.#notedUnixMs = mark.unixMs;
     const last = this.#count === 0 ? 0 : this.#indexOf(this.#count - 1);
     if (mark.index === last) return false;
     if (mark.index < last) {
@@ -163,6 +177,18 @@ export class LogTimes {
       await file.close();
     }
     await rename(`${this.#path}.new`, this.#path);
+  }
+
+  /** The first position that is not before what is sought. */
+  #search(isBefore: (position: number) => boolean): number {
+    let low = 0;
+    let high = this.#count;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (isBefore(middle)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 
   #indexOf(position: number): number {

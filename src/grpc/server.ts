@@ -46,6 +46,8 @@ export interface GrpcServerOptions extends EngineOptions {
   readonly networkThreads?: number;
   /** Whether many clients may connect at once. The event loop then has several listeners for each TCP address. */
   readonly manyClients?: boolean;
+  /** Called with the client's address when its connection has closed, unless the server is shutting down. */
+  readonly onDisconnected?: (remoteAddress: string) => void;
 }
 
 export class GrpcServer {
@@ -60,6 +62,7 @@ export class GrpcServer {
   readonly #tlsListeners: TlsServer[] = [];
   readonly #threadCount: number;
   readonly #manyListeners: boolean;
+  readonly #onDisconnected: GrpcServerOptions["onDisconnected"];
   #threads: NetworkThreads | null = null;
   #sweeper: NodeJS.Timeout | null = null;
   #draining = false;
@@ -72,6 +75,7 @@ export class GrpcServer {
     this.#engine = new Engine(options);
     this.#threadCount = options.networkThreads ?? 0;
     this.#manyListeners = options.manyClients === true;
+    this.#onDisconnected = options.onDisconnected;
     this.counters = this.#engine.counters;
     this.#crowding = new Crowding(options.limits, () => this.counters.connections);
     this.#http1 = new Http1({
@@ -299,9 +303,10 @@ export class GrpcServer {
   #track(socket: ServerSocket, onEnd: (() => void) | null): void {
     this.#sockets.set(socket, onEnd);
     socket.on("error", ignore);
+    const address = addressOf(socket); // A closed socket no longer knows it.
     socket.once("close", () => {
       this.#sockets.get(socket)?.();
-      this.#sockets.delete(socket);
+      if (this.#sockets.delete(socket) && !this.#draining) this.#onDisconnected?.(address);
       if (!(socket instanceof ThreadSocket)) this.#engine.counters.connections--;
       if (this.#sockets.size === 0) for (const resolve of this.#onAllClosed) resolve();
     });

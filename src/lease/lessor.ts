@@ -67,7 +67,19 @@ export interface LeaseTime {
   readonly keys: readonly Key[];
 }
 
-class Lease implements LeaseRecord {
+/** A lease, for those that report on it. */
+export interface LeaseView {
+  readonly id: bigint;
+  /** Granted, in seconds. */
+  readonly ttl: number;
+  readonly keyCount: number;
+  /** In the order in which they were attached. */
+  keys(): Iterable<Key>;
+  /** For the member's own notes on the client. They are not replicated, and the lessor does not read them. */
+  holder: object | null;
+}
+
+class Lease implements LeaseRecord, LeaseView {
   readonly id: bigint;
   readonly ttl: number;
   remainingTtl: number;
@@ -79,6 +91,7 @@ class Lease implements LeaseRecord {
   readonly expiry: HeapEntry<Lease> = heapEntry<Lease>(this);
   /** Null for a lease that never had enough time left for a checkpoint. */
   checkpoint: HeapEntry<Lease> | null = null;
+  holder: object | null = null;
 
   constructor(record: LeaseRecord) {
     this.id = record.id;
@@ -98,7 +111,10 @@ class Lease implements LeaseRecord {
     else if (this.#keys === key) this.#keys = null;
   }
 
-  /** In the order in which they were attached. */
+  get keyCount(): number {
+    return this.#keys instanceof Set ? this.#keys.size : Number(this.#keys !== null);
+  }
+
   keys(): Iterable<Key> {
     if (this.#keys instanceof Set) return this.#keys;
     return this.#keys === null ? [] : [this.#keys];
@@ -162,6 +178,15 @@ export class Lessor {
 
   has(id: bigint): boolean {
     return this.#leases.has(id);
+  }
+
+  find(id: bigint): LeaseView | undefined {
+    return this.#leases.get(id);
+  }
+
+  /** Leases may be granted and revoked while this is iterated. */
+  all(): IterableIterator<LeaseView, undefined> {
+    return this.#leases.values();
   }
 
   /** Ids of all leases: on the leader by time left, on other members by id. */
@@ -314,9 +339,15 @@ export class Lessor {
   timeToLive(id: bigint, nowMs: number): LeaseTime | undefined {
     const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;
+    return { ttl: this.secondsLeft(id, nowMs), grantedTtl: lease.ttl, keys: sorted(lease.keys()) };
+  }
+
+  /** See `LeaseTime.ttl`. 0 if the lease does not exist. */
+  secondsLeft(id: bigint, nowMs: number): number {
+    const lease = this.#leases.get(id);
+    if (lease === undefined) return 0;
     const leftMs = this.#primary ? this.#deadlineOf(lease) - nowMs : lease.ttl * 1000;
-    const ttl = Math.max(0, Math.floor(leftMs / 1000));
-    return { ttl, grantedTtl: lease.ttl, keys: sorted(lease.keys()) };
+    return Math.max(0, Math.floor(leftMs / 1000));
   }
 
   /**

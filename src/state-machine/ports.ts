@@ -8,6 +8,7 @@ import type { Change } from "../mvcc/change.ts";
 import type { Scheduler } from "../mvcc/scheduler.ts";
 import type { CheckpointSource } from "../mvcc/load-checkpoint.ts";
 import type { Revision } from "../mvcc/revision.ts";
+import type { Origin, RequestId } from "./command.ts";
 import type { Reply } from "./reply.ts";
 
 export interface LogEntry {
@@ -41,6 +42,8 @@ export interface StateMachineEvents {
   onReply(sequence: number, reply: Reply): void;
   /** The changes of one main revision, in order. */
   onChanges(revision: Revision, changes: readonly Change[]): void;
+  /** Called before an entry revokes a lease, which may not exist. `request` is valid until this returns. */
+  onRevoking(lease: bigint, origin: Origin, request: RequestId): void;
   /** Called when a member was added, removed or changed. */
   onMembers(): void;
   /** Called when users, roles or permissions have changed. */

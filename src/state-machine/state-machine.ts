@@ -270,6 +270,7 @@ export class StateMachine {
       case "leaseGrant":
         return this.#leaseGrant(kind.value.id, kind.value.ttl);
       case "leaseRevoke":
+        this.#events?.onRevoking(kind.value.id, command, this.#requestId);
         return this.#revoke(kind.value.id);
       case "leaseCheckpoint":
         for (const each of kind.value.leases)

@@ -18,6 +18,7 @@ import { FOLLOW_COMMANDS } from "./follow.ts";
 import { parseLine, takeWord } from "./flags.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { quote } from "./go-text.ts";
+import { HOLDERS_COMMANDS } from "./holders.ts";
 import { KV_COMMANDS } from "./kv.ts";
 import { LEASE_COMMANDS } from "./lease.ts";
 import { LOAD_COMMAND } from "./load.ts";
@@ -37,6 +38,7 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   LOAD_COMMAND,
   ...LOCK_COMMANDS,
   ...LEASE_COMMANDS,
+  ...HOLDERS_COMMANDS,
   ...MEMBER_COMMANDS,
   ...ENDPOINT_COMMANDS,
   SNAPSHOT_COMMAND,

@@ -10,8 +10,10 @@ import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { bytesJson, headerJson, stringJson } from "./go-json.ts";
 import { hex16, parseInt64, quote } from "./go-text.ts";
+import { HOLDERS_FLAGS, listHolders } from "./holders.ts";
 import { leaseOf } from "./kv-requests.ts";
 import { bytesOf, latin } from "./kv-text.ts";
+import { REPORT_FORMATS } from "./report.ts";
 
 const BAD_ID = "bad lease ID arg";
 
@@ -140,8 +142,13 @@ export const LEASE_COMMANDS = [
   command({
     words: "lease list",
     help: "lists all leases",
-    formats: FIELD_FORMATS,
+    flags: HOLDERS_FLAGS,
+    formats: ({ flags }) => (flags.holders ? REPORT_FORMATS : FIELD_FORMATS),
     async run(ctl) {
+      if (ctl.flags.holders) {
+        await listHolders(ctl, ctl.flags.limit);
+        return;
+      }
       const client = await ctl.client();
       const { header, leases } = await connectionErrors(client.call(Lease.leaseLeases, {}, "read"));
       ctl.show({

@@ -13,6 +13,8 @@ import { encodeFollowBeginRequest, decodeFollowBeginRequest, encodeFollowBeginRe
 import type { FollowBeginRequest, FollowBeginResponse, FollowPromoteRequest, FollowPromoteResponse, FollowRoleRequest, FollowRoleResponse, FollowStatusRequest, FollowStatusResponse, FollowSwitchRequest, FollowSwitchResponse } from "./follow.ts";
 import { encodeHealthCheckRequest, decodeHealthCheckRequest, encodeHealthCheckResponse, decodeHealthCheckResponse, encodeHealthListRequest, decodeHealthListRequest, encodeHealthListResponse, decodeHealthListResponse } from "./health.ts";
 import type { HealthCheckRequest, HealthCheckResponse, HealthListRequest, HealthListResponse } from "./health.ts";
+import { encodeEndedLeasesRequest, decodeEndedLeasesRequest, encodeEndedLeasesResponse, decodeEndedLeasesResponse, encodeHeldLeasesRequest, decodeHeldLeasesRequest, encodeHeldLeasesResponse, decodeHeldLeasesResponse, encodeLockNamesRequest, decodeLockNamesRequest, encodeLockNamesResponse, decodeLockNamesResponse, encodeWatchersRequest, decodeWatchersRequest, encodeWatchersResponse, decodeWatchersResponse } from "./holders.ts";
+import type { EndedLeasesRequest, EndedLeasesResponse, HeldLeasesRequest, HeldLeasesResponse, LockNamesRequest, LockNamesResponse, WatchersRequest, WatchersResponse } from "./holders.ts";
 import { encodeCompactionRequest, decodeCompactionRequest, encodeCompactionResponse, decodeCompactionResponse, encodeDeleteRangeRequest, decodeDeleteRangeRequest, encodeDeleteRangeResponse, decodeDeleteRangeResponse, encodePutRequest, decodePutRequest, encodePutResponse, decodePutResponse, encodeRangeRequest, decodeRangeRequest, encodeRangeResponse, decodeRangeResponse, encodeRangeStreamResponse, decodeRangeStreamResponse, encodeTxnRequest, decodeTxnRequest, encodeTxnResponse, decodeTxnResponse } from "./kv.ts";
 import type { CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse } from "./kv.ts";
 import { encodeLeaseGrantRequest, decodeLeaseGrantRequest, encodeLeaseGrantResponse, decodeLeaseGrantResponse, encodeLeaseKeepAliveRequest, decodeLeaseKeepAliveRequest, encodeLeaseKeepAliveResponse, decodeLeaseKeepAliveResponse, encodeLeaseLeasesRequest, decodeLeaseLeasesRequest, encodeLeaseLeasesResponse, decodeLeaseLeasesResponse, encodeLeaseRevokeRequest, decodeLeaseRevokeRequest, encodeLeaseRevokeResponse, decodeLeaseRevokeResponse, encodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveRequest, encodeLeaseTimeToLiveResponse, decodeLeaseTimeToLiveResponse } from "./lease.ts";
@@ -555,6 +557,66 @@ export const Health: {
     decodeRequest: decodeHealthCheckRequest,
     encodeResponse: encodeHealthCheckResponse,
     decodeResponse: decodeHealthCheckResponse,
+  },
+};
+
+export const Holders: {
+  readonly listLeases: MethodSpec<HeldLeasesRequest, HeldLeasesResponse, "unary">;
+  readonly listEndedLeases: MethodSpec<EndedLeasesRequest, EndedLeasesResponse, "unary">;
+  readonly listLocks: MethodSpec<LockNamesRequest, LockNamesResponse, "unary">;
+  readonly listWatchers: MethodSpec<WatchersRequest, WatchersResponse, "unary">;
+} = {
+  listLeases: {
+    path: "/quorate.Holders/ListLeases",
+    service: "quorate.Holders",
+    name: "ListLeases",
+    kind: "unary",
+    rest: [],
+    requestType: "HeldLeasesRequest",
+    responseType: "HeldLeasesResponse",
+    encodeRequest: encodeHeldLeasesRequest,
+    decodeRequest: decodeHeldLeasesRequest,
+    encodeResponse: encodeHeldLeasesResponse,
+    decodeResponse: decodeHeldLeasesResponse,
+  },
+  listEndedLeases: {
+    path: "/quorate.Holders/ListEndedLeases",
+    service: "quorate.Holders",
+    name: "ListEndedLeases",
+    kind: "unary",
+    rest: [],
+    requestType: "EndedLeasesRequest",
+    responseType: "EndedLeasesResponse",
+    encodeRequest: encodeEndedLeasesRequest,
+    decodeRequest: decodeEndedLeasesRequest,
+    encodeResponse: encodeEndedLeasesResponse,
+    decodeResponse: decodeEndedLeasesResponse,
+  },
+  listLocks: {
+    path: "/quorate.Holders/ListLocks",
+    service: "quorate.Holders",
+    name: "ListLocks",
+    kind: "unary",
+    rest: [],
+    requestType: "LockNamesRequest",
+    responseType: "LockNamesResponse",
+    encodeRequest: encodeLockNamesRequest,
+    decodeRequest: decodeLockNamesRequest,
+    encodeResponse: encodeLockNamesResponse,
+    decodeResponse: decodeLockNamesResponse,
+  },
+  listWatchers: {
+    path: "/quorate.Holders/ListWatchers",
+    service: "quorate.Holders",
+    name: "ListWatchers",
+    kind: "unary",
+    rest: [],
+    requestType: "WatchersRequest",
+    responseType: "WatchersResponse",
+    encodeRequest: encodeWatchersRequest,
+    decodeRequest: decodeWatchersRequest,
+    encodeResponse: encodeWatchersResponse,
+    decodeResponse: decodeWatchersResponse,
   },
 };
 
@@ -1157,6 +1219,7 @@ export const SERVICES: {
   readonly Events: typeof Events;
   readonly Follow: typeof Follow;
   readonly Health: typeof Health;
+  readonly Holders: typeof Holders;
   readonly KV: typeof KV;
   readonly Lease: typeof Lease;
   readonly Lock: typeof Lock;
@@ -1165,6 +1228,6 @@ export const SERVICES: {
   readonly Peer: typeof Peer;
   readonly ServerReflection: typeof ServerReflection;
   readonly Watch: typeof Watch;
-} = { Auth, Cluster, Election, Events, Follow, Health, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Watch };
+} = { Auth, Cluster, Election, Events, Follow, Health, Holders, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Watch };
 
 export const METHODS: readonly AnyMethod[] = Object.values(SERVICES).flatMap((methods) => Object.values<AnyMethod>(methods));

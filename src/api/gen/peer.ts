@@ -11,6 +11,8 @@ import { openWriter } from "../writer.ts";
 import type { Writer } from "../writer.ts";
 import { appendMember, mergeMember, member } from "./cluster.ts";
 import type { Member } from "./cluster.ts";
+import { appendLeaseNews, mergeLeaseNews, leaseNews } from "./holders.ts";
+import type { LeaseNews } from "./holders.ts";
 
 export interface FollowCatchUpRequest {
 }
@@ -84,14 +86,21 @@ export function decodeFollowCatchUpResponse(buffer: Uint8Array, start = 0, end: 
 export interface PeerMessages {
   handshake: Handshake | null;
   messages: readonly RaftMessage[];
+  /** Older builds ignore it. */
+  leaseNews: LeaseNews | null;
 }
 
 export function peerMessages(init: Partial<PeerMessages> | null = null): PeerMessages {
-  const m: PeerMessages = { handshake: null, messages: [] };
+  const m: PeerMessages = { handshake: null, messages: [], leaseNews: null };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendPeerMessages(w: Writer, m: PeerMessages): void {
+  if (m.leaseNews !== null) {
+    const before = w.size;
+    appendLeaseNews(w, m.leaseNews);
+    w.wrap(26, before);
+  }
   for (let at = m.messages.length - 1; at >= 0; at--) {
     const before = w.size;
     appendRaftMessage(w, m.messages[at] as RaftMessage);
@@ -110,7 +119,7 @@ export function encodePeerMessages(m: PeerMessages): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_PeerMessages: ReadonlySet<number> = new Set([1, 2]);
+const KNOWN_PeerMessages: ReadonlySet<number> = new Set([1, 2, 3]);
 
 export function mergePeerMessages(r: Reader, m: PeerMessages): PeerMessages {
   let messagesList: RaftMessage[] | null = null;
@@ -126,6 +135,12 @@ export function mergePeerMessages(r: Reader, m: PeerMessages): PeerMessages {
       case 18: {
         const outer = r.enter();
         m.messages = messagesList = appended(messagesList, m.messages, mergeRaftMessage(r, raftMessage()));
+        r.leave(outer);
+        break;
+      }
+      case 26: {
+        const outer = r.enter();
+        m.leaseNews = mergeLeaseNews(r, (m.leaseNews) ?? leaseNews());
         r.leave(outer);
         break;
       }
@@ -1779,14 +1794,19 @@ export function decodeSnapshotReply(buffer: Uint8Array, start = 0, end: number =
 
 export interface LeaseRenewRequest {
   ids: readonly bigint[];
+  /** The sender tells in its LeaseNews whose renewals these are. Older builds do not. */
+  tellsHolders: boolean;
 }
 
 export function leaseRenewRequest(init: Partial<LeaseRenewRequest> | null = null): LeaseRenewRequest {
-  const m: LeaseRenewRequest = { ids: [] };
+  const m: LeaseRenewRequest = { ids: [], tellsHolders: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendLeaseRenewRequest(w: Writer, m: LeaseRenewRequest): void {
+  if (m.tellsHolders) {
+    w.bool(16, m.tellsHolders);
+  }
   if (m.ids.length > 0) {
     const before = w.size;
     for (let at = m.ids.length - 1; at >= 0; at--) w.bigInteger(m.ids[at] as bigint);
@@ -1800,7 +1820,7 @@ export function encodeLeaseRenewRequest(m: LeaseRenewRequest): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_LeaseRenewRequest: ReadonlySet<number> = new Set([1]);
+const KNOWN_LeaseRenewRequest: ReadonlySet<number> = new Set([1, 2]);
 
 export function mergeLeaseRenewRequest(r: Reader, m: LeaseRenewRequest): LeaseRenewRequest {
   let idsList: bigint[] | null = null;
@@ -1815,6 +1835,10 @@ export function mergeLeaseRenewRequest(r: Reader, m: LeaseRenewRequest): LeaseRe
         const outer = r.enter();
         while (r.at < r.end) m.ids = idsList = appended(idsList, m.ids, r.int64Id());
         r.leave(outer);
+        break;
+      }
+      case 16: {
+        m.tellsHolders = r.bool();
         break;
       }
       default:

@@ -12,6 +12,7 @@ import { eventsRequest, encodeEventsRequest, decodeEventsRequest, eventsResponse
 import { followStatusRequest, encodeFollowStatusRequest, decodeFollowStatusRequest, followStatusResponse, encodeFollowStatusResponse, decodeFollowStatusResponse, followSwitchRequest, encodeFollowSwitchRequest, decodeFollowSwitchRequest, followSwitchResponse, encodeFollowSwitchResponse, decodeFollowSwitchResponse, followPromoteRequest, encodeFollowPromoteRequest, decodeFollowPromoteRequest, followPromoteResponse, encodeFollowPromoteResponse, decodeFollowPromoteResponse, followBeginRequest, encodeFollowBeginRequest, decodeFollowBeginRequest, followBeginResponse, encodeFollowBeginResponse, decodeFollowBeginResponse, followRoleRequest, encodeFollowRoleRequest, decodeFollowRoleRequest, followRoleResponse, encodeFollowRoleResponse, decodeFollowRoleResponse } from "./follow.ts";
 import { responseHeader, encodeResponseHeader, decodeResponseHeader } from "./header.ts";
 import { healthCheckRequest, encodeHealthCheckRequest, decodeHealthCheckRequest, healthCheckResponse, encodeHealthCheckResponse, decodeHealthCheckResponse, healthListRequest, encodeHealthListRequest, decodeHealthListRequest, healthListResponse, encodeHealthListResponse, decodeHealthListResponse, healthListEntry, encodeHealthListEntry, decodeHealthListEntry } from "./health.ts";
+import { clientInfo, encodeClientInfo, decodeClientInfo, leaseInfo, encodeLeaseInfo, decodeLeaseInfo, heldLeasesRequest, encodeHeldLeasesRequest, decodeHeldLeasesRequest, heldLeasesResponse, encodeHeldLeasesResponse, decodeHeldLeasesResponse, endedLeasesRequest, encodeEndedLeasesRequest, decodeEndedLeasesRequest, endedLeasesResponse, encodeEndedLeasesResponse, decodeEndedLeasesResponse, leaseEnd, encodeLeaseEnd, decodeLeaseEnd, lockNamesRequest, encodeLockNamesRequest, decodeLockNamesRequest, lockNamesResponse, encodeLockNamesResponse, decodeLockNamesResponse, watchersRequest, encodeWatchersRequest, decodeWatchersRequest, watchersResponse, encodeWatchersResponse, decodeWatchersResponse, watcherInfo, encodeWatcherInfo, decodeWatcherInfo, leaseNews, encodeLeaseNews, decodeLeaseNews, connectionNews, encodeConnectionNews, decodeConnectionNews, holderNews, encodeHolderNews, decodeHolderNews, outageNews, encodeOutageNews, decodeOutageNews } from "./holders.ts";
 import { rangeRequest, encodeRangeRequest, decodeRangeRequest, rangeResponse, encodeRangeResponse, decodeRangeResponse, rangeStreamResponse, encodeRangeStreamResponse, decodeRangeStreamResponse, putRequest, encodePutRequest, decodePutRequest, putResponse, encodePutResponse, decodePutResponse, deleteRangeRequest, encodeDeleteRangeRequest, decodeDeleteRangeRequest, deleteRangeResponse, encodeDeleteRangeResponse, decodeDeleteRangeResponse, requestOp, encodeRequestOp, decodeRequestOp, responseOp, encodeResponseOp, decodeResponseOp, compare, encodeCompare, decodeCompare, txnRequest, encodeTxnRequest, decodeTxnRequest, txnResponse, encodeTxnResponse, decodeTxnResponse, compactionRequest, encodeCompactionRequest, decodeCompactionRequest, compactionResponse, encodeCompactionResponse, decodeCompactionResponse } from "./kv.ts";
 import { leaseGrantRequest, encodeLeaseGrantRequest, decodeLeaseGrantRequest, leaseGrantResponse, encodeLeaseGrantResponse, decodeLeaseGrantResponse, leaseRevokeRequest, encodeLeaseRevokeRequest, decodeLeaseRevokeRequest, leaseRevokeResponse, encodeLeaseRevokeResponse, decodeLeaseRevokeResponse, leaseKeepAliveRequest, encodeLeaseKeepAliveRequest, decodeLeaseKeepAliveRequest, leaseKeepAliveResponse, encodeLeaseKeepAliveResponse, decodeLeaseKeepAliveResponse, leaseTimeToLiveRequest, encodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveRequest, leaseTimeToLiveResponse, encodeLeaseTimeToLiveResponse, decodeLeaseTimeToLiveResponse, leaseLeasesRequest, encodeLeaseLeasesRequest, decodeLeaseLeasesRequest, leaseStatus, encodeLeaseStatus, decodeLeaseStatus, leaseLeasesResponse, encodeLeaseLeasesResponse, decodeLeaseLeasesResponse } from "./lease.ts";
 import { lockRequest, encodeLockRequest, decodeLockRequest, lockResponse, encodeLockResponse, decodeLockResponse, unlockRequest, encodeUnlockRequest, decodeUnlockRequest, unlockResponse, encodeUnlockResponse, decodeUnlockResponse } from "./lock.ts";
@@ -565,6 +566,101 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"key","property":"key","number":1,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"value","property":"value","number":2,"type":"message","typeName":"HealthCheckResponse","repeated":false,"id":false,"oneof":null},
   ]),
+  ClientInfo: defineMessage("quorate.ClientInfo", clientInfo, encodeClientInfo, decodeClientInfo, [
+    {"name":"member","property":"member","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
+    {"name":"address","property":"address","number":2,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"user","property":"user","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"closed_unix_ms","property":"closedUnixMs","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  LeaseInfo: defineMessage("quorate.LeaseInfo", leaseInfo, encodeLeaseInfo, decodeLeaseInfo, [
+    {"name":"id","property":"id","number":1,"type":"int64","typeName":null,"repeated":false,"id":true,"oneof":null},
+    {"name":"ttl_seconds","property":"ttlSeconds","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"keys","property":"keys","number":3,"type":"bytes","typeName":null,"repeated":true,"id":false,"oneof":null},
+    {"name":"key_count","property":"keyCount","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"holder","property":"holder","number":5,"type":"message","typeName":"ClientInfo","repeated":false,"id":false,"oneof":null},
+    {"name":"granted_unix_ms","property":"grantedUnixMs","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"renewed_unix_ms","property":"renewedUnixMs","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"remaining_seconds","property":"remainingSeconds","number":8,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  HeldLeasesRequest: defineMessage("quorate.HeldLeasesRequest", heldLeasesRequest, encodeHeldLeasesRequest, decodeHeldLeasesRequest, [
+    {"name":"ids","property":"ids","number":1,"type":"int64","typeName":null,"repeated":true,"id":true,"oneof":null},
+    {"name":"limit","property":"limit","number":2,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"revisions","property":"revisions","number":3,"type":"int64","typeName":null,"repeated":true,"id":false,"oneof":null},
+  ]),
+  HeldLeasesResponse: defineMessage("quorate.HeldLeasesResponse", heldLeasesResponse, encodeHeldLeasesResponse, decodeHeldLeasesResponse, [
+    {"name":"leases","property":"leases","number":1,"type":"message","typeName":"LeaseInfo","repeated":true,"id":false,"oneof":null},
+    {"name":"total","property":"total","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"revision_unix_ms","property":"revisionUnixMs","number":3,"type":"int64","typeName":null,"repeated":true,"id":false,"oneof":null},
+  ]),
+  EndedLeasesRequest: defineMessage("quorate.EndedLeasesRequest", endedLeasesRequest, encodeEndedLeasesRequest, decodeEndedLeasesRequest, [
+    {"name":"key","property":"key","number":1,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"id","property":"id","number":2,"type":"int64","typeName":null,"repeated":false,"id":true,"oneof":null},
+    {"name":"since_unix_ms","property":"sinceUnixMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"reasons","property":"reasons","number":4,"type":"string","typeName":null,"repeated":true,"id":false,"oneof":null},
+    {"name":"limit","property":"limit","number":5,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  EndedLeasesResponse: defineMessage("quorate.EndedLeasesResponse", endedLeasesResponse, encodeEndedLeasesResponse, decodeEndedLeasesResponse, [
+    {"name":"ends","property":"ends","number":1,"type":"message","typeName":"LeaseEnd","repeated":true,"id":false,"oneof":null},
+    {"name":"more","property":"more","number":2,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"dropped_unix_ms","property":"droppedUnixMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  LeaseEnd: defineMessage("quorate.LeaseEnd", leaseEnd, encodeLeaseEnd, decodeLeaseEnd, [
+    {"name":"lease","property":"lease","number":1,"type":"message","typeName":"LeaseInfo","repeated":false,"id":false,"oneof":null},
+    {"name":"unix_ms","property":"unixMs","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"reason","property":"reason","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"revision","property":"revision","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"revoker","property":"revoker","number":5,"type":"message","typeName":"ClientInfo","repeated":false,"id":false,"oneof":null},
+    {"name":"faulty_member","property":"faultyMember","number":6,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
+    {"name":"outage_ms","property":"outageMs","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  LockNamesRequest: defineMessage("quorate.LockNamesRequest", lockNamesRequest, encodeLockNamesRequest, decodeLockNamesRequest, [
+    {"name":"prefix","property":"prefix","number":1,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"limit","property":"limit","number":2,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  LockNamesResponse: defineMessage("quorate.LockNamesResponse", lockNamesResponse, encodeLockNamesResponse, decodeLockNamesResponse, [
+    {"name":"names","property":"names","number":1,"type":"bytes","typeName":null,"repeated":true,"id":false,"oneof":null},
+    {"name":"more","property":"more","number":2,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  WatchersRequest: defineMessage("quorate.WatchersRequest", watchersRequest, encodeWatchersRequest, decodeWatchersRequest, [
+    {"name":"limit","property":"limit","number":1,"type":"uint32","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  WatchersResponse: defineMessage("quorate.WatchersResponse", watchersResponse, encodeWatchersResponse, decodeWatchersResponse, [
+    {"name":"watchers","property":"watchers","number":1,"type":"message","typeName":"WatcherInfo","repeated":true,"id":false,"oneof":null},
+    {"name":"total","property":"total","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  WatcherInfo: defineMessage("quorate.WatcherInfo", watcherInfo, encodeWatcherInfo, decodeWatcherInfo, [
+    {"name":"watch_id","property":"watchId","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"key","property":"key","number":2,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"range_end","property":"rangeEnd","number":3,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"client","property":"client","number":4,"type":"message","typeName":"ClientInfo","repeated":false,"id":false,"oneof":null},
+    {"name":"lag_revisions","property":"lagRevisions","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"queued_bytes","property":"queuedBytes","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  LeaseNews: defineMessage("quorate.LeaseNews", leaseNews, encodeLeaseNews, decodeLeaseNews, [
+    {"name":"started_unix_ms","property":"startedUnixMs","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"connections","property":"connections","number":2,"type":"message","typeName":"ConnectionNews","repeated":true,"id":false,"oneof":null},
+    {"name":"outages","property":"outages","number":3,"type":"message","typeName":"OutageNews","repeated":true,"id":false,"oneof":null},
+    {"name":"ends","property":"ends","number":4,"type":"message","typeName":"LeaseEnd","repeated":true,"id":false,"oneof":null},
+  ]),
+  ConnectionNews: defineMessage("quorate.ConnectionNews", connectionNews, encodeConnectionNews, decodeConnectionNews, [
+    {"name":"member","property":"member","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
+    {"name":"address","property":"address","number":2,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"closed_age_ms","property":"closedAgeMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"holders","property":"holders","number":4,"type":"message","typeName":"HolderNews","repeated":true,"id":false,"oneof":null},
+  ]),
+  HolderNews: defineMessage("quorate.HolderNews", holderNews, encodeHolderNews, decodeHolderNews, [
+    {"name":"id","property":"id","number":1,"type":"int64","typeName":null,"repeated":false,"id":true,"oneof":null},
+    {"name":"user","property":"user","number":2,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"granted_age_ms","property":"grantedAgeMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"renewed_age_ms","property":"renewedAgeMs","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"rejected_age_ms","property":"rejectedAgeMs","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_kept","property":"isKept","number":6,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  OutageNews: defineMessage("quorate.OutageNews", outageNews, encodeOutageNews, decodeOutageNews, [
+    {"name":"is_leaderless","property":"isLeaderless","number":1,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"from_age_ms","property":"fromAgeMs","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"to_age_ms","property":"toAgeMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
   RangeRequest: defineMessage("etcdserverpb.RangeRequest", rangeRequest, encodeRangeRequest, decodeRangeRequest, [
     {"name":"key","property":"key","number":1,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"range_end","property":"rangeEnd","number":2,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
@@ -862,6 +958,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
   PeerMessages: defineMessage("quorate.PeerMessages", peerMessages, encodePeerMessages, decodePeerMessages, [
     {"name":"handshake","property":"handshake","number":1,"type":"message","typeName":"Handshake","repeated":false,"id":false,"oneof":null},
     {"name":"messages","property":"messages","number":2,"type":"message","typeName":"RaftMessage","repeated":true,"id":false,"oneof":null},
+    {"name":"lease_news","property":"leaseNews","number":3,"type":"message","typeName":"LeaseNews","repeated":false,"id":false,"oneof":null},
   ]),
   Handshake: defineMessage("quorate.Handshake", handshake, encodeHandshake, decodeHandshake, [
     {"name":"cluster_id","property":"clusterId","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
@@ -999,6 +1096,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
   ]),
   LeaseRenewRequest: defineMessage("quorate.LeaseRenewRequest", leaseRenewRequest, encodeLeaseRenewRequest, decodeLeaseRenewRequest, [
     {"name":"ids","property":"ids","number":1,"type":"int64","typeName":null,"repeated":true,"id":true,"oneof":null},
+    {"name":"tells_holders","property":"tellsHolders","number":2,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   LeaseRenewResponse: defineMessage("quorate.LeaseRenewResponse", leaseRenewResponse, encodeLeaseRenewResponse, decodeLeaseRenewResponse, [
     {"name":"ttls","property":"ttls","number":1,"type":"int64","typeName":null,"repeated":true,"id":false,"oneof":null},

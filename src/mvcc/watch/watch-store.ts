@@ -128,6 +128,15 @@ export class WatchStore {
     return this.#streams.size;
   }
 
+  get streams(): Iterable<WatchStream> {
+    return this.#streams;
+  }
+
+  /** Number of revisions that the watcher still has to read from the history. */
+  lagOf({ synced, minRevision }: Watcher): number {
+    return synced ? 0 : Math.max(0, this.#revision + 1 - minRevision);
+  }
+
   /** Number of events passed to streams since the start. */
   get eventsDelivered(): number {
     return this.#eventsDelivered;

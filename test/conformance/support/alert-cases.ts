@@ -270,6 +270,17 @@ const REQUESTS: readonly AlertCase[] = [
     labels: A,
   },
   {
+    alert: "QuorateLeasesLost",
+    severities: WARNING,
+    at: "10m",
+    fires: { 'quorate_lease_ended_total{instance="a", reason="leaderLost"}': "0x5 1x55" },
+    quiet: {
+      'quorate_lease_ended_total{instance="a", reason="leaderLost"}': "1x60",
+      'quorate_lease_ended_total{instance="a", reason="clientSilent"}': "0+5x60",
+    },
+    labels: { ...A, reason: "leaderLost" },
+  },
+  {
     alert: "QuorateWatchersBehind",
     severities: WARNING,
     at: "20m",

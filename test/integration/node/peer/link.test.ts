@@ -76,7 +76,7 @@ async function peer(
                 received.push(messages);
                 if (messages.handshake === null) return;
                 const answer = makeHandshake({ ...SELF, memberId: PEER }, SELF.memberId, refusal);
-                call.send(encodePeerMessages({ handshake: answer, messages: [] }));
+                call.send(encodePeerMessages({ handshake: answer, messages: [], leaseNews: null }));
               },
               onHalfClose: () => {},
               onClose: () => void calls--,

@@ -6,6 +6,7 @@ import * as election from "../../../../src/api/gen/election.ts";
 import { encodeEventsRequest, eventsRequest } from "../../../../src/api/gen/events.ts";
 import * as follow from "../../../../src/api/gen/follow.ts";
 import { encodeHealthCheckRequest } from "../../../../src/api/gen/health.ts";
+import * as holders from "../../../../src/api/gen/holders.ts";
 import * as kv from "../../../../src/api/gen/kv.ts";
 import * as lease from "../../../../src/api/gen/lease.ts";
 import * as lock from "../../../../src/api/gen/lock.ts";
@@ -188,6 +189,22 @@ const MAINTENANCE_ROWS: readonly Row[] = [
   row("Maintenance/Snapshot", "root", maintenance.encodeSnapshotRequest({})),
   row("quorate.Log/Read", "root", log.encodeLogRequest({ kind: OPEN_LOG })),
   row("quorate.Events/List", "user", encodeEventsRequest(eventsRequest({}))),
+  row(
+    "quorate.Holders/ListLeases",
+    "user",
+    holders.encodeHeldLeasesRequest(holders.heldLeasesRequest({})),
+  ),
+  row(
+    "quorate.Holders/ListEndedLeases",
+    "user",
+    holders.encodeEndedLeasesRequest(holders.endedLeasesRequest({})),
+  ),
+  row(
+    "quorate.Holders/ListLocks",
+    "user",
+    holders.encodeLockNamesRequest({ prefix: LOCK, limit: 0 }),
+  ),
+  row("quorate.Holders/ListWatchers", "user", holders.encodeWatchersRequest({ limit: 0 })),
   row("quorate.Follow/Role", "public", follow.encodeFollowRoleRequest({})),
   row("quorate.Follow/Status", "root", follow.encodeFollowStatusRequest({})),
   row(

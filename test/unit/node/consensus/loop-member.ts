@@ -234,6 +234,7 @@ export class Member {
       },
       onAuth: () => {},
       onFollowState: () => {},
+      onRevoking: () => {},
     });
   }
 

@@ -113,6 +113,8 @@ export class MachineFixture implements StateMachineEvents {
     this.authChanged++;
   }
 
+  onRevoking(): void {}
+
   onFollowState(): void {
     this.followingChanged++;
   }

@@ -1,0 +1,173 @@
+/** The commands that show who holds leases, locks and watchers, and why leases have ended. */
+import { END_REASONS } from "../../../src/api/lease-ends.ts";
+import { age, columns, size } from "../../../src/base/columns.ts";
+import { fitText } from "../../../src/base/terminal-text.ts";
+import { timeText } from "../../../src/base/time-text.ts";
+import type {
+  Contender,
+  EndedLease,
+  ShownClient,
+  ShownLease,
+  ShownLock,
+} from "../../../src/insight/holders-report.ts";
+import { clientText } from "../../../src/insight/lease-text.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command } from "./context.ts";
+import { badArgs } from "./exit.ts";
+import { leaseOf } from "./kv-requests.ts";
+import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
+
+const NONE = "-";
+const LISTED_MAX = 5_000;
+
+function limitFlag(initial: number, max: number, what: string): flag.Flag<number> {
+  return flag.integer(initial, `list at most so many ${what}`, { min: 1, max });
+}
+
+/** `lease list --holders`. */
+export async function listHolders(ctl: Context, limit: number): Promise<void> {
+  const { readLeases } = await import("../../../src/insight/leases.ts");
+  const report = await readLeases(await ctl.client(), { limit });
+  const rows = report.leases.map((lease) => [
+    lease.id,
+    age(lease.ttlSeconds * 1000),
+    remainingText(lease),
+    holderText(lease.holder),
+    lease.holder?.member ?? NONE,
+    ageText(lease.grantedUnixMs),
+    ageText(lease.renewedUnixMs),
+    keysText(lease),
+  ]);
+  const titles = ["LEASE", "TTL", "ENDS IN", "HOLDER", "MEMBER", "AGE", "RENEWED", "KEYS"];
+  showReport(ctl, report, (width) => columns(titles, rows, width));
+  if (report.total > rows.length)
+    noteCut(ctl, `Listed ${rows.length} of ${report.total} leases: raise --limit.`);
+}
+
+export const HOLDERS_FLAGS = {
+  holders: flag.boolean(false, "print each lease's client, times and keys"),
+  limit: limitFlag(500, LISTED_MAX, "leases, with --holders"),
+};
+
+export const HOLDERS_COMMANDS = [
+  command({
+    words: "lease history",
+    // Not a flag: --key is the client's private key.
+    usage: "[KEY]",
+    help: "lists the leases that have ended, and why: all, or those of a key or a lock",
+    flags: {
+      id: flag.text(null, "only this lease", { placeholder: "LEASE" }),
+      since: momentFlag("since", null, "only leases that have ended since then"),
+      reason: flag.choice(END_REASONS, null, "only leases that have ended for this reason"),
+      limit: limitFlag(50, LISTED_MAX, "leases, the newest"),
+    },
+    formats: REPORT_FORMATS,
+    misuse: "lease history takes at most one argument, a key or the name of a lock",
+    async run(ctl, [key]) {
+      const { since, reason, limit } = ctl.flags;
+      const id = ctl.flags.id === null ? undefined : leaseOf(ctl.flags.id, "bad lease ID in --id");
+      if (id === 0n) throw badArgs("--id is 0, which names no lease");
+      if (key === "") throw badArgs("the key is empty");
+      const { readEndedLeases } = await import("../../../src/insight/leases.ts");
+      const report = await readEndedLeases(await ctl.client(), {
+        key: key === undefined ? undefined : Buffer.from(key),
+        id,
+        sinceUnixMs: since ?? undefined,
+        reasons: reason === null ? [] : [reason],
+        limit,
+      });
+      showReport(ctl, report, (width) => {
+        const texts = report.ended.map((end) => endText(end, width));
+        return texts.length === 0 ? "No such lease is known to have ended.\n" : texts.join("");
+      });
+      if (report.more)
+        noteCut(ctl, `Listed the newest ${limit}: raise --limit, or give a key, --id or --reason.`);
+    },
+  }),
+  command({
+    words: "locks",
+    usage: "[PREFIX]",
+    help: "lists locks and elections with their holders and waiters",
+    formats: REPORT_FORMATS,
+    misuse: "locks takes at most one argument, a prefix of their names",
+    async run(ctl, [prefix = ""]) {
+      const { readLocks } = await import("../../../src/insight/locks.ts");
+      const report = await readLocks(await ctl.client(), { prefix: Buffer.from(prefix) });
+      const titles = ["NAME", "STATE", "CLIENT", "ASKED", "ENDS IN", "LEASE", "VALUE"];
+      showReport(ctl, report, (width) => columns(titles, report.locks.flatMap(lockRows), width));
+      if (report.more) noteCut(ctl, "There are more locks than are listed: give a longer prefix.");
+    },
+  }),
+  command({
+    words: "watchers",
+    help: "lists the watchers of all members, those that lag first",
+    flags: { limit: limitFlag(500, LISTED_MAX, "watchers") },
+    formats: REPORT_FORMATS,
+    misuse: "watchers takes no arguments",
+    async run(ctl) {
+      const { readWatchers } = await import("../../../src/insight/watchers.ts");
+      const report = await readWatchers(await ctl.client(), { limit: ctl.flags.limit });
+      const rows = report.watchers.map(
+        ({ member, client, rangeText, lagRevisions, queuedBytes }) => [
+          member,
+          holderText(client),
+          rangeText,
+          String(lagRevisions),
+          size(queuedBytes),
+        ],
+      );
+      showReport(ctl, report, (width) =>
+        columns(["MEMBER", "CLIENT", "KEYS", "LAG", "QUEUED"], rows, width),
+      );
+      if (report.total > rows.length)
+        noteCut(ctl, `Listed ${rows.length} of ${report.total} watchers: raise --limit.`);
+    },
+  }),
+];
+
+function endText(end: EndedLease, width: number | null): string {
+  const head = `${timeText(end.endedUnixMs)} ${end.id} ${end.reason} ${keysText(end)}`;
+  return `${fitText(head, width)}\n${fitText(`  ${end.text}`, width)}\n`;
+}
+
+function lockRows({ name, holder, waiters, waiterCount }: ShownLock): string[][] {
+  const row = (state: string, { lease, queuedUnixMs, value }: Contender): string[] => [
+    name.text,
+    state,
+    holderText(lease?.holder ?? null),
+    ageText(queuedUnixMs),
+    remainingText(lease),
+    lease?.id ?? NONE,
+    value,
+  ];
+  const unlisted = waiterCount - waiters.length;
+  return [
+    row("holds", holder),
+    ...waiters.map((waiter) => row("waits", waiter)),
+    ...(unlisted > 0 ? [[name.text, "waits", `${unlisted} more`]] : []),
+  ];
+}
+
+function holderText(client: ShownClient | null): string {
+  const text = clientText(client) || NONE;
+  return client === null || client.closedUnixMs === null ? text : `${text} (closed)`;
+}
+
+function keysText({ keys: [first], keyCount }: ShownLease): string {
+  if (first === undefined) return keyCount === 1 ? "(1 key)" : `(${keyCount || "no"} keys)`;
+  return keyCount === 1 ? first.text : `${first.text} and ${keyCount - 1} more`;
+}
+
+function remainingText(lease: ShownLease | null): string {
+  const seconds = lease?.remainingSeconds ?? null;
+  return seconds === null ? NONE : age(seconds * 1000);
+}
+
+function ageText(unixMs: number | null): string {
+  return unixMs === null ? NONE : age(Date.now() - unixMs);
+}
+
+/** JSON says it in a field. */
+function noteCut(ctl: Context, line: string): void {
+  if (ctl.format === "simple") ctl.warn(line);
+}

@@ -1,0 +1,190 @@
+/**
+ * The leases that have ended recently. The member that has explained an end counts it, logs it, and adds it to its events, which
+ * survive a restart. Its peers keep a copy in memory, in case that member is gone when the question comes.
+ */
+import { hash } from "node:crypto";
+import {
+  decodeLeaseEnd,
+  encodeLeaseEnd,
+  type LeaseEnd,
+  type LeaseInfo,
+} from "../../src/api/gen/holders.ts";
+import {
+  END_REASONS,
+  type EndReason,
+  isClusterFault,
+  lockNameOf,
+  toEndReason,
+} from "../../src/api/lease-ends.ts";
+import { copyBytes, equalBytes, fromKey, toKey } from "../../src/base/bytes.ts";
+import type { Logger } from "../../src/base/ports.ts";
+import type { EventRecord } from "./event-record.ts";
+
+/** For each reason, so that the frequent ones do not displace the others. */
+const KEPT_PER_REASON = 500;
+const LINES_PER_SECOND = 10;
+/** Of revocations, which a busy lock causes by the thousand. */
+const STORED_PER_SECOND = 10;
+const SECOND_MS = 1_000;
+const DIGEST_BYTES = 8;
+/** Events get the digests of so many keys and names. */
+const DIGESTS_MAX = 8;
+
+export type ExplainedEnd = LeaseEnd & { readonly lease: LeaseInfo; readonly reason: EndReason };
+
+export interface KeptEnd {
+  /** Without keys if it comes from the events. */
+  readonly end: ExplainedEnd;
+  /** For an end from the events: the digests of what `namesOf` returns. */
+  readonly digests: readonly Uint8Array[] | null;
+}
+
+interface Ring {
+  readonly ends: ExplainedEnd[];
+  /** The time of the newest end that was dropped; 0 if none was. */
+  droppedUnixMs: number;
+}
+
+interface EndsContext {
+  readonly events: EventRecord;
+  readonly logger: Logger;
+}
+
+export class EndedLeases {
+  /** The ends that this member has explained since its start. */
+  readonly counts: Map<EndReason, number> = new Map(END_REASONS.map((reason) => [reason, 0]));
+  readonly #context: EndsContext;
+  readonly #rings = new Map<EndReason, Ring>();
+  #secondMs = Number.NEGATIVE_INFINITY;
+  #lines = 0;
+  #stored = 0;
+
+  constructor(context: EndsContext) {
+    this.#context = context;
+  }
+
+  /** Returns whether the peers should know. Routine expiries are too many, and nobody asks about them afterwards. */
+  record(end: ExplainedEnd): boolean {
+    const { reason, lease } = end;
+    this.counts.set(reason, (this.counts.get(reason) ?? 0) + 1);
+    this.#keep(end);
+    if (reason === "revoked") {
+      if (lease.keyCount > 0 && this.#stored++ < STORED_PER_SECOND) this.#store(end);
+      return true;
+    }
+    if (reason === "neverRenewed" || lease.holder === null) return false;
+    this.#store(end);
+    if (this.#lines++ < LINES_PER_SECOND) this.#log(end);
+    return true;
+  }
+
+  /** Keeps what a peer has explained. */
+  copy(end: LeaseEnd): void {
+    const { lease } = end;
+    if (lease === null) return;
+    this.#keep({
+      ...end,
+      reason: toEndReason(end.reason),
+      lease: { ...lease, keys: lease.keys.map(copyBytes) },
+    });
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs - this.#secondMs < SECOND_MS) return;
+    if (this.#lines > LINES_PER_SECOND)
+      this.#context.logger.warn({ leases: this.#lines - LINES_PER_SECOND }, "more leases ended");
+    this.#secondMs = nowMs;
+    this.#lines = 0;
+    this.#stored = 0;
+  }
+
+  /** In no order. Those of earlier runs appear once the events are loaded. */
+  *since(sinceUnixMs: number): Generator<KeptEnd, void, undefined> {
+    const recent = new Set<string>();
+    for (const end of [...this.#rings.values()].flatMap(({ ends }) => ends)) {
+      if (end.unixMs < sinceUnixMs) continue;
+      recent.add(nameOf(end));
+      yield { end, digests: null };
+    }
+    for (const { detail } of this.#context.events.list({ sinceUnixMs, kinds: ["leaseEnded"] })) {
+      const { lease, ...stored } = decodeLeaseEnd(detail);
+      if (lease === null) continue; // a summary
+      const end = { ...stored, reason: toEndReason(stored.reason), lease: { ...lease, keys: [] } };
+      if (!recent.has(nameOf(end))) yield { end, digests: lease.keys };
+    }
+  }
+
+  /** The time of the newest end with this reason that was dropped from memory; 0 if none was. */
+  droppedUnixMs(reason: EndReason): number {
+    return this.#rings.get(reason)?.droppedUnixMs ?? 0;
+  }
+
+  #keep(end: ExplainedEnd): void {
+    const ring = this.#rings.get(end.reason) ?? { ends: [], droppedUnixMs: 0 };
+    if (ring.ends.length === 0) this.#rings.set(end.reason, ring);
+    if (ring.ends.push(end) > KEPT_PER_REASON) ring.droppedUnixMs = ring.ends.shift()?.unixMs ?? 0;
+  }
+
+  #store(end: ExplainedEnd): void {
+    const { lease } = end;
+    const keys = namesOf(lease).slice(0, DIGESTS_MAX).map(digestOf);
+    this.#context.events.add({
+      kind: "leaseEnded",
+      cause: end.reason,
+      unixMs: end.unixMs,
+      leaseId: lease.id,
+      ttlSeconds: lease.ttlSeconds,
+      keys: lease.keyCount,
+      revision: end.revision,
+      lastSeenUnixMs: lease.renewedUnixMs,
+      address: lease.holder?.address ?? "",
+      user: lease.holder?.user ?? "",
+      peer: end.faultyMember,
+      totalMs: end.outageMs,
+      detail: encodeLeaseEnd({ ...end, lease: { ...lease, keys } }),
+    });
+  }
+
+  #log({ lease, reason, unixMs, faultyMember, outageMs }: ExplainedEnd): void {
+    const fields = {
+      lease: lease.id,
+      reason,
+      ttlSeconds: lease.ttlSeconds,
+      keys: lease.keyCount,
+      remote: lease.holder?.address,
+      user: lease.holder?.user,
+      renewedAgoMs: lease.renewedUnixMs === 0 ? undefined : unixMs - lease.renewedUnixMs,
+    };
+    const { logger } = this.#context;
+    if (isClusterFault(reason))
+      logger.warn(
+        { ...fields, faultyMember, outageMs },
+        "a lease ended because the cluster could not renew it",
+      );
+    else logger.info(fields, "a lease ended");
+  }
+}
+
+/** The keys of the lease, each followed by the name of the lock in whose queue it stands. */
+export function namesOf({ id, keys }: LeaseInfo): Uint8Array[] {
+  return keys.flatMap((key) => {
+    const lock = lockNameOf(toKey(key), id);
+    return lock === null ? [key] : [key, fromKey(lock)];
+  });
+}
+
+/** Returns a function that tells whether the lease had this key, or a key in the queue of this lock. */
+export function matcherOf(name: Uint8Array): (kept: KeptEnd) => boolean {
+  const digest = digestOf(name);
+  return ({ end, digests }) =>
+    digests?.some((one) => equalBytes(one, digest)) ??
+    namesOf(end.lease).some((one) => equalBytes(one, name));
+}
+
+function digestOf(name: Uint8Array): Uint8Array {
+  return hash("sha256", name, "buffer").subarray(0, DIGEST_BYTES);
+}
+
+function nameOf({ lease, unixMs, revision }: ExplainedEnd): string {
+  return `${lease.id} ${unixMs} ${revision}`;
+}

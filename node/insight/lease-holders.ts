@@ -1,0 +1,197 @@
+/**
+ * Notes which client uses which lease, and explains each end. Of all members that apply a revocation, only the one that has
+ * proposed it does that: it knows the client that asked, or it is the leader, and a replayed entry is not explained again.
+ */
+import type { ClientInfo, LeaseInfo, LeaseNews } from "../../src/api/gen/holders.ts";
+import { lockNameOf } from "../../src/api/lease-ends.ts";
+import { fromKey, toKey } from "../../src/base/bytes.ts";
+import type { ServerCall } from "../../src/grpc/service.ts";
+import type { LeaseView } from "../../src/lease/lessor.ts";
+import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
+import type { Origin, RequestId } from "../../src/state-machine/command.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { EndedLeases } from "./ended-leases.ts";
+import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
+import { LeaseNewsExchange, setBounded } from "./lease-news.ts";
+import { LeaseOutages } from "./lease-outages.ts";
+import { judgeEnding } from "./lease-verdict.ts";
+
+/** Of the keys of a lease, so many are shown and kept after its end. */
+const KEYS_MAX = 16;
+const KEY_BYTES_MAX = 2_048;
+/** Revocations that fail leave their client behind. */
+const REVOKERS_MAX = 10_000;
+/** All clients of a Unix socket have this address, so the end of one connection says nothing. */
+const NO_ADDRESS = ":0";
+const OF_OLDER_MEMBER = new ClientConnection(0n, "", "");
+
+export class LeaseHolders {
+  readonly ended: EndedLeases;
+  readonly outages: LeaseOutages;
+  readonly #context: MemberContext;
+  readonly #news: LeaseNewsExchange;
+  /** The open connections to this member that have used a lease, by address. */
+  readonly #connections = new Map<string, ClientConnection>();
+  readonly #revokers = new Map<bigint, ClientConnection>();
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+    this.ended = new EndedLeases(context);
+    this.outages = new LeaseOutages(
+      context.identity.memberId,
+      context.config.electionMs,
+      performance.now(),
+    );
+    this.#news = new LeaseNewsExchange(context, this.outages);
+  }
+
+  connectionOf(call: ServerCall): ClientConnection {
+    const known = this.#connections.get(call.remoteAddress);
+    if (known !== undefined) return known;
+    const { memberId } = this.#context.identity;
+    const connection = new ClientConnection(memberId, call.remoteAddress, certificateName(call));
+    if (call.ended) connection.closedMs = performance.now();
+    else setBounded(this.#connections, call.remoteAddress, connection);
+    return connection;
+  }
+
+  onDisconnected(address: string): void {
+    const connection = this.#connections.get(address);
+    if (connection === undefined || address === NO_ADDRESS) return;
+    this.#connections.delete(address);
+    connection.closedMs = performance.now();
+    this.#news.tellClosed(connection);
+  }
+
+  onGranted(id: bigint, connection: ClientConnection, user: string): void {
+    const lease = this.#context.machine.lessor.find(id);
+    if (lease === undefined) return;
+    lease.holder = connection.holderOfGrant(user, lease.ttl * 1000, performance.now());
+    this.#news.tell(lease);
+  }
+
+  /** A renewal has to wait. Even if it fails, the lease is not one that its client meant to expire. */
+  onAttempt(id: bigint, connection: ClientConnection, user: string): void {
+    const lease = this.#context.machine.lessor.find(id);
+    if (lease === undefined || holderOf(lease)?.isKept !== false) return;
+    keptHolderOf(lease, connection, user);
+    this.#news.tell(lease);
+  }
+
+  onRenewed(id: bigint, connection: ClientConnection, user: string): void {
+    const lease = this.#context.machine.lessor.find(id);
+    if (lease === undefined) return;
+    keptHolderOf(lease, connection, user).renew(
+      connection,
+      user,
+      lease.ttl * 1000,
+      performance.now(),
+    );
+    this.#news.tell(lease);
+  }
+
+  onRenewedByOlderMember(id: bigint): void {
+    this.onRenewed(id, OF_OLDER_MEMBER, "");
+  }
+
+  /** A renewal lacked the permission. It says something about the holder only if it came from the holder's host. */
+  onRejected(id: bigint, connection: ClientConnection): void {
+    const lease = this.#context.machine.lessor.find(id);
+    if (lease === undefined || hostOf(holderOf(lease)?.connection) !== hostOf(connection)) return;
+    keptHolderOf(lease, connection, "").rejectedMs = performance.now();
+    this.#news.tell(lease);
+  }
+
+  onRevokeRequested(id: bigint, connection: ClientConnection): void {
+    if (this.#revokers.size >= REVOKERS_MAX) this.#revokers.clear();
+    this.#revokers.set(id, connection);
+  }
+
+  /** Called before an entry revokes the lease, if it exists. */
+  onRevoking(id: bigint, origin: Origin, request: RequestId): void {
+    const { machine, requestIds } = this.#context;
+    if (!requestIds.hasIssued(request) || machine.following.isActive) return;
+    const revoker = this.#revokers.get(id);
+    this.#revokers.delete(id);
+    const lease = machine.lessor.find(id);
+    if (lease === undefined) return;
+    const info = leaseInfoOf(lease, -1);
+    const holder = holderOf(lease);
+    const isQueued = info.keys.some((key) => lockNameOf(toKey(key), id) !== null);
+    const ending = {
+      holder,
+      ttlMs: lease.ttl * 1000,
+      isExpired: origin.own,
+      isQueued,
+      nowMs: performance.now(),
+    };
+    const { reason, blame } = judgeEnding(ending, this.outages);
+    const end = {
+      lease: info,
+      unixMs: Date.now(),
+      reason,
+      revision: machine.store.revision + Math.min(1, lease.keyCount),
+      revoker: origin.own
+        ? null
+        : clientInfoOf(revoker ?? OF_OLDER_MEMBER, origin.user || (revoker?.name ?? "")),
+      faultyMember: blame?.member ?? 0n,
+      outageMs: Math.round(blame?.outageMs ?? 0),
+    };
+    if (this.ended.record(end)) this.#news.tellEnd(end);
+  }
+
+  onNews(peer: MemberId, news: LeaseNews): void {
+    this.#news.hear(peer, news, performance.now());
+    for (const end of news.ends) this.ended.copy(end);
+  }
+
+  /** Called in each heartbeat interval, before leases expire. */
+  tick(nowMs: number): void {
+    this.outages.tick(
+      nowMs,
+      this.#context.config.heartbeatMs,
+      this.#context.leader() !== NO_MEMBER,
+    );
+    this.#news.tick(nowMs, this.#connections.size > 0);
+    this.ended.tick(nowMs);
+  }
+}
+
+export function leaseInfoOf(lease: LeaseView, remainingSeconds: number): LeaseInfo {
+  const keys: Uint8Array[] = [];
+  let bytes = 0;
+  for (const key of lease.keys()) {
+    bytes += key.length;
+    if (keys.length === KEYS_MAX || bytes > KEY_BYTES_MAX) break;
+    keys.push(fromKey(key));
+  }
+  const holder = holderOf(lease);
+  return {
+    id: lease.id,
+    ttlSeconds: lease.ttl,
+    keys,
+    keyCount: lease.keyCount,
+    holder: holder === null ? null : clientInfoOf(holder.connection, holder.user),
+    grantedUnixMs: unixMsOf(holder?.grantedMs ?? null),
+    renewedUnixMs: unixMsOf(holder?.renewedMs ?? null),
+    remainingSeconds,
+  };
+}
+
+/** Empty if the client has shown no certificate. */
+export function certificateName({ certificate }: ServerCall): string {
+  const name = certificate?.subject.CN;
+  return typeof name === "string" ? name : "";
+}
+
+function clientInfoOf({ member, address, closedMs }: ClientConnection, user: string): ClientInfo {
+  return { member, address, user, closedUnixMs: unixMsOf(closedMs) };
+}
+
+function unixMsOf(atMs: number | null): number {
+  return atMs === null ? 0 : Math.round(Date.now() - (performance.now() - atMs));
+}
+
+function hostOf(connection: ClientConnection | undefined): string | undefined {
+  return connection?.address.slice(0, connection.address.lastIndexOf(":"));
+}

@@ -1,0 +1,201 @@
+/**
+ * Tells the peers who uses which lease, and hears the same from them. So the leader can explain an expiry although the client has
+ * used another member, which may be gone by then. News travels with the Raft messages, and older members ignore it. What is lost is
+ * not repeated: the next renewal tells it again.
+ */
+import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
+import type { LeaseView } from "../../src/lease/lessor.ts";
+import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
+import type { LeaseOutages } from "./lease-outages.ts";
+
+/** Several messages must be missed before a peer counts as silent, which it does after an election timeout. */
+const ROUNDS_PER_ELECTION = 4;
+/** In one message. Encoding or applying so many takes about 2 ms. */
+const LEASES_MAX = 4_000;
+const ENDS_MAX = 200;
+const OUTAGES_MAX = 8;
+/** More than a member accepts. The oldest are forgotten, whose closing was missed. */
+const CONNECTIONS_MAX = 50_000;
+const NEVER = -1;
+
+type NewsContext = Pick<MemberContext, "config" | "leader" | "links" | "machine">;
+
+export class LeaseNewsExchange {
+  readonly #context: NewsContext;
+  readonly #outages: LeaseOutages;
+  readonly #startedUnixMs = Date.now();
+  /** The open connections of other members, by member and address. */
+  readonly #remote = new Map<string, ClientConnection>();
+  #changed: LeaseView[] = [];
+  #closed: ClientConnection[] = [];
+  #ends: LeaseEnd[] = [];
+  #round = 0;
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #leader: MemberId = NO_MEMBER;
+  /** The leases that a new leader has yet to be told about: it may have been down when they were last renewed. */
+  #recap: Iterator<LeaseView, undefined> | null = null;
+
+  constructor(context: NewsContext, outages: LeaseOutages) {
+    this.#context = context;
+    this.#outages = outages;
+  }
+
+  /** The lease's holder has changed. */
+  tell(lease: LeaseView): void {
+    const holder = holderOf(lease);
+    if (holder === null || this.#changed.length >= LEASES_MAX) return;
+    if (holder.isKept && holder.round === this.#round) return;
+    holder.round = this.#round;
+    this.#changed.push(lease);
+  }
+
+  tellClosed(connection: ClientConnection): void {
+    this.#closed.push(connection);
+  }
+
+  /** Revocations can be frequent, and must leave room for the rest. */
+  tellEnd(end: LeaseEnd): void {
+    if (this.#ends.length < (end.revoker === null ? ENDS_MAX : ENDS_MAX / 4)) this.#ends.push(end);
+  }
+
+  /** While `hasClients`, even empty news is sent, so that the peers can tell a silent client from a silent member. */
+  tick(nowMs: number, hasClients: boolean): void {
+    const { config, links } = this.#context;
+    const isFull = this.#changed.length >= LEASES_MAX / 2;
+    if (!isFull && nowMs - this.#sentMs < config.electionMs / ROUNDS_PER_ELECTION) return;
+    this.#sentMs = nowMs;
+    const isRecapping = this.#continueRecap();
+    const count = this.#changed.length + this.#closed.length + this.#ends.length;
+    if (count === 0 && !hasClients && !isRecapping) return;
+    const active = links.all().filter(({ isActive }) => isActive);
+    if (active.length > 0) {
+      const news = this.#build(nowMs);
+      for (const link of active) link.sendNews(news);
+    }
+    this.#changed = [];
+    this.#closed = [];
+    this.#ends = [];
+    this.#round++;
+  }
+
+  /** Takes everything but the ends. */
+  hear(peer: MemberId, news: LeaseNews, nowMs: number): void {
+    const reported = news.outages
+      .slice(-OUTAGES_MAX)
+      .map(({ isLeaderless, fromAgeMs, toAgeMs }) => {
+        return { isLeaderless, fromMs: nowMs - fromAgeMs, toMs: nowMs - toAgeMs };
+      });
+    const endedMs = this.#outages.onHeard(peer, news.startedUnixMs, reported, nowMs);
+    if (endedMs !== null) this.#closeAll(peer, endedMs);
+    for (const told of news.connections) {
+      const connection = this.#connectionOf(told, nowMs);
+      // What is passed on has been delayed twice, and must not seem newer than the same renewal at first hand.
+      const slackMs = told.member === peer ? 0 : this.#context.config.electionMs;
+      for (const holder of told.holders) this.#hearHolder(connection, holder, slackMs, nowMs);
+    }
+  }
+
+  #hearHolder(
+    connection: ClientConnection,
+    told: HolderNews,
+    slackMs: number,
+    nowMs: number,
+  ): void {
+    const lease = this.#context.machine.lessor.find(told.id);
+    if (lease === undefined) return;
+    const ttlMs = lease.ttl * 1000;
+    const grantedMs = timeOf(told.grantedAgeMs, nowMs);
+    if (lease.holder === null && grantedMs !== null)
+      lease.holder = connection.holderOfGrant(told.user, ttlMs, grantedMs);
+    if (!told.isKept) return;
+    const holder = keptHolderOf(lease, connection, told.user);
+    const renewedMs = timeOf(told.renewedAgeMs, nowMs);
+    if (renewedMs !== null && (holder.renewedMs === null || renewedMs > holder.renewedMs + slackMs))
+      holder.renew(connection, told.user, ttlMs, renewedMs);
+    const rejectedMs = timeOf(told.rejectedAgeMs, nowMs);
+    if (rejectedMs !== null && rejectedMs > holder.lastMs) holder.rejectedMs = rejectedMs;
+  }
+
+  #connectionOf({ member, address, closedAgeMs }: ConnectionNews, nowMs: number): ClientConnection {
+    const name = `${member} ${address}`;
+    const connection = this.#remote.get(name) ?? new ClientConnection(member, address, "");
+    connection.closedMs = timeOf(closedAgeMs, nowMs);
+    if (connection.closedMs === null) setBounded(this.#remote, name, connection);
+    else this.#remote.delete(name);
+    return connection;
+  }
+
+  /** The connections have ended with the peer's process, some time after it was last heard. */
+  #closeAll(peer: MemberId, heardMs: number): void {
+    for (const [name, connection] of this.#remote) {
+      if (connection.member !== peer) continue;
+      connection.closedMs = heardMs + 1;
+      this.#remote.delete(name);
+    }
+  }
+
+  #continueRecap(): boolean {
+    const { links, machine } = this.#context;
+    const leader = this.#context.leader();
+    if (leader !== this.#leader)
+      this.#recap = machine.lessor.size === 0 ? null : machine.lessor.all();
+    this.#leader = leader;
+    if (this.#recap === null || links.activeSinceMs(leader) === null) return false;
+    for (let left = LEASES_MAX - this.#changed.length; left > 0; left--) {
+      const { done, value } = this.#recap.next();
+      if (done === true) {
+        this.#recap = null;
+        break;
+      }
+      this.tell(value);
+    }
+    return true;
+  }
+
+  #build(nowMs: number): LeaseNews {
+    const ageOf = (atMs: number | null): number =>
+      atMs === null ? NEVER : Math.max(0, Math.round(nowMs - atMs));
+    const groups = new Map<ClientConnection, HolderNews[]>(
+      this.#closed.map((closed) => [closed, []]),
+    );
+    for (const lease of this.#changed) {
+      const holder = holderOf(lease);
+      if (holder === null) continue;
+      const group = groups.get(holder.connection) ?? [];
+      if (group.length === 0) groups.set(holder.connection, group);
+      group.push({
+        id: lease.id,
+        user: holder.user,
+        grantedAgeMs: ageOf(holder.grantedMs),
+        renewedAgeMs: ageOf(holder.renewedMs),
+        rejectedAgeMs: ageOf(holder.rejectedMs),
+        isKept: holder.isKept,
+      });
+    }
+    return {
+      startedUnixMs: this.#startedUnixMs,
+      connections: Array.from(groups, ([{ member, address, closedMs }, holders]) => {
+        return { member, address, closedAgeMs: ageOf(closedMs), holders };
+      }),
+      outages: this.#outages.own.slice(-OUTAGES_MAX).map(({ isLeaderless, fromMs, toMs }) => {
+        return { isLeaderless, fromAgeMs: ageOf(fromMs), toAgeMs: ageOf(toMs) };
+      }),
+      ends: this.#ends,
+    };
+  }
+}
+
+export function setBounded(
+  connections: Map<string, ClientConnection>,
+  name: string,
+  connection: ClientConnection,
+): void {
+  connections.set(name, connection);
+  if (connections.size > CONNECTIONS_MAX) connections.delete(connections.keys().next().value ?? "");
+}
+
+function timeOf(ageMs: number, nowMs: number): number | null {
+  return ageMs < 0 ? null : nowMs - ageMs;
+}

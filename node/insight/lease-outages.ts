@@ -1,0 +1,148 @@
+/** When this member and its peers could not renew leases. Times are this member's `performance.now()`. */
+import type { ClusterFault } from "../../src/api/lease-ends.ts";
+import type { Span } from "./lease-holder.ts";
+
+const SPANS_MAX = 32;
+/** Clients renew after a third or a half of the TTL. A shorter outage leaves them time to try again. */
+const BLAMED_SHARE = 1 / 3;
+
+export interface Outage extends Span {
+  /** Otherwise the member was too slow. */
+  readonly isLeaderless: boolean;
+}
+
+export interface Blame {
+  readonly fault: ClusterFault;
+  readonly member: bigint;
+  readonly outageMs: number;
+}
+
+/** The time in which a client had to renew its lease. */
+export interface Chance extends Span {
+  /** The member that the client has used last; 0 if unknown. */
+  readonly member: bigint;
+  /** An outage that began after the client had left did it no harm. */
+  readonly leftMs: number;
+}
+
+interface PeerState {
+  readonly startedUnixMs: number;
+  readonly heardMs: number;
+  readonly silences: Span[];
+  readonly reported: readonly Outage[];
+}
+
+export class LeaseOutages {
+  /** Oldest first. They do not overlap. */
+  readonly own: Outage[] = [];
+  readonly #self: bigint;
+  readonly #electionMs: number;
+  readonly #startedMs: number;
+  readonly #peers = new Map<bigint, PeerState>();
+  #tickedMs: number;
+  #waiting = 0;
+  /** When a renewal that had to wait was last answered, or the first one began to wait. */
+  #advancedMs = 0;
+
+  constructor(self: bigint, electionMs: number, nowMs: number) {
+    this.#self = self;
+    this.#electionMs = electionMs;
+    this.#startedMs = nowMs;
+    this.#tickedMs = nowMs;
+  }
+
+  /** Called in each heartbeat interval. */
+  tick(nowMs: number, heartbeatMs: number, hasLeader: boolean): void {
+    const sinceMs = this.#tickedMs;
+    this.#tickedMs = nowMs;
+    if (this.#isLong(nowMs - sinceMs - heartbeatMs)) this.#add(false, sinceMs, nowMs);
+    else if (!hasLeader) this.#add(true, sinceMs, nowMs);
+    else if (this.#waiting > 0 && this.#isLong(nowMs - this.#advancedMs))
+      this.#add(false, this.#advancedMs, nowMs);
+  }
+
+  /** A renewal cannot be answered at once. `onAnswer` must follow, whatever the outcome. */
+  onWait(nowMs: number): void {
+    if (this.#waiting++ === 0) this.#advancedMs = nowMs;
+  }
+
+  onAnswer(askedMs: number, nowMs: number): void {
+    this.#waiting--;
+    this.#advancedMs = nowMs;
+    if (this.#isLong(nowMs - askedMs)) this.#add(false, askedMs, nowMs);
+  }
+
+  /** Called with each message of a peer's news. Returns when its former process was last heard, if it has restarted since. */
+  onHeard(
+    peer: bigint,
+    startedUnixMs: number,
+    reported: readonly Outage[],
+    nowMs: number,
+  ): number | null {
+    const known = this.#peers.get(peer);
+    const silences = known?.silences ?? [];
+    const fromMs = known?.heardMs ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - fromMs > this.#electionMs) pushBounded(silences, { fromMs, toMs: nowMs });
+    this.#peers.set(peer, { startedUnixMs, heardMs: nowMs, silences, reported });
+    return known === undefined || known.startedUnixMs === startedUnixMs ? null : fromMs;
+  }
+
+  /**
+   * The outage that took much of the client's chance; null if there was none. Every renewal needs the leader, so its outages count
+   * for the clients of all members. Silence comes last, since a member that was stalled itself has heard nothing either.
+   */
+  blame(chance: Chance, isLeader: boolean): Blame | null {
+    const { member } = chance;
+    const isOwn = member === this.#self;
+    const own = isLeader || isOwn ? blameReported(this.#self, this.own, chance) : null;
+    if (own !== null || member === 0n) return own;
+    const peer = this.#peers.get(member);
+    const reported = blameReported(member, peer?.reported ?? [], chance);
+    if (reported !== null) return reported;
+    const current = isOwn
+      ? { fromMs: Number.NEGATIVE_INFINITY, toMs: this.#startedMs }
+      : { fromMs: peer?.heardMs ?? Number.NEGATIVE_INFINITY, toMs: this.#tickedMs };
+    const outageMs = overlapMs([...(peer?.silences ?? []), current], chance);
+    return isBlamed(outageMs, chance) ? { fault: "memberLost", member, outageMs } : null;
+  }
+
+  #isLong(waitedMs: number): boolean {
+    return waitedMs > this.#electionMs / 2;
+  }
+
+  #add(isLeaderless: boolean, fromMs: number, toMs: number): void {
+    const last = this.own.at(-1);
+    if (last?.isLeaderless === isLeaderless && fromMs <= last.toMs) last.toMs = toMs;
+    else
+      pushBounded(this.own, { isLeaderless, fromMs: Math.max(fromMs, last?.toMs ?? fromMs), toMs });
+  }
+}
+
+/** Renewals wait for some time before a member notices that its leader is gone. That wait belongs to the same outage. */
+function blameReported(member: bigint, outages: readonly Outage[], chance: Chance): Blame | null {
+  const outageMs = overlapMs(outages, chance);
+  if (!isBlamed(outageMs, chance)) return null;
+  const leaderless = outages.filter(({ isLeaderless }) => isLeaderless);
+  return {
+    fault: overlapMs(leaderless, chance) > 0 ? "leaderLost" : "serverSlow",
+    member,
+    outageMs,
+  };
+}
+
+function isBlamed(outageMs: number, { fromMs, toMs }: Chance): boolean {
+  return outageMs >= BLAMED_SHARE * (toMs - fromMs);
+}
+
+function overlapMs(spans: readonly Span[], chance: Chance): number {
+  let sumMs = 0;
+  for (const { fromMs, toMs } of spans) {
+    if (fromMs >= chance.leftMs) continue;
+    sumMs += Math.max(0, Math.min(toMs, chance.toMs) - Math.max(fromMs, chance.fromMs));
+  }
+  return sumMs;
+}
+
+function pushBounded<Item>(items: Item[], item: Item): void {
+  if (items.push(item) > SPANS_MAX) items.shift();
+}

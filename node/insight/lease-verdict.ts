@@ -1,0 +1,52 @@
+/** Decides why a lease has ended. */
+import type { EndReason } from "../../src/api/lease-ends.ts";
+import type { Holder } from "./lease-holder.ts";
+import type { Blame, LeaseOutages } from "./lease-outages.ts";
+
+export interface Ending {
+  readonly holder: Holder | null;
+  readonly ttlMs: number;
+  /** The leader has ended it. Otherwise a client has revoked it. */
+  readonly isExpired: boolean;
+  /** It has a key in the queue of a lock, so its client meant to renew it. */
+  readonly isQueued: boolean;
+  readonly nowMs: number;
+}
+
+export interface Verdict {
+  readonly reason: EndReason;
+  readonly blame: Blame | null;
+}
+
+export function judgeEnding(ending: Ending, outages: LeaseOutages): Verdict {
+  const { holder, isExpired, isQueued } = ending;
+  const plain = (reason: EndReason): Verdict => ({
+    reason: isExpired ? reason : "revoked",
+    blame: null,
+  });
+  if (holder === null) return plain("unknown");
+  if (!holder.isKept && !isQueued) return plain("neverRenewed");
+  if (holder.rejectedMs !== null) return plain("rejected");
+  const blame = blameCluster(ending, holder, outages);
+  if (blame !== null) return { reason: blame.fault, blame };
+  const { member, closedMs } = holder.connection;
+  if (member === 0n) return plain("unknown");
+  return plain(closedMs === null ? "clientSilent" : "disconnected");
+}
+
+/**
+ * An outage seldom ends a lease itself, since a new leader starts the TTL again. But the client gives up once it has had no answer
+ * for the TTL, and then revokes the lease or lets it expire. So what counts is the TTL after the last renewal, not that before the end.
+ */
+function blameCluster(
+  { ttlMs, isExpired, nowMs }: Ending,
+  holder: Holder,
+  outages: LeaseOutages,
+): Blame | null {
+  const { member, closedMs } = holder.connection;
+  const leftMs = closedMs ?? Number.POSITIVE_INFINITY;
+  const after = (fromMs: number): Blame | null =>
+    outages.blame({ fromMs, toMs: fromMs + ttlMs, member, leftMs }, isExpired);
+  const lapsed = holder.lapse === null ? null : after(holder.lapse.fromMs);
+  return lapsed ?? (holder.isOverdue(ttlMs, nowMs) ? after(holder.lastMs) : null);
+}

@@ -1,0 +1,258 @@
+/** The Holders service. Long lists are searched in slices, between which other calls are served. */
+import { toError } from "../../src/api/api-errors.ts";
+import type {
+  ClientInfo,
+  EndedLeasesRequest,
+  EndedLeasesResponse,
+  HeldLeasesRequest,
+  HeldLeasesResponse,
+  LeaseEnd,
+  LeaseInfo,
+  LockNamesRequest,
+  LockNamesResponse,
+  WatcherInfo,
+  WatchersResponse,
+} from "../../src/api/gen/holders.ts";
+import { Holders } from "../../src/api/gen/methods.ts";
+import { END_REASONS, lockNameOf } from "../../src/api/lease-ends.ts";
+import type { MethodSpec } from "../../src/api/method.ts";
+import { type Grants, mergeGrants } from "../../src/auth/permission.ts";
+import { copyBytes, EMPTY, fromKey, type Key, toKey } from "../../src/base/bytes.ts";
+import type { ServerCall } from "../../src/grpc/service.ts";
+import type { LeaseView } from "../../src/lease/lessor.ts";
+import type { Watcher } from "../../src/mvcc/watch/watcher.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { failWith } from "../consensus/propose.ts";
+import { type KeptEnd, matcherOf } from "../insight/ended-leases.ts";
+import { holderOf } from "../insight/lease-holder.ts";
+import { leaseInfoOf } from "../insight/lease-holders.ts";
+import { systemScheduler } from "../runtime/scheduler.ts";
+import { outdated } from "./principal.ts";
+import type { Unary } from "./row.ts";
+import { clientOfWatcher, mayWatch } from "./watch.ts";
+
+const LISTED_MAX = 5_000;
+/** Leases, keys or watchers. A few milliseconds of work at most. */
+const VISITS_PER_SLICE = 1_000;
+/** The keys of watchers and the names of locks may be long. A response lists no more of them than this. */
+const NAME_BYTES_MAX = 4 * 1024 * 1024;
+const ALL_KEYS = Uint8Array.of(0);
+
+/** One call, and what its user may know. */
+class Listing {
+  readonly context: MemberContext;
+  readonly limit: number;
+  /** Null for root, and while authentication is off. */
+  readonly grants: Grants | null;
+  readonly #user: string | null;
+  readonly #call: ServerCall;
+  #visits = 0;
+
+  constructor(context: MemberContext, call: ServerCall, user: string | null, limit: number) {
+    this.context = context;
+    this.limit = Math.min(limit || LISTED_MAX, LISTED_MAX);
+    const grants =
+      user === null ? null : (context.machine.auth.grantsOf(user) ?? mergeGrants(false, []));
+    this.grants = grants?.root === true ? null : grants;
+    this.#user = user;
+    this.#call = call;
+  }
+
+  mayRead(key: Key): boolean {
+    return this.grants?.read.has(key) ?? true;
+  }
+
+  mayKnow({ user }: ClientInfo): boolean {
+    return this.grants === null || user === this.#user;
+  }
+
+  client(client: ClientInfo | null): ClientInfo | null {
+    return client === null || this.mayKnow(client) ? client : { ...client, address: "", user: "" };
+  }
+
+  lease(lease: LeaseInfo): LeaseInfo {
+    return { ...lease, holder: this.client(lease.holder) };
+  }
+
+  /** Counts one visit. If it returns true, `await rest()`. */
+  isTired(): boolean {
+    return ++this.#visits % VISITS_PER_SLICE === 0;
+  }
+
+  async rest(): Promise<void> {
+    await systemScheduler.turn();
+    if (this.#call.ended) throw new Error("the call has ended");
+  }
+}
+
+/** Keeps the first items of two ranks, so that those of the first are listed even if they come last. */
+class Shortlist<Item> {
+  total = 0;
+  readonly #limit: number;
+  readonly #first: Item[] = [];
+  readonly #second: Item[] = [];
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  add(item: Item, isFirst: boolean): void {
+    const rank = isFirst ? this.#first : this.#second;
+    if (rank.length < this.#limit) rank.push(item);
+    this.total++;
+  }
+
+  items(): Item[] {
+    return [...this.#first, ...this.#second].slice(0, this.#limit);
+  }
+}
+
+function listing<Request extends { readonly limit: number }, Response>(
+  { decodeRequest, encodeResponse }: MethodSpec<Request, Response>,
+  list: (listing: Listing, request: Request) => Promise<Response>,
+): Unary {
+  return (context, call, message, principal) => {
+    const request = decodeRequest(copyBytes(message));
+    list(new Listing(context, call, principal?.user ?? null, request.limit), request)
+      .then((response) => {
+        const error = outdated(context, principal);
+        if (error !== null) throw toError(error);
+        call.reply(encodeResponse(response));
+      })
+      .catch((error: unknown) => failWith(call, error));
+  };
+}
+
+export const listLeases: Unary = listing(Holders.listLeases, findLeases);
+export const listEndedLeases: Unary = listing(Holders.listEndedLeases, findEnds);
+export const listLocks: Unary = listing(Holders.listLocks, findLocks);
+export const listWatchers: Unary = listing(Holders.listWatchers, findWatchers);
+
+async function findLeases(
+  asked: Listing,
+  { ids, revisions }: HeldLeasesRequest,
+): Promise<HeldLeasesResponse> {
+  const { lessor } = asked.context.machine;
+  const named = ids.slice(0, LISTED_MAX).flatMap((id) => lessor.find(id) ?? []);
+  const found = new Shortlist<LeaseView>(asked.limit);
+  for (const lease of ids.length === 0 ? lessor.all() : named) {
+    if (asked.isTired()) await asked.rest();
+    if (asked.grants === null || (await mayReadAll(asked, lease)))
+      found.add(lease, holderOf(lease)?.isKept === true);
+  }
+  const nowMs = performance.now();
+  const leases = found.items().flatMap((lease) => {
+    const info = leaseInfoOf(lease, lessor.isPrimary ? lessor.secondsLeft(lease.id, nowMs) : -1);
+    // A key may have been attached since the lease was checked.
+    return info.keys.every((key) => asked.mayRead(toKey(key))) ? [asked.lease(info)] : [];
+  });
+  const revisionUnixMs = revisions
+    .slice(0, LISTED_MAX)
+    .map((revision) => timeOfRevision(asked.context, revision));
+  return { leases, total: found.total, revisionUnixMs };
+}
+
+function timeOfRevision({ logTimes, machine }: MemberContext, revision: number): number {
+  const now = { index: machine.appliedIndex, revision: machine.store.revision, unixMs: Date.now() };
+  const { previous, next } = logTimes.around(revision, now);
+  return previous === null || next.isLate || revision > now.revision ? 0 : next.unixMs;
+}
+
+async function mayReadAll(asked: Listing, lease: LeaseView): Promise<boolean> {
+  for (const key of lease.keys()) {
+    if (asked.isTired()) await asked.rest();
+    if (!asked.mayRead(key)) return false;
+  }
+  return true;
+}
+
+async function findEnds(asked: Listing, request: EndedLeasesRequest): Promise<EndedLeasesResponse> {
+  const { ended } = asked.context.holders;
+  const { key, id, sinceUnixMs } = request;
+  const reasons = END_REASONS.filter(
+    (reason) => request.reasons.length === 0 || request.reasons.includes(reason),
+  );
+  const matches = key.length === 0 ? null : matcherOf(key);
+  const ends: LeaseEnd[] = [];
+  await asked.context.events.load();
+  for (const kept of ended.since(sinceUnixMs)) {
+    if (asked.isTired()) await asked.rest();
+    const { end } = kept;
+    if (!reasons.includes(end.reason) || (id !== 0n && end.lease.id !== id)) continue;
+    if (matches?.(kept) === false || !maySeeEnd(asked, kept, key)) continue;
+    ends.push({ ...end, lease: asked.lease(end.lease), revoker: asked.client(end.revoker) });
+  }
+  ends.sort((a, b) => b.unixMs - a.unixMs || b.revision - a.revision);
+  const droppedUnixMs = Math.max(0, ...reasons.map((reason) => ended.droppedUnixMs(reason)));
+  return {
+    ends: ends.slice(0, asked.limit),
+    more: ends.length > asked.limit,
+    droppedUnixMs: droppedUnixMs >= sinceUnixMs ? droppedUnixMs : 0,
+  };
+}
+
+/** Keys that are no longer known may be any. But the only key of an end from the events is known once `key` has matched it. */
+function maySeeEnd(asked: Listing, { end, digests }: KeptEnd, key: Uint8Array): boolean {
+  if (asked.grants === null) return true;
+  const { id, keys, keyCount } = end.lease;
+  if (digests === null || keyCount !== 1 || key.length === 0)
+    return keys.length === keyCount && keys.every((one) => asked.mayRead(toKey(one)));
+  const name = toKey(key);
+  const isLockName = digests.length > 1 && lockNameOf(name, id) === null;
+  return isLockName
+    ? asked.grants.read.covers({ from: `${name}/` as Key, end: `${name}0` as Key })
+    : asked.mayRead(name);
+}
+
+async function findLocks(asked: Listing, request: LockNamesRequest): Promise<LockNamesResponse> {
+  const prefix = toKey(request.prefix);
+  let names = new Set<Key>();
+  let more = false;
+  const firstNames = (): Key[] => {
+    const first = withinBytes([...names].toSorted().slice(0, asked.limit), (name) => name.length);
+    more ||= first.length < names.size;
+    return first;
+  };
+  for (const lease of asked.context.machine.lessor.all()) {
+    if (asked.isTired()) await asked.rest();
+    for (const key of lease.keys()) {
+      if (asked.isTired()) await asked.rest();
+      const name = key.startsWith(prefix) ? lockNameOf(key, lease.id) : null;
+      if (name === null || !asked.mayRead(key)) continue;
+      if (names.add(name).size >= 2 * asked.limit) names = new Set(firstNames());
+    }
+  }
+  return { names: firstNames().map(fromKey), more };
+}
+
+async function findWatchers(asked: Listing): Promise<WatchersResponse> {
+  const { watch, identity } = asked.context;
+  const found = new Shortlist<Watcher>(asked.limit);
+  for (const stream of watch.streams) {
+    if (asked.isTired()) await asked.rest();
+    for (const watcher of stream.watchers.values()) {
+      if (asked.isTired()) await asked.rest();
+      if (asked.grants === null || mayWatch(asked.grants, watcher))
+        found.add(watcher, !watcher.synced);
+    }
+  }
+  const listed = withinBytes(found.items(), ({ key, end }) => key.length + (end?.length ?? 0));
+  const watchers = listed.map((watcher): WatcherInfo => {
+    const { id, key, end, isSingleKey, stream } = watcher;
+    const client = { ...clientOfWatcher(watcher), member: identity.memberId, closedUnixMs: 0 };
+    return {
+      watchId: id,
+      key: fromKey(key),
+      rangeEnd: isSingleKey ? EMPTY : end === null ? ALL_KEYS : fromKey(end),
+      client: asked.client(client),
+      lagRevisions: watch.lagOf(watcher),
+      queuedBytes: asked.mayKnow(client) ? stream.sink.queuedBytes : 0,
+    };
+  });
+  return { watchers, total: found.total };
+}
+
+function withinBytes<Item>(items: readonly Item[], bytesOf: (item: Item) => number): Item[] {
+  let bytes = 0;
+  return items.filter((item) => (bytes += bytesOf(item)) <= NAME_BYTES_MAX);
+}

@@ -1,0 +1,111 @@
+/** The reports on leases, locks and watchers. Null stands for what is not known, or not the user's business. */
+import type { EndReason } from "../api/lease-ends.ts";
+import type { Report, ShownKey } from "./report.ts";
+
+export interface ShownClient {
+  /** `host:port`. */
+  readonly address: string | null;
+  /** While authentication is off, the common name of its certificate. */
+  readonly user: string | null;
+  /** The member that it is connected to. */
+  readonly member: string | null;
+  /** When its connection was closed. */
+  readonly closedUnixMs: number | null;
+}
+
+export interface ShownLease {
+  /** In hexadecimal, as `lease list` prints it. */
+  readonly id: string;
+  readonly ttlSeconds: number;
+  /** Null if the leader does not tell, and once the lease has ended. */
+  readonly remainingSeconds: number | null;
+  /** At most 16 of the keys. */
+  readonly keys: readonly ShownKey[];
+  readonly keyCount: number;
+  /** The client that has renewed it last, or else the one that it was granted to. */
+  readonly holder: ShownClient | null;
+  readonly grantedUnixMs: number | null;
+  readonly renewedUnixMs: number | null;
+}
+
+export interface Leases extends Report {
+  /** Those that a client renews come first. */
+  readonly leases: readonly ShownLease[];
+  /** More than are listed if the list is cut. */
+  readonly total: number;
+}
+
+export interface EndedLease extends ShownLease {
+  readonly endedUnixMs: number;
+  readonly reason: EndReason;
+  /** The cluster did not let the client renew the lease. */
+  readonly isClusterFault: boolean;
+  /** With such a fault: the member that could not serve the client, and for how much of the lease's time. */
+  readonly faultyMember: string | null;
+  readonly outageMs: number | null;
+  /** Null if the lease has expired. */
+  readonly revoker: ShownClient | null;
+  /** The revision of the store afterwards. If the lease had keys, it is the one that deleted them. */
+  readonly revision: number;
+  /** Why it ended, in sentences. Its times count back from the end. */
+  readonly text: string;
+}
+
+export interface EndedLeases extends Report {
+  /** The newest first. */
+  readonly ended: readonly EndedLease[];
+  /** The limit has left out older ones. */
+  readonly more: boolean;
+}
+
+/** A holder of a lock or a waiter; the leader of an election or a candidate. */
+export interface Contender {
+  readonly key: ShownKey;
+  /** What a candidate proclaims, cut after 64 bytes. Empty for a lock. */
+  readonly value: string;
+  readonly createRevision: number;
+  /** When it asked for the lock, to about a second. */
+  readonly queuedUnixMs: number | null;
+  /** Null for a key without a lease, and if the lease has other keys that the user may not read. */
+  readonly lease: ShownLease | null;
+}
+
+export interface ShownLock {
+  readonly name: ShownKey;
+  readonly holder: Contender;
+  /** The first 20, in the order in which they get the lock. */
+  readonly waiters: readonly Contender[];
+  readonly waiterCount: number;
+}
+
+export interface Locks extends Report {
+  /** By name. */
+  readonly locks: readonly ShownLock[];
+  /** The limit has left out further ones. */
+  readonly more: boolean;
+}
+
+export interface ShownWatcher {
+  readonly member: string;
+  /** Unique within its stream. */
+  readonly watchId: number;
+  readonly key: ShownKey;
+  /** One key, the keys that begin with it, those up to `end`, or all from it on. */
+  readonly kind: "key" | "prefix" | "range" | "fromKey";
+  /** Exclusive; only for the kind "range". */
+  readonly end: ShownKey | null;
+  /** All three as one text: `/a`, `/a/*`, `[/a, /b)`, `[/a, ...)`, or `*` for all keys. */
+  readonly rangeText: string;
+  readonly client: ShownClient;
+  /** Revisions that it has yet to read from the history. */
+  readonly lagRevisions: number;
+  /** What its stream has queued and the client has not taken yet. */
+  readonly queuedBytes: number;
+}
+
+export interface Watchers extends Report {
+  /** Of all members. Those that lag most come first. */
+  readonly watchers: readonly ShownWatcher[];
+  /** More than are listed if the list is cut. */
+  readonly total: number;
+}

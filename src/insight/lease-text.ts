@@ -1,0 +1,66 @@
+/** Says in sentences why a lease has ended. */
+import { age } from "../base/columns.ts";
+import type { EndedLease, ShownClient } from "./holders-report.ts";
+
+type End = Omit<EndedLease, "text">;
+
+/** `alice@10.0.0.7:51234`, or as much of it as is known. */
+export function clientText(client: ShownClient | null): string {
+  return [client?.user ?? null, client?.address ?? null].filter((part) => part !== null).join("@");
+}
+
+export function explainEnd(end: End): string {
+  return [causeOf(end), lastSignOf(end)].filter((sentence) => sentence !== "").join(" ");
+}
+
+function causeOf(end: End): string {
+  const ttl = spanText(end.ttlSeconds * 1000);
+  const outage = `for ${spanText(end.outageMs ?? 0)} of the ${ttl} that the client had to renew it`;
+  const member = end.faultyMember ?? "A member";
+  const gaveUp = end.revoker === null ? "" : ` Then it was revoked${by(end.revoker)}.`;
+  switch (end.reason) {
+    case "revoked":
+      return `Revoked${by(end.revoker)}.`;
+    case "neverRenewed":
+      return `Expired after ${ttl}: no client has tried to renew it.`;
+    case "clientSilent":
+      return `Expired after ${ttl}: the client stopped renewing it without closing its connection. The cluster was healthy.`;
+    case "disconnected":
+      return `Expired after ${ttl}: the client's connection closed ${before(end, end.holder?.closedUnixMs ?? end.endedUnixMs)}, and no renewal followed.`;
+    case "rejected":
+      return `Expired after ${ttl}: a renewal was rejected, because the client's token was invalid or its user lacked the permission.`;
+    case "leaderLost":
+      return `${member} had no leader ${outage}.${gaveUp}`;
+    case "serverSlow":
+      return `${member} was too slow to answer ${outage}.${gaveUp}`;
+    case "memberLost":
+      return `${member} was down or cut off ${outage}, and the client did not renew it through another member.${gaveUp}`;
+    case "unknown":
+      return end.holder === null
+        ? `Expired after ${ttl}. Its client is unknown: it was not renewed since the leader's process started.`
+        : `Expired after ${ttl}. Its client is unknown: it used a member with an older release.`;
+  }
+}
+
+function lastSignOf(end: End): string {
+  const { holder, grantedUnixMs, renewedUnixMs } = end;
+  const client = clientText(holder);
+  const through = holder === null || holder.member === null ? "" : ` through ${holder.member}`;
+  if (renewedUnixMs !== null)
+    return `Last renewed ${before(end, renewedUnixMs)}${by(holder)}${through}.`;
+  if (grantedUnixMs === null) return "";
+  return `Granted ${before(end, grantedUnixMs)}${client === "" ? "" : ` to ${client}`}${through}.`;
+}
+
+function by(client: ShownClient | null): string {
+  const text = clientText(client);
+  return text === "" ? "" : ` by ${text}`;
+}
+
+function before({ endedUnixMs }: End, unixMs: number): string {
+  return `${spanText(endedUnixMs - unixMs)} earlier`;
+}
+
+function spanText(ms: number): string {
+  return ms < 10_000 ? `${Math.max(0, Math.round(ms / 100)) / 10}s` : age(ms + 500);
+}

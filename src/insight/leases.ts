@@ -1,0 +1,213 @@
+/** Who holds which lease, and why leases have ended. */
+import type { ClientInfo, HeldLeasesRequest, LeaseEnd, LeaseInfo } from "../api/gen/holders.ts";
+import { leaseInfo } from "../api/gen/holders.ts";
+import { Holders } from "../api/gen/methods.ts";
+import { type EndReason, isClusterFault, toEndReason } from "../api/lease-ends.ts";
+import { EMPTY } from "../base/bytes.ts";
+import { timeText } from "../base/time-text.ts";
+import type { Client } from "../client/client.ts";
+import { toClientError } from "../client/error.ts";
+import type { EndedLease, EndedLeases, Leases, ShownClient, ShownLease } from "./holders-report.ts";
+import { explainEnd } from "./lease-text.ts";
+import { askEach, type Survey, surveyMembers } from "./members.ts";
+import { idText, printable, shownKey } from "./report.ts";
+
+export const LISTED_DEFAULT = 500;
+const KEYS_MAX = 16;
+const CALLS_AT_ONCE = 16;
+
+export interface EndedLeasesOptions {
+  readonly sinceUnixMs?: number | undefined;
+  /** A key of the lease, or the name of a lock or an election. */
+  readonly key?: Uint8Array | undefined;
+  readonly id?: bigint | undefined;
+  readonly reasons?: readonly EndReason[] | undefined;
+  readonly limit?: number | undefined;
+}
+
+export interface FoundLeases extends Leases {
+  /** In the order of the request's revisions; 0 or absent if unknown. */
+  readonly revisionUnixMs: readonly number[];
+}
+
+export async function readLeases(
+  client: Client,
+  { limit = LISTED_DEFAULT }: { readonly limit?: number | undefined } = {},
+): Promise<Leases> {
+  const { leases, total, gaps } = await findLeases(client, await surveyMembers(client), {
+    ids: [],
+    revisions: [],
+    limit,
+  });
+  return { leases, total, gaps };
+}
+
+/** The leader knows the remaining times. Another member may know of a newer renewal, or of a grant before the leader's start. */
+export async function findLeases(
+  client: Client,
+  survey: Survey,
+  request: HeldLeasesRequest,
+): Promise<FoundLeases> {
+  const { answers, gaps } = await askEach(
+    client,
+    survey,
+    Holders.listLeases,
+    request,
+    "who holds its leases",
+  );
+  const leading = answers.find(({ member }) => member.status.leader === member.id);
+  const base = (leading ?? answers[0])?.response;
+  if (base === undefined) return { ...(await findPlainLeases(client, survey, request)), gaps };
+  const newest = new Map<bigint, LeaseInfo>();
+  for (const lease of answers.flatMap(({ response }) => response.leases)) {
+    const known = newest.get(lease.id);
+    if (known === undefined || activeUnixMs(lease) > activeUnixMs(known))
+      newest.set(lease.id, lease);
+  }
+  const leases = base.leases.map((lease) => {
+    const { holder, grantedUnixMs, renewedUnixMs } = newest.get(lease.id) ?? lease;
+    return showLease(
+      { ...lease, holder, renewedUnixMs, grantedUnixMs: grantedUnixMs || lease.grantedUnixMs },
+      survey,
+    );
+  });
+  return {
+    leases,
+    total: base.total,
+    revisionUnixMs: base.revisionUnixMs,
+    gaps: leading === undefined ? [...gaps, "No leader tells when the leases end."] : gaps,
+  };
+}
+
+function activeUnixMs({ grantedUnixMs, renewedUnixMs, holder }: LeaseInfo): number {
+  return Math.max(grantedUnixMs, renewedUnixMs, holder?.closedUnixMs ?? 0);
+}
+
+/** What etcd tells: times and keys. */
+async function findPlainLeases(
+  client: Client,
+  survey: Survey,
+  request: HeldLeasesRequest,
+): Promise<Omit<FoundLeases, "gaps">> {
+  const ids = request.ids.length > 0 ? request.ids : await client.leases.list();
+  const asked = ids.slice(0, request.limit);
+  const leases = await gatherPermitted(asked, async (id) => {
+    const { ttl, grantedTtl, keys } = await client.leases.timeToLive(id, { keys: true });
+    const known = {
+      ttlSeconds: grantedTtl,
+      remainingSeconds: ttl,
+      keys: keys.slice(0, KEYS_MAX),
+      keyCount: keys.length,
+    };
+    return ttl < 0 ? null : showLease(leaseInfo({ id, ...known }), survey);
+  });
+  return { leases, total: ids.length - asked.length + leases.length, revisionUnixMs: [] };
+}
+
+/** Reads a few items at a time. Leaves out those that are gone, which `read` tells by null, and those that the user may not read. */
+export async function gatherPermitted<Item, Result>(
+  items: readonly Item[],
+  read: (item: Item) => Promise<Result | null>,
+): Promise<Result[]> {
+  const permitted = (item: Item): Promise<Result | null> =>
+    read(item).catch((thrown: unknown) => {
+      if (toClientError(thrown).is("permissionDenied")) return null;
+      throw thrown;
+    });
+  const results: (Result | null)[] = [];
+  for (let from = 0; from < items.length; from += CALLS_AT_ONCE)
+    results.push(...(await Promise.all(items.slice(from, from + CALLS_AT_ONCE).map(permitted))));
+  return results.filter((result) => result !== null);
+}
+
+export async function readEndedLeases(
+  client: Client,
+  {
+    sinceUnixMs = 0,
+    key = EMPTY,
+    id = 0n,
+    reasons = [],
+    limit = LISTED_DEFAULT,
+  }: EndedLeasesOptions = {},
+  known?: Survey,
+): Promise<EndedLeases> {
+  const survey = known ?? (await surveyMembers(client));
+  const request = { sinceUnixMs, key, id, reasons, limit };
+  const { answers, gaps } = await askEach(
+    client,
+    survey,
+    Holders.listEndedLeases,
+    request,
+    "why leases have ended",
+  );
+  const responses = answers.map(({ response }) => response);
+  const merged = new Map<string, EndedLease>();
+  for (const end of responses.flatMap(({ ends }) => ends)) {
+    const shown = showEnd(end, survey);
+    const name = `${shown.id} ${end.unixMs} ${end.revision}`;
+    // A member that has restarted no longer knows the keys.
+    if (shown.keys.length >= (merged.get(name)?.keys.length ?? 0)) merged.set(name, shown);
+  }
+  const ended = [...merged.values()].toSorted(
+    (a, b) => b.endedUnixMs - a.endedUnixMs || b.revision - a.revision,
+  );
+  const droppedUnixMs = Math.max(0, ...responses.map((response) => response.droppedUnixMs));
+  const more = ended.length > limit || responses.some((response) => response.more);
+  const oldestUnixMs = more ? (ended.at(Math.min(limit, ended.length) - 1)?.endedUnixMs ?? 0) : 0;
+  const dropped = `Some leases that ended by ${timeText(droppedUnixMs)} are forgotten: members keep only the newest for each reason.`;
+  return {
+    ended: ended.slice(0, limit),
+    more,
+    gaps: droppedUnixMs > oldestUnixMs ? [...gaps, dropped] : gaps,
+  };
+}
+
+function showEnd(end: LeaseEnd, survey: Survey): EndedLease {
+  const reason = toEndReason(end.reason);
+  const shown = {
+    ...showLease(end.lease ?? leaseInfo({}), survey),
+    endedUnixMs: end.unixMs,
+    reason,
+    isClusterFault: isClusterFault(reason),
+    faultyMember: labelOf(end.faultyMember, survey),
+    outageMs: end.outageMs || null,
+    revoker: end.revoker && showClient(end.revoker, survey),
+    revision: end.revision,
+  };
+  return { ...shown, text: explainEnd(shown) };
+}
+
+function showLease(lease: LeaseInfo, survey: Survey): ShownLease {
+  return {
+    id: leaseIdText(lease.id),
+    ttlSeconds: lease.ttlSeconds,
+    remainingSeconds: lease.remainingSeconds < 0 ? null : lease.remainingSeconds,
+    keys: lease.keys.map(shownKey),
+    keyCount: lease.keyCount,
+    holder: lease.holder && showClient(lease.holder, survey),
+    grantedUnixMs: lease.grantedUnixMs || null,
+    renewedUnixMs: lease.renewedUnixMs || null,
+  };
+}
+
+export function showClient(
+  { address, user, member, closedUnixMs }: ClientInfo,
+  survey: Survey,
+): ShownClient {
+  return {
+    address: printable(address) || null,
+    user: printable(user) || null,
+    member: labelOf(member, survey),
+    closedUnixMs: closedUnixMs || null,
+  };
+}
+
+function labelOf(id: bigint, { reached, unreached }: Survey): string | null {
+  if (id === 0n) return null;
+  return [...reached, ...unreached].find((member) => member.id === id)?.label ?? idText(id);
+}
+
+/** As `lease list` prints it: Go's `%016x`. */
+export function leaseIdText(id: bigint): string {
+  return id < 0n ? `-${idText(-id).padStart(15, "0")}` : idText(id).padStart(16, "0");
+}

@@ -1,0 +1,143 @@
+/** Who holds which lock, and who waits for it. An election is the same queue of keys. */
+import { Holders } from "../api/gen/methods.ts";
+import { lockNameOf } from "../api/lease-ends.ts";
+import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
+import type { Client, KeyValue } from "../client/client.ts";
+import type { Contender, Locks } from "./holders-report.ts";
+import { findLeases, gatherPermitted, leaseIdText } from "./leases.ts";
+import { askEach, type Survey, surveyMembers } from "./members.ts";
+import { printable, type Report, shownKey } from "./report.ts";
+
+/** The leases of so many full queues fit into one request. */
+export const LOCKS_MAX = 200;
+const WAITERS_MAX = 20;
+const VALUE_BYTES_MAX = 64;
+const SEARCHED_KEYS_MAX = 100_000;
+const SEARCHED_PER_PAGE = 10_000;
+/** With `keysOnly`, etcd 3.7 leaves out the lease. This is how a key ends with the ID of a lease that a server has chosen. */
+const LIKE_QUEUED = /^(.*)\/[\da-f]{12,19}$/s;
+
+export interface LocksOptions {
+  readonly prefix?: Uint8Array | undefined;
+  /** At most `LOCKS_MAX`, which is also the default. */
+  readonly limit?: number | undefined;
+}
+
+interface Names extends Report {
+  readonly names: readonly Key[];
+  readonly more: boolean;
+}
+
+interface Queue {
+  readonly name: Key;
+  readonly first: KeyValue;
+  readonly waiting: readonly KeyValue[];
+  readonly count: number;
+}
+
+export async function readLocks(
+  client: Client,
+  { prefix = EMPTY, limit = LOCKS_MAX }: LocksOptions = {},
+): Promise<Locks> {
+  const survey = await surveyMembers(client);
+  const serializable = !survey.reached.some(({ id, status }) => status.leader === id);
+  const { names, more, gaps } =
+    (await askNames(client, survey, prefix, limit)) ??
+    (await searchNames(client, prefix, limit, serializable));
+  const queues = await gatherPermitted(names, (name) => readQueue(client, name, serializable));
+  if (queues.length === 0) return { locks: [], more, gaps };
+  const rows = queues.flatMap(({ first, waiting }) => [first].concat(waiting));
+  const ids = [...new Set(rows.map(({ lease }) => lease))].filter((id) => id !== 0n);
+  const revisions = rows.map(({ createRevision }) => createRevision);
+  const found = await findLeases(client, survey, { ids, revisions, limit: ids.length });
+  const leases = new Map(found.leases.map((lease) => [lease.id, lease]));
+  const times = new Map(
+    revisions.map((revision, at) => [revision, found.revisionUnixMs[at] || null]),
+  );
+  const show = ({ key, value, createRevision, lease }: KeyValue): Contender => ({
+    key: shownKey(key),
+    value:
+      printable(value.subarray(0, VALUE_BYTES_MAX)) + (value.length > VALUE_BYTES_MAX ? "..." : ""),
+    createRevision,
+    queuedUnixMs: times.get(createRevision) ?? null,
+    lease: leases.get(leaseIdText(lease)) ?? null,
+  });
+  const locks = queues.map(({ name, first, waiting, count }) => {
+    return {
+      name: shownKey(fromKey(name)),
+      holder: show(first),
+      waiters: waiting.map(show),
+      waiterCount: count - 1,
+    };
+  });
+  return { locks, more, gaps: [...gaps, ...found.gaps] };
+}
+
+/** Members look only at the keys that have a lease. Null if none of them can. */
+async function askNames(
+  client: Client,
+  survey: Survey,
+  prefix: Uint8Array,
+  limit: number,
+): Promise<Names | null> {
+  const { answers } = await askEach(
+    client,
+    survey,
+    Holders.listLocks,
+    { prefix, limit },
+    "its locks",
+  );
+  if (answers.length === 0) return null;
+  const names = new Set(answers.flatMap(({ response }) => response.names.map(toKey)));
+  const more = names.size > limit || answers.some(({ response }) => response.more);
+  return { names: [...names].toSorted().slice(0, limit), more, gaps: [] };
+}
+
+async function searchNames(
+  client: Client,
+  prefix: Uint8Array,
+  limit: number,
+  serializable: boolean,
+): Promise<Names> {
+  const names = new Set<Key>();
+  const result = (more: boolean, gaps: readonly string[]): Names => ({
+    names: [...names].toSorted(),
+    more,
+    gaps,
+  });
+  let searched = 0;
+  for await (const { rows } of client.kv.pages(
+    { prefix },
+    { keysOnly: true, pageSize: SEARCHED_PER_PAGE, serializable },
+  )) {
+    if (searched >= SEARCHED_KEYS_MAX)
+      return result(false, [
+        `Only the first ${SEARCHED_KEYS_MAX} keys were searched for locks: give a longer prefix.`,
+      ]);
+    searched += rows.length;
+    for (const row of rows) {
+      const key = toKey(row.key);
+      const name =
+        row.lease === 0n
+          ? (LIKE_QUEUED.exec(key)?.[1] as Key | undefined)
+          : lockNameOf(key, row.lease);
+      if (name === undefined || name === null || names.has(name)) continue;
+      if (names.size === limit) return result(true, []);
+      names.add(name);
+    }
+  }
+  return result(false, []);
+}
+
+/** Reads what the lock's clients read: the oldest key below the name holds it, whatever that key looks like. */
+async function readQueue(client: Client, name: Key, serializable: boolean): Promise<Queue | null> {
+  const { rows, count } = await client.kv.range(
+    { prefix: fromKey(`${name}/` as Key) },
+    { sort: { by: "create", order: "ascend" }, limit: 1 + WAITERS_MAX, serializable },
+  );
+  const [first, ...waiting] = rows;
+  const isQueue = rows.some(
+    ({ key, lease }) => lease !== 0n && lockNameOf(toKey(key), lease) !== null,
+  );
+  return first !== undefined && isQueue ? { name, first, waiting, count } : null;
+}

@@ -1,0 +1,55 @@
+/** What clients watch, and how far they lag. */
+import { clientInfo, type WatcherInfo } from "../api/gen/holders.ts";
+import { Holders } from "../api/gen/methods.ts";
+import { prefixEnd, toKey } from "../base/bytes.ts";
+import type { Client } from "../client/client.ts";
+import type { ShownWatcher, Watchers } from "./holders-report.ts";
+import { LISTED_DEFAULT, showClient } from "./leases.ts";
+import { askEach, surveyMembers } from "./members.ts";
+import { shownKey } from "./report.ts";
+
+/** As a key it is the lowest, and as an end it is none. */
+const ZERO = "\0";
+
+export async function readWatchers(
+  client: Client,
+  { limit = LISTED_DEFAULT }: { readonly limit?: number | undefined } = {},
+): Promise<Watchers> {
+  const survey = await surveyMembers(client);
+  const { answers, gaps } = await askEach(
+    client,
+    survey,
+    Holders.listWatchers,
+    { limit },
+    "its watchers",
+  );
+  const watchers = answers.flatMap(({ member, response }) =>
+    response.watchers.map((watcher): ShownWatcher => ({
+      member: member.label,
+      watchId: watcher.watchId,
+      ...showRange(watcher),
+      client: showClient(watcher.client ?? clientInfo({}), survey),
+      lagRevisions: watcher.lagRevisions,
+      queuedBytes: watcher.queuedBytes,
+    })),
+  );
+  watchers.sort((a, b) => b.lagRevisions - a.lagRevisions || b.queuedBytes - a.queuedBytes);
+  const total = answers.reduce((sum, { response }) => sum + response.total, 0);
+  return { watchers: watchers.slice(0, limit), total, gaps };
+}
+
+function showRange(watcher: WatcherInfo): Pick<ShownWatcher, "key" | "kind" | "end" | "rangeText"> {
+  const key = shownKey(watcher.key);
+  const [from, to] = [toKey(watcher.key), toKey(watcher.rangeEnd)];
+  if (to === "") return { key, kind: "key", end: null, rangeText: key.text };
+  if (to === prefixEnd(from)) return { key, kind: "prefix", end: null, rangeText: `${key.text}*` };
+  if (to === ZERO)
+    return {
+      key,
+      kind: "fromKey",
+      end: null,
+      rangeText: from === ZERO ? "*" : `[${key.text}, ...)`,
+    };
+  const end = shownKey(watcher.rangeEnd);
+  return { key, kind: "range", end, rangeText: `[${key.text}, ${end.text})` };
+}

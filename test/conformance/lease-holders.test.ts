@@ -1,0 +1,177 @@
+/** Leases, locks and watchers of etcd, of older members, and in cases that take longer. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { Holders } from "../../src/api/gen/methods.ts";
+import { readEndedLeases, readLeases } from "../../src/insight/leases.ts";
+import { readLocks } from "../../src/insight/locks.ts";
+import { readWatchers } from "../../src/insight/watchers.ts";
+import { signalTo } from "../process/client/support.ts";
+import { LeaseUsers, LOOPBACK, TTL } from "../process/lease-users.ts";
+import { unpackReleasedBuild } from "../process/released-build.ts";
+import { awaitLeader, QUICK } from "../process/support.ts";
+import { Cluster, type ClusterOptions, Member } from "../support/cluster.ts";
+import { Running, tool, until } from "../support/tools.ts";
+
+async function withUsers(
+  options: Omit<ClusterOptions, "flags">,
+  body: (users: LeaseUsers) => Promise<void>,
+): Promise<void> {
+  const users = new LeaseUsers(await Cluster.start({ ...options, flags: QUICK }));
+  try {
+    await body(users);
+  } finally {
+    await users.stop();
+  }
+}
+
+async function followerOf(cluster: Cluster): Promise<Member> {
+  const leader = await awaitLeader(cluster);
+  return cluster.members.find((member) => member !== leader) ?? assert.fail();
+}
+
+function etcdctl({ endpoint }: Member, ...args: readonly string[]): Running {
+  return new Running([tool("etcdctl"), `--endpoints=${endpoint}`, ...args]);
+}
+
+describe("holders", () => {
+  it("shows the locks and leases of etcd, and says what etcd does not tell", async () => {
+    await withUsers({ product: "etcd", members: 1 }, async (users) => {
+      const { admin } = users;
+      const { id } = await admin.leases.grant(60);
+      await admin.kv.put(`vitess/locks/${id}`, "", { lease: id });
+      await admin.kv.put("images/0123456789abcdef", "not a lock");
+      await admin.lock("door");
+      admin.lock("door").catch(() => {});
+      await until(
+        "a waiter is listed",
+        10_000,
+        async () => (await readLocks(admin)).locks[0]?.waiterCount === 1,
+      );
+      const { locks, gaps } = await readLocks(admin);
+      assert.deepEqual(
+        locks.map(({ name, holder }) => [name.text, holder.lease?.holder]),
+        [
+          ["door", null],
+          ["vitess/locks", null],
+        ],
+      );
+      assert.deepEqual(gaps, [
+        "m0 does not tell who holds its leases: it runs etcd or an older release of Quorate.",
+      ]);
+      const lease = await users.leaseOf(id);
+      assert.deepEqual([lease?.ttlSeconds, lease?.keys[0]?.text], [60, `vitess/locks/${id}`]);
+      assert.ok((lease?.remainingSeconds ?? 0) > 30);
+      const cut = await readLeases(admin, { limit: 2 });
+      assert.deepEqual([cut.leases.length, cut.total], [2, 3]);
+      assert.equal((await readLocks(admin, { limit: 1 })).more, true);
+      assert.match(
+        (await users.ctl("lease history")).stderr,
+        /^Not seen: m0 does not tell why leases have ended/,
+      );
+      assert.match(
+        (await users.ctl("watchers")).stderr,
+        /^Not seen: m0 does not tell its watchers/,
+      );
+    });
+  });
+
+  it("does not blame the former client for a lease that was then renewed through an older member", async () => {
+    const build = unpackReleasedBuild("9eda67a4");
+    await withUsers({ product: "quorate", members: 2 }, async (users) => {
+      const { cluster } = users;
+      const { name, clientUrl, peerUrl } = await cluster.prepareMember();
+      const ports = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
+      const old = new Member(name, cluster.folder, ports, build.command);
+      cluster.members[2] = old;
+      await until("the member is added", 30_000, () =>
+        users.admin.cluster.add([peerUrl]).then(Boolean, () => false),
+      );
+      cluster.join(old);
+      await old.awaitHealthy();
+      const first = users.connect([await awaitLeader(cluster)]);
+      const id = await users.renewOnce(first, "moved");
+      first.close();
+      await users.connect([old]).leases.renew(id);
+      const { reason, text } = await users.endOf(id);
+      assert.equal(reason, "unknown");
+      assert.match(text, /older release\. Last renewed/);
+      assert.match((await readLeases(users.admin)).gaps.join(), /^m2 does not tell/);
+    }).finally(() => build.remove());
+  });
+
+  it("finds etcdctl's locks by name after their clients were killed or have hung", async () => {
+    await withUsers({ product: "quorate", members: 3 }, async (users) => {
+      const follower = await followerOf(users.cluster);
+      const [killed, hung] = ["killed", "hung"].map((name) =>
+        etcdctl(follower, "lock", `--ttl=${TTL}`, name),
+      ) as [Running, Running];
+      await until(
+        "both hold their locks",
+        10_000,
+        async () => (await readLocks(users.admin)).locks.length === 2,
+      );
+      const ids = await users.admin.leases.list();
+      killed.child.kill("SIGKILL");
+      hung.child.kill("SIGSTOP");
+      await Promise.all(ids.map((id) => users.endOf(id))).finally(() => hung.child.kill("SIGKILL"));
+      const reasons = ["killed", "hung"].map(async (name) =>
+        (await readEndedLeases(users.admin, { key: Buffer.from(name) })).ended.map(
+          ({ reason }) => reason,
+        ),
+      );
+      assert.deepEqual(await Promise.all(reasons), [["disconnected"], ["clientSilent"]]);
+    });
+  });
+
+  for (const signal of ["SIGTERM", "SIGSTOP"] as const) {
+    it(`blames a follower that has got ${signal}, not its client`, async () => {
+      await withUsers({ product: "quorate", members: 3 }, async (users) => {
+        const follower = await followerOf(users.cluster);
+        const others = users.connect(users.cluster.members.filter((member) => member !== follower));
+        const { id } = await users.keep(users.connect([follower]), "pinned");
+        const request = { ids: [id], revisions: [], limit: 0 };
+        const { endpoint } = await awaitLeader(users.cluster);
+        await until("the leader knows the holder", 10_000, async () => {
+          const { leases } = await others.call(Holders.listLeases, request, "local", { endpoint });
+          return (leases[0]?.renewedUnixMs ?? 0) > 0;
+        });
+        signalTo(follower, signal);
+        const { reason, faultyMember, holder } = await users.endOf(id, others);
+        assert.deepEqual([reason, faultyMember], ["memberLost", follower.name]);
+        assert.match(holder?.address ?? "", LOOPBACK);
+      });
+    });
+  }
+
+  it("keeps the client of the HTTP API connected between its renewals", async () => {
+    await withUsers({ product: "quorate", members: 1 }, async (users) => {
+      const { id } = await users.admin.leases.grant(2);
+      const url = `${users.cluster.member(0).clientUrl}/v3/lease/keepalive`;
+      await (await fetch(url, { method: "POST", body: JSON.stringify({ ID: String(id) }) })).text();
+      assert.equal((await users.endOf(id)).reason, "clientSilent");
+    });
+  });
+
+  it("lists first a watcher whose client does not read", async () => {
+    await withUsers({ product: "quorate", members: 1 }, async (users) => {
+      const { admin } = users;
+      admin.watch({ from: "x", end: "z" });
+      const stuck = etcdctl(users.cluster.member(0), "watch", "--prefix", "big/");
+      try {
+        await until("both watch", 10_000, async () => (await readWatchers(admin)).total === 2);
+        stuck.child.kill("SIGSTOP");
+        await until("one lags", 30_000, async () => {
+          await admin.kv.put("big/key", Buffer.alloc(500_000));
+          return ((await readWatchers(admin)).watchers[0]?.lagRevisions ?? 0) > 0;
+        });
+        const { watchers, total } = await readWatchers(admin, { limit: 1 });
+        assert.deepEqual(
+          [watchers.map(({ rangeText, queuedBytes }) => [rangeText, queuedBytes > 0]), total],
+          [[["big/*", true]], 2],
+        );
+      } finally {
+        stuck.child.kill("SIGKILL");
+      }
+    });
+  });
+});

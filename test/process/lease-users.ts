@@ -1,0 +1,77 @@
+/** Clients that use leases, and what the cluster says about them afterwards. */
+import assert from "node:assert/strict";
+import { Client, type ClientOptions } from "../../src/client/client.ts";
+import type { EndedLease, ShownLease } from "../../src/insight/holders-report.ts";
+import { leaseIdText, readEndedLeases, readLeases } from "../../src/insight/leases.ts";
+import { surveyMembers } from "../../src/insight/members.ts";
+import type { Cluster, Member } from "../support/cluster.ts";
+import { until } from "../support/tools.ts";
+import { command } from "../unit/node/cli/command-io.ts";
+
+/** Seconds. A busy machine does not stall a member for a third of it. */
+export const TTL = 3;
+export const LOOPBACK = /^127\.0\.0\.1:\d+$/;
+
+export class LeaseUsers {
+  readonly cluster: Cluster;
+  /** Asks all members. */
+  admin: Client;
+  readonly #clients: Client[] = [];
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+    this.admin = this.connect(cluster.members);
+  }
+
+  connect(members: readonly Member[], user?: ClientOptions["user"]): Client {
+    const client = new Client({ endpoints: members.map(({ endpoint }) => endpoint), user });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Grants a lease with a key, and renews it once. */
+  async renewOnce(client: Client, key: string, ttl: number = TTL): Promise<bigint> {
+    const { id } = await client.leases.grant(ttl);
+    await client.kv.put(key, "", { lease: id });
+    await client.leases.renew(id);
+    return id;
+  }
+
+  /** Like `renewOnce`, and the client goes on renewing. `lost` resolves when it has given up. */
+  async keep(client: Client, key: string): Promise<{ id: bigint; lost: Promise<unknown> }> {
+    const id = await this.renewOnce(client, key);
+    const { promise, resolve } = Promise.withResolvers();
+    client.leases.hold({ id, ttl: TTL }, { onLost: resolve });
+    return { id, lost: promise };
+  }
+
+  async leaseOf(id: bigint, client: Client = this.admin): Promise<ShownLease | undefined> {
+    return (await readLeases(client)).leases.find((lease) => lease.id === leaseIdText(id));
+  }
+
+  async endOf(id: bigint, client: Client = this.admin): Promise<EndedLease> {
+    const survey = await surveyMembers(client);
+    let ended: readonly EndedLease[] = [];
+    await until(`lease ${leaseIdText(id)} has ended`, 30_000, async () => {
+      ({ ended } = await readEndedLeases(client, { id }, survey));
+      return ended.length > 0;
+    });
+    assert.equal(ended.length, 1);
+    return ended[0] ?? assert.fail();
+  }
+
+  async ctl(line: string): Promise<{ stdout: string; stderr: string }> {
+    const { code, stdout, stderr } = await command([
+      "ctl",
+      `--endpoints=${this.cluster.endpoints}`,
+      ...line.split(" "),
+    ]);
+    assert.equal(code, 0, stderr);
+    return { stdout, stderr };
+  }
+
+  async stop(): Promise<void> {
+    for (const client of this.#clients) client.close();
+    await this.cluster.stop();
+  }
+}
