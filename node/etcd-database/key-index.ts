@@ -21,6 +21,7 @@ export async function indexOf(reading: EtcdReading): Promise<TreeIndex> {
         const text = `the database is damaged: revision ${main} deletes a deleted key`;
         throw new QuorateError("corruption", text);
       }
+      index.sizeLast(payload.length);
     }
   }
   return index;

@@ -2,10 +2,10 @@
 import type { TreeIndex } from "./tree-index.ts";
 import { LEAF_MAX, OPEN_END } from "./tree-node.ts";
 
-/** A leaf without its keys: 20 bytes for each slot, and the objects around them. */
-const LEAF_BYTES = 20 * LEAF_MAX + 1_000;
+/** A leaf without its keys: 24 bytes for each slot, and the objects around them. */
+const LEAF_BYTES = 24 * LEAF_MAX + 1_000;
 /** A `Generation` with its array. */
-const HISTORY_BYTES = 120;
+const HISTORY_BYTES = 136;
 /** A revision in such an array, with its share of the spare places. */
 const REVISION_BYTES = 10;
 /** Histories are counted in one of so many leaves, which keeps the walk at a few milliseconds for millions of keys. */

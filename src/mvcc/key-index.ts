@@ -37,6 +37,9 @@ export class Generation {
   ended: boolean;
   /** The previous generation, which has ended. */
   older: Generation | null;
+  /** The size of the records of the last `sized` revisions. The others are read when they are needed (`key-sizes.ts`). */
+  bytes = 0;
+  sized = 0;
 
   constructor(create: number, version: number, older: Generation | null) {
     assert(older === null || older.ended, "a key is created only where it is absent");
@@ -67,6 +70,12 @@ export class Generation {
     return this.subs === null ? 0 : (this.subs[at] ?? 0);
   }
 
+  /** Adds the size of the revision that was just appended, or of the newest one without a size. */
+  addSize(bytes: number): void {
+    this.bytes += bytes;
+    this.sized++;
+  }
+
   /** The version number of the put at the position `at`. */
   versionAt(at: number): number {
     const newestPut = this.mains.length - (this.ended ? 2 : 1);
@@ -90,6 +99,7 @@ export class Generation {
     if (count <= 0) return;
     this.mains = withRoom(this.mains.slice(count));
     if (this.subs !== null) this.subs = withRoom(this.subs.slice(count));
+    if (this.sized > this.mains.length) this.bytes = this.sized = 0;
   }
 }
 

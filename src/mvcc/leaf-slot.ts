@@ -35,6 +35,7 @@ export function revisionsAt(leaf: Leaf, slot: number): number {
 export function onlyPut(leaf: Leaf, slot: number): Generation {
   const generation = new Generation(leaf.createAt(slot), leaf.versionAt(slot), null);
   generation.append(leaf.mains[slot] as number, leaf.subs[slot] as number);
+  if (leaf.sizes[slot] !== 0) generation.addSize(leaf.sizes[slot] as number);
   return generation;
 }
 

@@ -60,6 +60,7 @@ export class IndexBuilder {
   readonly #creates = new Float64Array(CHUNK_RECORDS);
   /** 0 for a tombstone. */
   readonly #versions = new Float64Array(CHUNK_RECORDS);
+  readonly #sizes = new Uint32Array(CHUNK_RECORDS);
 
   /** `leases` has those of the keys that are already in the index. */
   constructor(index: TreeIndex, leases: Map<Key, bigint> = new Map()) {
@@ -85,6 +86,7 @@ export class IndexBuilder {
     this.#subs[at] = this.sub;
     this.#creates[at] = reader.create || this.main; // A revision raised by a restore has 0.
     this.#versions[at] = tombstone ? 0 : reader.version;
+    this.#sizes[at] = summary?.size ?? stored.length - CRC_BYTES;
     const lease = tombstone ? 0n : reader.lease(value);
     if (lease !== 0n) this.leases.set(key, lease);
     else if (this.leases.size > 0) this.leases.delete(key);
@@ -109,6 +111,7 @@ export class IndexBuilder {
         const recordKey = toRecordKey(Bucket.keys, toRevisionKey(main as Revision, sub, true));
         throw corruption(recordKey, "it deletes a key that does not exist");
       }
+      this.#index.sizeLast(this.#sizes[at] as number);
     }
   }
 }

@@ -22,6 +22,7 @@ import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from ".
 import { previousRecord, readChanges, readRecordNow, readRecords } from "./history.ts";
 import { estimateIndexBytes } from "./index-size.ts";
 import { SUB_MAX } from "./key-index.ts";
+import { measureKeys, type SizeQuery } from "./key-sizes.ts";
 import { slotVersionAt } from "./leaf-slot.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Pin, Position } from "./pins.ts";
@@ -250,6 +251,11 @@ export class Store implements History {
     counted: boolean = true,
   ): RangeSummary | RevisionError | Promise<RangeSummary> {
     return this.#reader.rangeInto(query, rows, counted);
+  }
+
+  /** Tells the sizes of keys and their histories. See `measureKeys`. */
+  measure(query: SizeQuery, pause: () => Promise<void>): Promise<void> {
+    return measureKeys(this.#core, query, pause);
   }
 
   readChanges(from: Revision, end: Revision, revisionsMax: number): Promise<ChangeSlice> {

@@ -129,6 +129,19 @@ export class TreeIndex {
     return previous;
   }
 
+  /** Notes the size of the record of the change that was just added or restored. No other key may be looked up in between. */
+  sizeLast(bytes: number): void {
+    this.#leaf.sizes[this.#slot] = bytes;
+    this.#leaf.historyAt(this.#slot)?.addSize(bytes);
+  }
+
+  /** Notes the size of a record that was read from the store, if it is still the newest one of its key. */
+  sizeRead(key: Key, main: number, sub: number, bytes: number): void {
+    if (!this.#seek(key)) return;
+    const { mains, subs, sizes } = this.#leaf;
+    if (mains[this.#slot] === main && subs[this.#slot] === sub) sizes[this.#slot] = bytes;
+  }
+
   /** Caches the record of the last `put`. There must be no other call in between. */
   cacheLast(record: Uint8Array): void {
     this.#cacheAt(this.#leaf, this.#slot, record);

@@ -21,6 +21,8 @@ export class Leaf implements RecordPlace {
   /** The newest revision of each key, which may be a tombstone. */
   readonly mains: Float64Array;
   readonly subs: Uint32Array;
+  /** The size of its record; 0 if that is not known, as after a start from a checkpoint. */
+  readonly sizes: Uint32Array;
   /** The retained revisions of a key; null if it has only one, which is a put; null as a whole if that is true for all keys. */
   histories: (Generation | null)[] | null = null;
   /**
@@ -35,11 +37,12 @@ export class Leaf implements RecordPlace {
 
   constructor() {
     // One buffer for all, since each has an overhead of hundreds of bytes.
-    const memory = new ArrayBuffer(LEAF_MAX * 20);
+    const memory = new ArrayBuffer(LEAF_MAX * 24);
     const numbers = (column: number): Uint32Array =>
       new Uint32Array(memory, LEAF_MAX * (8 + 4 * column), LEAF_MAX);
     this.mains = new Float64Array(memory, 0, LEAF_MAX);
     this.subs = numbers(0);
+    this.sizes = numbers(3);
     this.keys = new LeafKeys(numbers(1), numbers(2));
   }
 
@@ -155,17 +158,19 @@ export class Leaf implements RecordPlace {
 
   /** Inserts `key` at `slot`, with a single revision and no cached record. The leaf must not be full. */
   insert(slot: number, key: Key, main: number, sub: number): void {
-    const { mains, subs, histories, cached, count } = this;
+    const { mains, subs, sizes, histories, cached, count } = this;
     // For so few elements a loop is faster than `copyWithin`.
     for (let at = count; at > slot; at--) {
       mains[at] = mains[at - 1] as number;
       subs[at] = subs[at - 1] as number;
+      sizes[at] = sizes[at - 1] as number;
     }
     if (histories !== null) openSlot(histories, slot, count);
     if (cached !== null) openSlot(cached, slot, count);
     this.#origins?.copyWithin(2 * slot + 2, 2 * slot, 2 * count).fill(0, 2 * slot, 2 * slot + 2);
     mains[slot] = main;
     subs[slot] = sub;
+    sizes[slot] = 0;
     this.keys.insert(slot, key);
   }
 
@@ -175,6 +180,7 @@ export class Leaf implements RecordPlace {
     this.#origins?.fill(0, 2 * slot, 2 * slot + 2);
     this.mains[slot] = main;
     this.subs[slot] = sub;
+    this.sizes[slot] = 0;
     this.keys.append(bytes, from, end);
   }
 
@@ -182,6 +188,7 @@ export class Leaf implements RecordPlace {
     const { mains, subs, histories, cached, count } = this;
     mains.copyWithin(slot, slot + 1, count);
     subs.copyWithin(slot, slot + 1, count);
+    this.sizes.copyWithin(slot, slot + 1, count);
     if (histories !== null) closeSlot(histories, slot, count);
     if (cached !== null) closeSlot(cached, slot, count);
     this.#origins?.copyWithin(2 * slot, 2 * slot + 2, 2 * count);
@@ -193,6 +200,7 @@ export class Leaf implements RecordPlace {
     for (let slot = from, to = target.count; slot < this.count; slot++, to++) {
       target.mains[to] = this.mains[slot] as number;
       target.subs[to] = this.subs[slot] as number;
+      target.sizes[to] = this.sizes[slot] as number;
       const history = this.historyAt(slot);
       if (history === null) target.setOnly(to, this.createAt(slot), this.versionAt(slot));
       else target.setHistory(to, history);

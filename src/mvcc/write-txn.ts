@@ -85,6 +85,7 @@ export class WriteTxn {
     const record = core.buffer.beginPut(Bucket.keys, putKey, recordSize(fields, value));
     writeRecord(record, fields, value);
     core.buffer.finishPut();
+    core.index.sizeLast(record.length);
     // The page cache is the cache of the value files.
     if (value.length < LARGE_VALUE_BYTES || !core.backend.values.separates)
       core.index.cacheLast(record);
@@ -146,6 +147,7 @@ export class WriteTxn {
     );
     writeRevisionKey(tombstoneKey, main, sub);
     const size = tombstoneSize(key);
+    core.index.sizeLast(size);
     const payload =
       size <= tombstonePayload.length ? tombstonePayload.subarray(0, size) : Buffer.alloc(size);
     writeTombstone(payload, 0, key);
