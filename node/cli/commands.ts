@@ -37,6 +37,11 @@ export const COMMANDS: readonly Listed[] = [
     load: () => import("./offline/snapshot-status.ts"),
   },
   {
+    words: "snapshot usage",
+    help: "shows what fills a snapshot, by prefix or by Kubernetes resource",
+    load: () => import("./offline/snapshot-usage.ts"),
+  },
+  {
     words: "snapshot restore",
     help: "creates the data directory of a new cluster's member from a snapshot of Quorate or etcd",
     load: () => import("./offline/snapshot-restore.ts"),

@@ -18,6 +18,7 @@ import { exposeServer } from "./server.ts";
 import { exposeStore } from "./store.ts";
 import type { SlowRequests } from "../metrics/slow-requests.ts";
 import { exposeTls } from "./tls.ts";
+import { exposeUsage } from "./usage.ts";
 import type { MemberTls } from "../tls/open.ts";
 
 export interface MetricsParts {
@@ -39,6 +40,7 @@ export function buildMetrics(parts: MetricsParts): Registry {
   exposeQuorate(registry, parts);
   exposeIntegrity(registry, parts.member.integrity);
   exposeLeases(registry, parts.member);
+  exposeUsage(registry, parts.member);
   exposeFollow(registry, parts.member);
   exposeTls(registry, parts.tls);
   exposeProcess(registry);

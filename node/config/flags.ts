@@ -262,6 +262,14 @@ const USERS = {
 
 const OBSERVE = {
   metrics: free(text("basic", "basic or extensive (adds grpc_server_handling_seconds)")),
+  "prefix-metrics": free(
+    choice(
+      ["auto", "on", "off"],
+      "auto",
+      "whether /metrics names the largest prefixes: on, off, or auto (none with authentication, only those under /registry/ with client certificates)",
+    ),
+    "prefixMetrics",
+  ),
   "log-level": free(map(text("info", "debug, info, warn, error, fatal or panic"), logLevel), "logLevel"),
   "log-format": free(
     choice(["json", "console"], null, "json or console (default: console on a terminal, json elsewhere)"),

@@ -19,6 +19,7 @@ import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { SelfRemoval } from "./self-removal.ts";
 import { Admission } from "../integrity/admission.ts";
 import { Integrity } from "../integrity/integrity.ts";
+import { Usage } from "../insight/usage.ts";
 import type { Member as StoredMember } from "../../src/state-machine/members.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
@@ -95,6 +96,7 @@ export class Member {
   readonly recorder: Recorder;
   readonly snapshots: SnapshotTransfer;
   readonly space: StoreSpace;
+  readonly usage: Usage = new Usage(this);
   readonly storeFormat: FormatKeeper;
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
@@ -224,6 +226,7 @@ export class Member {
     this.peers.close();
     this.authenticator.passwords.close();
     await this.admission.stop();
+    await this.usage.stop();
     await this.#retention.settle();
     await this.logTimes.close();
     await this.recorder.stop();

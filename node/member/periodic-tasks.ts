@@ -83,6 +83,7 @@ export class PeriodicTasks {
     const { links, authenticator, storeFormat } = this.#context;
     storeFormat.tick(performance.now());
     void this.#tendStore();
+    this.#context.usage.tick(performance.now());
     authenticator.tick(this.#context.machine.auth, performance.now());
     this.#context.recorder.onSecond();
     links.probe();

@@ -39,6 +39,7 @@ import { cancelRange } from "./range.ts";
 import { RangeStream } from "./range-stream.ts";
 import type { Access, AnyRow, Row, Unchecked } from "./row.ts";
 import { hash } from "./snapshot.ts";
+import * as usage from "./usage.ts";
 import { openWatch } from "./watch.ts";
 
 const PUBLIC: Unchecked = { needs: "nothing", check: "none" };
@@ -218,6 +219,17 @@ const RPCS: {
   },
   ServerReflection: {
     serverReflectionInfo: { alwaysOpen: ({ reflection }, call) => reflection.open(call) },
+  },
+  Usage: {
+    count: {
+      access: {
+        needs: "`read` on some keys under the prefix, and only these count",
+        check: "user",
+      },
+      learner: "served",
+      handle: usage.count,
+      onCancel: usage.cancel,
+    },
   },
   Watch: {
     watch: { access: checkedLater("`read` on every key watched"), open: openWatch },

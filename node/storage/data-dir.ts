@@ -12,6 +12,7 @@
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
  *   times                   when the member had applied which entry of the log (log-times.ts)
  *   events                  what has happened to the member (node/insight/event-file.ts)
+ *   usage                   what has filled the store in the last 30 days (node/insight/usage-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
  *   RUNS, SEEN              the runs of this member, and the newest run of each peer (runs.ts)
  *   LIFE                    only while a process runs: tells the next one that this one was not shut down
@@ -57,7 +58,7 @@ const FORMATS = { log: 1, store: 2, snapshot: 1 } as const;
 export type StoreFormat = 1 | 2;
 
 const MEMBER_ENTRY =
-  /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|times)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
+  /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|usage|times)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
 const STORE = /^store\.\d+$/;
 const LOG_FILE = /^(?:[0-9a-f]{16}\.wal|vote)(?:\.tmp)?$/;
 
@@ -113,6 +114,10 @@ export class DataDir {
 
   get timesPath(): string {
     return join(this.member, "times");
+  }
+
+  get usagePath(): string {
+    return join(this.member, "usage");
   }
 
   /** Creates the directories. Throws a `DiskError` if that is impossible. */

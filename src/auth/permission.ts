@@ -66,6 +66,17 @@ export class Coverage {
     return at >= 0 && (reach === null || (reach !== undefined && key < reach));
   }
 
+  /** The parts of the interval that are in the set, in order. */
+  within({ from, end }: Interval): Interval[] {
+    return this.#from
+      .map((begin, at): Interval => {
+        const reach = this.#end[at] as Key | null;
+        const isCut = reach !== null && (end === null || reach < end);
+        return { from: begin > from ? begin : from, end: isCut ? reach : end };
+      })
+      .filter((part) => part.end === null || part.from < part.end);
+  }
+
   #append(from: Key, end: Key | null): void {
     const last = this.#end.length - 1;
     const reach = this.#end[last];

@@ -28,6 +28,7 @@ import { MEMBER_COMMANDS } from "./member.ts";
 import { ROLE_COMMANDS } from "./role.ts";
 import { SNAPSHOT_COMMAND } from "./snapshot.ts";
 import { TXN_COMMAND } from "./txn.ts";
+import { USAGE_COMMAND } from "./usage.ts";
 import { WATCH_COMMAND } from "./watch.ts";
 
 /** In the order of --help. */
@@ -43,6 +44,7 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   ...ENDPOINT_COMMANDS,
   SNAPSHOT_COMMAND,
   ...MAINTENANCE_COMMANDS,
+  USAGE_COMMAND,
   ...AUTH_COMMANDS,
   ...ROLE_COMMANDS,
   ...FOLLOW_COMMANDS,

@@ -29,6 +29,8 @@ import { encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, deco
 import type { CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply } from "./peer.ts";
 import { encodeServerReflectionRequest, decodeServerReflectionRequest, encodeServerReflectionResponse, decodeServerReflectionResponse } from "./reflection.ts";
 import type { ServerReflectionRequest, ServerReflectionResponse } from "./reflection.ts";
+import { encodeUsageRequest, decodeUsageRequest, encodeUsageResponse, decodeUsageResponse } from "./usage.ts";
+import type { UsageRequest, UsageResponse } from "./usage.ts";
 import { encodeWatchRequest, decodeWatchRequest, encodeWatchResponse, decodeWatchResponse } from "./watch.ts";
 import type { WatchRequest, WatchResponse } from "./watch.ts";
 
@@ -1194,6 +1196,24 @@ export const ServerReflection: {
   },
 };
 
+export const Usage: {
+  readonly count: MethodSpec<UsageRequest, UsageResponse, "unary">;
+} = {
+  count: {
+    path: "/quorate.Usage/Count",
+    service: "quorate.Usage",
+    name: "Count",
+    kind: "unary",
+    rest: [],
+    requestType: "UsageRequest",
+    responseType: "UsageResponse",
+    encodeRequest: encodeUsageRequest,
+    decodeRequest: decodeUsageRequest,
+    encodeResponse: encodeUsageResponse,
+    decodeResponse: decodeUsageResponse,
+  },
+};
+
 export const Watch: {
   readonly watch: MethodSpec<WatchRequest, WatchResponse, "bidiStream">;
 } = {
@@ -1227,7 +1247,8 @@ export const SERVICES: {
   readonly Maintenance: typeof Maintenance;
   readonly Peer: typeof Peer;
   readonly ServerReflection: typeof ServerReflection;
+  readonly Usage: typeof Usage;
   readonly Watch: typeof Watch;
-} = { Auth, Cluster, Election, Events, Follow, Health, Holders, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Watch };
+} = { Auth, Cluster, Election, Events, Follow, Health, Holders, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Usage, Watch };
 
 export const METHODS: readonly AnyMethod[] = Object.values(SERVICES).flatMap((methods) => Object.values<AnyMethod>(methods));

@@ -21,6 +21,7 @@ import { alarmRequest, encodeAlarmRequest, decodeAlarmRequest, alarmMember, enco
 import { keyValue, encodeKeyValue, decodeKeyValue, event, encodeEvent, decodeEvent } from "./mvcc.ts";
 import { followCatchUpRequest, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, followCatchUpResponse, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, peerMessages, encodePeerMessages, decodePeerMessages, handshake, encodeHandshake, decodeHandshake, standing, encodeStanding, decodeStanding, sighting, encodeSighting, decodeSighting, raftMessage, encodeRaftMessage, decodeRaftMessage, logEntry, encodeLogEntry, decodeLogEntry, raftAppend, encodeRaftAppend, decodeRaftAppend, raftAppendReply, encodeRaftAppendReply, decodeRaftAppendReply, raftHeartbeat, encodeRaftHeartbeat, decodeRaftHeartbeat, raftHeartbeatReply, encodeRaftHeartbeatReply, decodeRaftHeartbeatReply, raftVote, encodeRaftVote, decodeRaftVote, raftVoteReply, encodeRaftVoteReply, decodeRaftVoteReply, raftSnapshot, encodeRaftSnapshot, decodeRaftSnapshot, raftSnapshotMark, encodeRaftSnapshotMark, decodeRaftSnapshotMark, raftMembership, encodeRaftMembership, decodeRaftMembership, raftReadIndex, encodeRaftReadIndex, decodeRaftReadIndex, raftReadIndexReply, encodeRaftReadIndexReply, decodeRaftReadIndexReply, raftPropose, encodeRaftPropose, decodeRaftPropose, raftProposal, encodeRaftProposal, decodeRaftProposal, raftTimeoutNow, encodeRaftTimeoutNow, decodeRaftTimeoutNow, raftTransfer, encodeRaftTransfer, decodeRaftTransfer, snapshotHeader, encodeSnapshotHeader, decodeSnapshotHeader, snapshotChunk, encodeSnapshotChunk, decodeSnapshotChunk, snapshotReply, encodeSnapshotReply, decodeSnapshotReply, leaseRenewRequest, encodeLeaseRenewRequest, decodeLeaseRenewRequest, leaseRenewResponse, encodeLeaseRenewResponse, decodeLeaseRenewResponse, describeRequest, encodeDescribeRequest, decodeDescribeRequest, describeResponse, encodeDescribeResponse, decodeDescribeResponse, rebuildRequest, encodeRebuildRequest, decodeRebuildRequest, condemnRequest, encodeCondemnRequest, decodeCondemnRequest, condemnResponse, encodeCondemnResponse, decodeCondemnResponse } from "./peer.ts";
 import { serverReflectionRequest, encodeServerReflectionRequest, decodeServerReflectionRequest, extensionRequest, encodeExtensionRequest, decodeExtensionRequest, serverReflectionResponse, encodeServerReflectionResponse, decodeServerReflectionResponse, fileDescriptorResponse, encodeFileDescriptorResponse, decodeFileDescriptorResponse, extensionNumberResponse, encodeExtensionNumberResponse, decodeExtensionNumberResponse, listServiceResponse, encodeListServiceResponse, decodeListServiceResponse, serviceResponse, encodeServiceResponse, decodeServiceResponse, errorResponse, encodeErrorResponse, decodeErrorResponse } from "./reflection.ts";
+import { usageRequest, encodeUsageRequest, decodeUsageRequest, usageResponse, encodeUsageResponse, decodeUsageResponse, usageCount, encodeUsageCount, decodeUsageCount, usageGroup, encodeUsageGroup, decodeUsageGroup, storedUsage, encodeStoredUsage, decodeStoredUsage, storedUsageSample, encodeStoredUsageSample, decodeStoredUsageSample } from "./usage.ts";
 import { watchRequest, encodeWatchRequest, decodeWatchRequest, watchCreateRequest, encodeWatchCreateRequest, decodeWatchCreateRequest, watchCancelRequest, encodeWatchCancelRequest, decodeWatchCancelRequest, watchProgressRequest, encodeWatchProgressRequest, decodeWatchProgressRequest, watchResponse, encodeWatchResponse, decodeWatchResponse } from "./watch.ts";
 
 export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
@@ -1166,6 +1167,52 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"error_code","property":"errorCode","number":1,"type":"int32","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"error_message","property":"errorMessage","number":2,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
+  UsageRequest: defineMessage("quorate.UsageRequest", usageRequest, encodeUsageRequest, decodeUsageRequest, [
+    {"name":"prefix","property":"prefix","number":1,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"by","property":"by","number":2,"type":"enum","typeName":"UsageGrouping","repeated":false,"id":false,"oneof":null},
+    {"name":"depth","property":"depth","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"limit","property":"limit","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"since_unix_ms","property":"sinceUnixMs","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"wait","property":"wait","number":6,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"max_age_ms","property":"maxAgeMs","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  UsageResponse: defineMessage("quorate.UsageResponse", usageResponse, encodeUsageResponse, decodeUsageResponse, [
+    {"name":"header","property":"header","number":1,"type":"message","typeName":"ResponseHeader","repeated":false,"id":false,"oneof":null},
+    {"name":"count","property":"count","number":2,"type":"message","typeName":"UsageCount","repeated":false,"id":false,"oneof":null},
+    {"name":"age_ms","property":"ageMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_partial","property":"isPartial","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"earlier_unix_ms","property":"earlierUnixMs","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"db_bytes","property":"dbBytes","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"quota_bytes","property":"quotaBytes","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"full_in_ms","property":"fullInMs","number":8,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  UsageCount: defineMessage("quorate.UsageCount", usageCount, encodeUsageCount, decodeUsageCount, [
+    {"name":"unix_ms","property":"unixMs","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"revision","property":"revision","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"writes_ms","property":"writesMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"total","property":"total","number":4,"type":"message","typeName":"UsageGroup","repeated":false,"id":false,"oneof":null},
+    {"name":"rows","property":"rows","number":5,"type":"message","typeName":"UsageGroup","repeated":true,"id":false,"oneof":null},
+    {"name":"largest","property":"largest","number":6,"type":"message","typeName":"UsageGroup","repeated":true,"id":false,"oneof":null},
+  ]),
+  UsageGroup: defineMessage("quorate.UsageGroup", usageGroup, encodeUsageGroup, decodeUsageGroup, [
+    {"name":"kind","property":"kind","number":1,"type":"enum","typeName":"UsageKind","repeated":false,"id":false,"oneof":null},
+    {"name":"name","property":"name","number":2,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"keys","property":"keys","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"live_bytes","property":"liveBytes","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"history_bytes","property":"historyBytes","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"writes","property":"writes","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"largest_bytes","property":"largestBytes","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"earlier_bytes","property":"earlierBytes","number":8,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  StoredUsage: defineMessage("quorate.StoredUsage", storedUsage, encodeStoredUsage, decodeStoredUsage, [
+    {"name":"cluster_id","property":"clusterId","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
+    {"name":"last","property":"last","number":2,"type":"message","typeName":"UsageCount","repeated":false,"id":false,"oneof":null},
+    {"name":"samples","property":"samples","number":3,"type":"message","typeName":"StoredUsageSample","repeated":true,"id":false,"oneof":null},
+  ]),
+  StoredUsageSample: defineMessage("quorate.StoredUsageSample", storedUsageSample, encodeStoredUsageSample, decodeStoredUsageSample, [
+    {"name":"unix_ms","property":"unixMs","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"count","property":"count","number":2,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
   WatchRequest: defineMessage("etcdserverpb.WatchRequest", watchRequest, encodeWatchRequest, decodeWatchRequest, [
     {"name":"create_request","property":"createRequest","number":1,"type":"message","typeName":"WatchCreateRequest","repeated":false,"id":false,"oneof":"request_union"},
     {"name":"cancel_request","property":"cancelRequest","number":2,"type":"message","typeName":"WatchCancelRequest","repeated":false,"id":false,"oneof":"request_union"},
@@ -1213,6 +1260,8 @@ export const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> =
   AlarmAction: { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 },
   DowngradeAction: { VALIDATE: 0, ENABLE: 1, CANCEL: 2 },
   EventType: { PUT: 0, DELETE: 1 },
+  UsageGrouping: { PREFIX: 0, RESOURCE: 1, NAMESPACE: 2 },
+  UsageKind: { KEYS_WITH_PREFIX: 0, SINGLE_KEY: 1, KEYS_OF_NAMESPACE: 2 },
   FilterType: { NOPUT: 0, NODELETE: 1 },
 };
 
@@ -1232,5 +1281,7 @@ export const ENUM_NAMES: Readonly<Record<string, string>> = {
   AlarmAction: "etcdserverpb.AlarmRequest.AlarmAction",
   DowngradeAction: "etcdserverpb.DowngradeRequest.DowngradeAction",
   EventType: "mvccpb.Event.EventType",
+  UsageGrouping: "quorate.UsageGrouping",
+  UsageKind: "quorate.UsageKind",
   FilterType: "etcdserverpb.WatchCreateRequest.FilterType",
 };

@@ -12,6 +12,7 @@ import * as lease from "../../../../src/api/gen/lease.ts";
 import * as lock from "../../../../src/api/gen/lock.ts";
 import * as log from "../../../../src/api/gen/log.ts";
 import * as maintenance from "../../../../src/api/gen/maintenance.ts";
+import * as usage from "../../../../src/api/gen/usage.ts";
 import * as watch from "../../../../src/api/gen/watch.ts";
 
 /**
@@ -205,6 +206,12 @@ const MAINTENANCE_ROWS: readonly Row[] = [
     holders.encodeLockNamesRequest({ prefix: LOCK, limit: 0 }),
   ),
   row("quorate.Holders/ListWatchers", "user", holders.encodeWatchersRequest({ limit: 0 })),
+  ),
+  row(
+    "quorate.Usage/Count",
+    "permitted",
+    usage.encodeUsageRequest(usage.usageRequest({ prefix: KEY })),
+  ),
   row("quorate.Follow/Role", "public", follow.encodeFollowRoleRequest({})),
   row("quorate.Follow/Status", "root", follow.encodeFollowStatusRequest({})),
   row(

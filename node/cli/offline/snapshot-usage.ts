@@ -1,0 +1,63 @@
+/** `quorate snapshot usage FILE [PREFIX]`: shows what fills a snapshot. */
+import { type Key, prefixEnd } from "../../../src/base/bytes.ts";
+import { columnsOf } from "../../../src/base/terminal-text.ts";
+import type { UsageReport } from "../../../src/insight/usage-report.ts";
+import { reportOf, tallyFor, type UsageOptions, usageQuery } from "../../../src/insight/usage.ts";
+import { measureSlice } from "../../../src/mvcc/key-sizes.ts";
+import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { assert } from "../../../src/base/assert.ts";
+import type { EtcdFile } from "../../etcd-database/import.ts";
+import { indexOf } from "../../etcd-database/key-index.ts";
+import type { CommandIo } from "../base/command-io.ts";
+import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
+import { command } from "./command.ts";
+import { Progress } from "./output.ts";
+import { SnapshotFile } from "./snapshot-file.ts";
+
+export const COMMAND = command({
+  usage: "FILE [PREFIX]",
+  about:
+    "Shows the keys, live and history bytes, and largest values in a snapshot of Quorate or etcd, as 'quorate ctl usage' does.",
+  flags: {
+    ...USAGE_FLAGS,
+    "write-out": flag.choice(["simple", "json"], "simple", "output format: simple or json", {
+      short: "w",
+      placeholder: "FORM",
+    }),
+  },
+  async run(flags, io, [path, prefix]) {
+    const options = usageOptions(flags, prefix);
+    const file = await SnapshotFile.open(path);
+    try {
+      await file.checkDigest(io, "ifPresent");
+      const report = await file.use(async (database) => count(database, options, io));
+      const isJson = flags["write-out"] === "json";
+      io.stdout.write(
+        isJson ? `${JSON.stringify(report)}\n` : usageText(report, columnsOf(io.stdout)),
+      );
+    } finally {
+      await file.close();
+    }
+  },
+});
+
+async function count(file: EtcdFile, options: UsageOptions, io: CommandIo): Promise<UsageReport> {
+  using progress = new Progress(io, "reading", file.bytes);
+  const reading = await file.read({
+    onBucket: () => {},
+    onRow: (key, value) => progress.add(key.length + value.length),
+  });
+  const index = await indexOf(reading);
+  const endOf = (prefix: Key): Key => prefixEnd(prefix) ?? OPEN_END;
+  const query = await usageQuery(options, (prefix) => index.countLive(prefix, endOf(prefix)));
+  const tally = tallyFor(query);
+  const walk = { end: endOf(query.prefix), writes: { after: Infinity, upTo: 0 }, visit: tally.add };
+  for (let from: Key | null = query.prefix; from !== null;) {
+    const slice = measureSlice(index, { ...walk, from });
+    assert(!slice.isUnsized, "an index that is built from all records has their sizes");
+    from = slice.next;
+  }
+  const counted = { ...tally.finish(), revision: reading.facts().revision };
+  return reportOf(query, counted, { history: true, growth: false });
+}

@@ -1,0 +1,65 @@
+/** Metrics `quorate_prefix_…` of what fills the store, from the member's last periodic count. */
+import type { Registry } from "prom-client";
+import { type UsageGroup, usageGroup, UsageKind } from "../../src/api/gen/usage.ts";
+import { toKey } from "../../src/base/bytes.ts";
+import { printable } from "../../src/insight/report.ts";
+import { REGISTRY } from "../../src/insight/resource-key.ts";
+import { bytesOf, isRowOf, restOf } from "../../src/insight/usage-tally.ts";
+import { expose, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { BY_RESOURCE } from "../insight/usage.ts";
+
+const PREFIXES_MAX = 64;
+const OTHER = "other";
+
+export function exposeUsage(registry: Registry, member: MemberContext): void {
+  const gauge = (name: string, help: string, read: (group: UsageGroup) => number): void =>
+    exposeLabeled(registry, "gauge", `quorate_prefix_${name}`, help, ["prefix"], () =>
+      groupsOf(member).map(([prefix, group]): Sample => [{ prefix }, read(group)]),
+    );
+  gauge(
+    "bytes",
+    `Size of keys and values with their history, for the ${PREFIXES_MAX} largest Kubernetes resources or first segments of keys, and for "${OTHER}". See --prefix-metrics.`,
+    bytesOf,
+  );
+  gauge(
+    "history_bytes",
+    "The part of quorate_prefix_bytes that a compaction would remove.",
+    ({ historyBytes }) => historyBytes,
+  );
+  gauge("keys", "Keys with this prefix.", ({ keys }) => keys);
+  gauge(
+    "writes_per_second",
+    "Puts and deletes of keys with this prefix, in up to five minutes before the count.",
+    ({ writes }) => (1000 * writes) / (member.usage.last?.writesMs || Infinity),
+  );
+  expose(
+    registry,
+    "gauge",
+    "quorate_prefix_count_age_seconds",
+    "Age of the count that the other quorate_prefix metrics show. They are absent before the first.",
+    () => member.usage.last && Math.max(0, Date.now() - member.usage.last.unixMs) / 1000,
+  );
+}
+
+function groupsOf(member: MemberContext): (readonly [label: string, group: UsageGroup])[] {
+  const { last } = member.usage;
+  if (last === null) return [];
+  const rows = last.rows
+    .filter((row) => row.kind === UsageKind.keysWithPrefix && isRowOf(BY_RESOURCE, row))
+    .filter(({ name }) => mayName(member, toKey(name)))
+    .slice(0, PREFIXES_MAX);
+  return [
+    ...rows.map((row) => [printable(row.name), row] as const),
+    [OTHER, restOf(last.total ?? usageGroup(), rows)],
+  ];
+}
+
+/** A scrape has no user, and needs no certificate on --listen-metrics-urls. So by default it tells little that is not public. */
+function mayName({ config, machine }: MemberContext, prefix: string): boolean {
+  // Without its slash, it is the beginning of a long key.
+  if (!prefix.endsWith("/")) return false;
+  if (config.prefixMetrics !== "auto") return config.prefixMetrics === "on";
+  if (machine.auth.enabled) return false;
+  return !config.clientTls.clientsMustProve || prefix.startsWith(REGISTRY);
+}

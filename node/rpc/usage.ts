@@ -1,0 +1,161 @@
+/** The Usage service. */
+import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
+import {
+  decodeUsageRequest,
+  encodeUsageResponse,
+  type UsageCount,
+  usageGroup,
+  UsageGrouping,
+  type UsageRequest,
+} from "../../src/api/gen/usage.ts";
+import type { Interval } from "../../src/auth/permission.ts";
+import { type Key, prefixEnd, toKey } from "../../src/base/bytes.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import type { ServerCall, UnaryCall } from "../../src/grpc/service.ts";
+import {
+  bytesOf,
+  PREFIX_BYTES_MAX,
+  ROWS_DEFAULT,
+  ROWS_MAX,
+} from "../../src/insight/usage-tally.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { fail, failWith } from "../consensus/propose.ts";
+import type { Rows } from "../insight/usage.ts";
+import { systemScheduler } from "../runtime/scheduler.ts";
+import { headerOf } from "./headers.ts";
+import { outdated, type Principal } from "./principal.ts";
+import type { Unary } from "./row.ts";
+
+/** After this time a count gives way to the last periodic one. */
+const COUNT_MS = 1_200;
+/** Each count in progress takes a slice of every turn of the event loop. */
+const COUNTS_MAX = 4;
+const DAY_MS = 86_400_000;
+
+function checkUsage({ prefix, by, depth, limit }: UsageRequest): ApiError | null {
+  const invalid = (text: string): ApiError => ({
+    code: "invalidArgument",
+    text: `quorate: ${text}`,
+  });
+  if (prefix.length > PREFIX_BYTES_MAX)
+    return invalid(`the prefix is longer than ${PREFIX_BYTES_MAX} bytes`);
+  if (!Object.values<number>(UsageGrouping).includes(by)) return invalid(`${by} is not a grouping`);
+  if (depth < 0) return invalid("the depth is negative");
+  return limit < 0 || limit > ROWS_MAX ? invalid(`the limit is not from 0 to ${ROWS_MAX}`) : null;
+}
+
+export const count: Unary = (context, call, message, principal) => {
+  const request = decodeUsageRequest(message);
+  const error = checkUsage(request);
+  if (error !== null) fail(call, error);
+  else answer(context, call, request, principal).catch((thrown: unknown) => failWith(call, thrown));
+};
+
+export function cancel(call: ServerCall): void {
+  if (call.context instanceof AbortController) call.context.abort();
+}
+
+async function answer(
+  context: MemberContext,
+  call: UnaryCall,
+  request: UsageRequest,
+  principal: Principal | null,
+): Promise<void> {
+  const { usage, config } = context;
+  const { by, depth, limit, sinceUnixMs } = request;
+  const prefix = toKey(request.prefix);
+  const readable = readableKeys(context, principal, prefix);
+  if (readable.ranges.length === 0) {
+    fail(call, API_ERRORS.permissionDenied);
+    return;
+  }
+  const seesAll = !readableKeys(context, principal, "" as Key).isPartial;
+  const abort = new AbortController();
+  call.context = abort;
+  const file = await usage.load();
+  const rows = { prefix, by, depth: depth || 1, limit: limit || ROWS_DEFAULT };
+  // Which rows and values the periodic count has kept depends on all keys.
+  const last = seesAll ? usage.lastFor(rows) : null;
+  const found = await countOrRecall(context, { ...request, rows, last }, readable, abort.signal);
+  const error = outdated(context, principal);
+  if (error !== null) {
+    fail(call, error);
+    return;
+  }
+  // Earlier counts include keys that the user may not read.
+  const earlier = readable.isPartial
+    ? null
+    : file.earlier(sinceUnixMs || Date.now() - DAY_MS, found.unixMs);
+  const whole = prefix === "" ? found : usage.last;
+  call.reply(
+    encodeUsageResponse({
+      header: headerOf(context, context.machine.store.revision),
+      count: usage.compare(found, prefix, earlier),
+      ageMs: Math.max(0, Date.now() - found.unixMs),
+      isPartial: readable.isPartial,
+      earlierUnixMs: earlier?.unixMs ?? 0,
+      dbBytes: context.dbSize(),
+      quotaBytes: Number.isFinite(config.quotaBytes) ? config.quotaBytes : -1,
+      fullInMs: earlier && whole && seesAll ? fullInMs(context, whole, earlier) : -1,
+    }),
+  );
+}
+
+interface Readable {
+  readonly ranges: readonly Interval[];
+  readonly isPartial: boolean;
+}
+
+function readableKeys(context: MemberContext, principal: Principal | null, prefix: Key): Readable {
+  const all: Interval = { from: (prefix || "\0") as Key, end: prefixEnd(prefix) };
+  const grants = principal && context.machine.auth.grantsOf(principal.user);
+  if (principal === null || grants?.root === true || grants?.read.covers(all) === true)
+    return { ranges: [all], isPartial: false };
+  return { ranges: grants?.read.within(all) ?? [], isPartial: true };
+}
+
+interface Wanted extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
+  readonly rows: Rows;
+  /** What the last periodic count would answer. */
+  readonly last: UsageCount | null;
+}
+
+async function countOrRecall(
+  { usage }: MemberContext,
+  { rows, last, wait, maxAgeMs }: Wanted,
+  { ranges }: Readable,
+  signal: AbortSignal,
+): Promise<UsageCount> {
+  if (last !== null && Math.abs(Date.now() - last.unixMs) < maxAgeMs) return last;
+  const fallback = wait ? null : last;
+  if (usage.requests >= COUNTS_MAX) {
+    if (fallback !== null) return fallback;
+    const text = `quorate: the member is already counting keys for ${COUNTS_MAX} calls: try again later`;
+    throw new QuorateError("resourceExhausted", text);
+  }
+  const deadlineMs = fallback === null ? Infinity : performance.now() + COUNT_MS;
+  const tooLong = new QuorateError("deadlineExceeded", "the count takes too long");
+  const pause = async (): Promise<void> => {
+    await systemScheduler.turn();
+    signal.throwIfAborted();
+    if (performance.now() > deadlineMs) throw tooLong;
+  };
+  usage.requests++;
+  try {
+    return await usage.count([rows], ranges, pause);
+  } catch (error) {
+    if (error !== tooLong || fallback === null) throw error;
+    usage.hurry();
+    return fallback;
+  } finally {
+    usage.requests--;
+  }
+}
+
+/** `now` and `earlier` are counts of all keys. -1 if the quota is never reached at that growth. */
+function fullInMs(context: MemberContext, now: UsageCount, earlier: UsageCount): number {
+  const grewBytes = bytesOf(now.total ?? usageGroup()) - bytesOf(earlier.total ?? usageGroup());
+  const leftBytes = Math.max(0, context.config.quotaBytes - context.dbSize());
+  const ms = Math.round((leftBytes / grewBytes) * (now.unixMs - earlier.unixMs));
+  return grewBytes > 0 && Number.isSafeInteger(ms) && ms >= 0 ? ms : -1;
+}

@@ -1,0 +1,55 @@
+/** What fills the store. The size of a version is that of its key and value, and about 15 bytes of revisions. */
+import type { Report, ShownKey } from "./report.ts";
+
+export type UsageBy = "prefix" | "resource" | "namespace";
+
+/** A figure is null if it could not be seen. */
+export interface UsageFigures {
+  readonly keys: number;
+  /** The current versions. */
+  readonly liveBytes: number;
+  /** Older versions and deletions, which a compaction removes. */
+  readonly historyBytes: number | null;
+  /** The change of live and history bytes together since `UsageReport.sinceUnixMs`. May be negative. */
+  readonly grewBytes: number | null;
+  /** Puts and deletes, in the last five minutes or since the last compaction. */
+  readonly writesPerSecond: number | null;
+  /** The largest current version. */
+  readonly largestBytes: number | null;
+}
+
+export interface UsageRow extends UsageFigures {
+  /** A prefix, a key, a resource such as `pods` or `certificates.cert-manager.io`, or a namespace. */
+  readonly name: string;
+  /** The prefix to descend into; null for a single key and for a namespace. */
+  readonly prefix: ShownKey | null;
+  /** Set if the row is a single key. */
+  readonly key: ShownKey | null;
+}
+
+export interface UsageReport extends Report {
+  readonly prefix: ShownKey;
+  readonly by: UsageBy;
+  readonly revision: number;
+  /** How old the figures are; null for a snapshot file. */
+  readonly ageMs: number | null;
+  /** The time from which growth is measured; null without an earlier count. */
+  readonly sinceUnixMs: number | null;
+  readonly total: UsageFigures;
+  /** The largest first, by live and history bytes together. */
+  readonly rows: readonly UsageRow[];
+  /** What is in `total` but in no row; null if there is nothing. */
+  readonly other: UsageFigures | null;
+  /** The keys with the largest current versions. */
+  readonly largest: readonly { readonly key: ShownKey; readonly bytes: number }[];
+  /** The whole store of the member that has answered; null for a snapshot file. */
+  readonly space: UsageSpace | null;
+}
+
+export interface UsageSpace {
+  readonly dbBytes: number;
+  /** Null if there is no quota, or the member does not tell it. */
+  readonly quotaBytes: number | null;
+  /** The time until the quota is reached at the growth since `sinceUnixMs`; null if the store does not grow, or that is unknown. */
+  readonly fullInMs: number | null;
+}

@@ -1,0 +1,218 @@
+/**
+ * Adds up the sizes of keys by prefix, resource or namespace, for a member, a snapshot file, and a scan of etcd alike. Keys come
+ * in order, so a group is complete when the next one begins: the largest are exact, and the others take no memory.
+ */
+import {
+  type UsageCount,
+  usageCount,
+  type UsageGroup,
+  usageGroup,
+  UsageGrouping,
+  UsageKind,
+} from "../api/gen/usage.ts";
+import { fromKey, type Key, toKey } from "../base/bytes.ts";
+import { parseResourceKey, REGISTRY } from "./resource-key.ts";
+
+export const PREFIX_BYTES_MAX = 4_096;
+export const ROWS_MAX = 500;
+export const ROWS_DEFAULT = 20;
+/** Keys that are alike in so many bytes after the prefix are in one group, which bounds the size of names. */
+const NAME_BYTES_MAX = 256;
+/** More than Kubernetes supports. Further namespaces get no row. */
+const NAMESPACES_MAX = 16_384;
+const LARGEST_KEYS = 10;
+
+/** How keys make rows. `by` is a UsageGrouping. */
+export interface Grouping {
+  readonly prefix: Key;
+  readonly by: number;
+  readonly depth: number;
+}
+
+export function bytesOf({ liveBytes, historyBytes }: UsageGroup): number {
+  return liveBytes + historyBytes;
+}
+
+/** Where kube-apiserver keeps its objects. A prefix that has nothing to do with the usual place is taken for its `--etcd-prefix`. */
+export function rootOf(prefix: Key): string {
+  if (REGISTRY.startsWith(prefix) || prefix.startsWith(REGISTRY)) return REGISTRY;
+  return prefix.endsWith("/") ? prefix : `${prefix}/`;
+}
+
+/** The prefix that the keys of this key's row share; null if the key is a row of its own. Not for namespaces. */
+export function rowPrefix({ prefix, by, depth }: Grouping, key: string): string | null {
+  const limit = prefix.length + NAME_BYTES_MAX;
+  let end = prefix.length;
+  if (by === UsageGrouping.resource && key.startsWith(rootOf(prefix))) {
+    const resource = parseResourceKey(key, rootOf(prefix));
+    end = resource === null ? 0 : Math.max(end, resource.prefix.length);
+  } else {
+    // A segment has at least one byte, so the slash in front of `/app/` makes none.
+    for (let left = by === UsageGrouping.prefix ? depth : 1; left > 0; left--) {
+      end = key.indexOf("/", end + 1) + 1;
+      if (end === 0) break;
+    }
+  }
+  if (end > 0 && end <= limit) return key.slice(0, end);
+  return key.length < limit ? null : key.slice(0, limit);
+}
+
+/** Whether the grouping can have such a row. Namespaces count only in the usual place, and all together. */
+export function isRowOf(grouping: Grouping, { kind, name }: UsageGroup): boolean {
+  const isNamespace = kind === UsageKind.keysOfNamespace;
+  if (isNamespace || grouping.by === UsageGrouping.namespace)
+    return (
+      isNamespace && grouping.by === UsageGrouping.namespace && REGISTRY.startsWith(grouping.prefix)
+    );
+  const key = toKey(name);
+  if (!key.startsWith(grouping.prefix)) return false;
+  return rowPrefix(grouping, key) === (kind === UsageKind.singleKey ? null : key);
+}
+
+/** Counts keys in one or more groupings at once. */
+export class Tally {
+  readonly #total = usageGroup();
+  readonly #rows: readonly (PrefixRows | NamespaceRows)[];
+  readonly #largest = new Largest(LARGEST_KEYS);
+
+  constructor(groupings: readonly (Grouping & { readonly limit: number })[]) {
+    this.#rows = groupings.map((grouping) => {
+      const largest = new Largest(grouping.limit);
+      return grouping.by === UsageGrouping.namespace
+        ? new NamespaceRows(rootOf(grouping.prefix), largest)
+        : new PrefixRows(grouping, largest);
+    });
+  }
+
+  /** Keys must ascend. `liveBytes` is 0 for a deleted key. */
+  readonly add = (key: Key, liveBytes: number, historyBytes: number, writes: number): void => {
+    addKey(this.#total, liveBytes, historyBytes, writes);
+    for (const rows of this.#rows) {
+      const group = rows.groupOf(key);
+      if (group !== null) addKey(group, liveBytes, historyBytes, writes);
+    }
+    if (liveBytes <= this.#largest.floorBytes) return;
+    const name = fromKey(key.slice(0, PREFIX_BYTES_MAX) as Key);
+    this.#largest.add(usageGroup({ kind: UsageKind.singleKey, name, keys: 1, liveBytes }));
+  };
+
+  /** Call this once. */
+  finish(): UsageCount {
+    const all = this.#rows.flatMap((rows) => rows.finish().take());
+    const rows = [...new Map(all.map((row) => [idOf(row), row])).values()].toSorted(bySize);
+    return usageCount({ total: this.#total, rows, largest: this.#largest.take() });
+  }
+}
+
+/** What is in `total`, but in none of the rows. */
+export function restOf(total: UsageGroup, rows: readonly UsageGroup[]): UsageGroup {
+  const rest = (field: Exclude<keyof UsageGroup, "name">): number =>
+    rows.reduce((left, row) => left - row[field], total[field]);
+  const hasEarlier = [total, ...rows].every(({ earlierBytes }) => earlierBytes >= 0);
+  return usageGroup({
+    keys: rest("keys"),
+    liveBytes: rest("liveBytes"),
+    historyBytes: rest("historyBytes"),
+    writes: rest("writes"),
+    earlierBytes: hasEarlier ? rest("earlierBytes") : -1,
+  });
+}
+
+/** Tells groups apart. */
+export function idOf({ kind, name }: Pick<UsageGroup, "kind" | "name">): string {
+  return `${kind}${toKey(name)}`;
+}
+
+class PrefixRows {
+  readonly #grouping: Grouping;
+  readonly #largest: Largest;
+  /** The group that is being counted. It is reused, since there may be one for each key. */
+  readonly #group = usageGroup();
+  #name: string | null = null;
+
+  constructor(grouping: Grouping, largest: Largest) {
+    this.#grouping = grouping;
+    this.#largest = largest;
+  }
+
+  groupOf(key: Key): UsageGroup {
+    const group = this.#group;
+    const isOpen = group.kind === UsageKind.keysWithPrefix;
+    if (isOpen && this.#name !== null && key.startsWith(this.#name)) return group;
+    this.finish();
+    const prefix = rowPrefix(this.#grouping, key);
+    this.#name = prefix ?? key;
+    group.kind = prefix === null ? UsageKind.singleKey : UsageKind.keysWithPrefix;
+    group.keys = group.liveBytes = group.historyBytes = group.writes = group.largestBytes = 0;
+    return group;
+  }
+
+  finish(): Largest {
+    if (this.#name !== null && bytesOf(this.#group) > this.#largest.floorBytes)
+      this.#largest.add({ ...this.#group, name: fromKey(this.#name as Key) });
+    return this.#largest;
+  }
+}
+
+/** The keys of a namespace are spread over all resources, so its group stays open. */
+class NamespaceRows {
+  readonly #root: string;
+  readonly #largest: Largest;
+  readonly #groups = new Map<string, UsageGroup>();
+
+  constructor(root: string, largest: Largest) {
+    this.#root = root;
+    this.#largest = largest;
+  }
+
+  groupOf(key: Key): UsageGroup | null {
+    const resource = parseResourceKey(key, this.#root);
+    if (resource === null) return null;
+    const namespace = (resource.namespace ?? "").slice(0, NAME_BYTES_MAX) as Key;
+    const known = this.#groups.get(namespace);
+    if (known !== undefined || this.#groups.size === NAMESPACES_MAX) return known ?? null;
+    const group = usageGroup({ kind: UsageKind.keysOfNamespace, name: fromKey(namespace) });
+    // A slice of a string would keep the whole key in memory.
+    this.#groups.set(toKey(group.name), group);
+    return group;
+  }
+
+  finish(): Largest {
+    for (const group of this.#groups.values()) this.#largest.add(group);
+    return this.#largest;
+  }
+}
+
+/** Keeps the `limit` largest groups; of equal ones, the first. */
+class Largest {
+  readonly #limit: number;
+  readonly #groups: UsageGroup[] = [];
+  /** The size of the largest group that was dropped. One that is not above this need not be added. */
+  floorBytes = 0;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  add(group: UsageGroup): void {
+    if (this.#groups.push(group) > 2 * this.#limit) this.take();
+  }
+
+  take(): UsageGroup[] {
+    const [dropped] = this.#groups.sort(bySize).splice(this.#limit);
+    if (dropped !== undefined) this.floorBytes = Math.max(this.floorBytes, bytesOf(dropped));
+    return this.#groups;
+  }
+}
+
+function addKey(group: UsageGroup, liveBytes: number, historyBytes: number, writes: number): void {
+  if (liveBytes > 0) group.keys++;
+  if (liveBytes > group.largestBytes) group.largestBytes = liveBytes;
+  group.liveBytes += liveBytes;
+  group.historyBytes += historyBytes;
+  group.writes += writes;
+}
+
+function bySize(a: UsageGroup, b: UsageGroup): number {
+  return bytesOf(b) - bytesOf(a);
+}

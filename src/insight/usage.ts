@@ -1,0 +1,181 @@
+/** What fills the store: asks a member for its count, or reads all keys if it cannot count. */
+import type { StatusResponse } from "../api/gen/maintenance.ts";
+import { Usage } from "../api/gen/methods.ts";
+import { encodeKeyValue } from "../api/gen/mvcc.ts";
+import {
+  type UsageCount,
+  usageCount,
+  type UsageGroup,
+  usageGroup,
+  UsageGrouping,
+  UsageKind,
+  type UsageResponse,
+} from "../api/gen/usage.ts";
+import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
+import type { Client } from "../client/client.ts";
+import { toClientError } from "../client/error.ts";
+import { printable, shownKey } from "./report.ts";
+import { parseResourceKey, REGISTRY } from "./resource-key.ts";
+import type { UsageBy, UsageFigures, UsageReport, UsageRow } from "./usage-report.ts";
+import { bytesOf, restOf, rootOf, ROWS_DEFAULT, Tally } from "./usage-tally.ts";
+
+/** For a count that the member must finish, because it has no earlier one. */
+const COUNT_TIMEOUT_MS = 600_000;
+/** The size of kube-apiserver's pages. */
+const PAGE_ROWS = 500;
+
+export interface UsageOptions {
+  readonly prefix?: Uint8Array | undefined;
+  /** By default `resource` if most keys are those of Kubernetes and there is no `depth`, and else `prefix`. */
+  readonly by?: UsageBy | undefined;
+  readonly depth?: number | undefined;
+  /** The number of rows: 20 by default, and at most 500. */
+  readonly limit?: number | undefined;
+  /** The time from which growth is measured; by default a day ago. */
+  readonly sinceUnixMs?: number | undefined;
+  /** Accepts figures of this age, which cost the member nothing. */
+  readonly maxAgeMs?: number | undefined;
+  /** Never accepts earlier figures in place of a count that takes long. */
+  readonly wait?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options with their defaults. */
+export interface UsageQuery {
+  readonly prefix: Key;
+  readonly by: UsageBy;
+  readonly depth: number;
+  readonly limit: number;
+}
+
+export async function readUsage(client: Client, options: UsageOptions = {}): Promise<UsageReport> {
+  const { sinceUnixMs = 0, maxAgeMs = 0, wait = false, signal } = options;
+  // This fails within the client's usual timeout if no member answers.
+  const status = await client.maintenance.status({ signal });
+  const query = await usageQuery(options, async (prefix) =>
+    // A user who may not count them gets rows by prefix.
+    client.kv.count({ prefix: fromKey(prefix) }, { serializable: true, signal }).catch(() => NaN),
+  );
+  const request = { ...query, prefix: fromKey(query.prefix), by: UsageGrouping[query.by] };
+  try {
+    const response = await client.call(
+      Usage.count,
+      { ...request, sinceUnixMs, maxAgeMs, wait },
+      "local",
+      { signal, timeoutMs: COUNT_TIMEOUT_MS, attemptTimeoutMs: COUNT_TIMEOUT_MS },
+    );
+    return fromMember(query, response);
+  } catch (thrown) {
+    if (toClientError(thrown).code !== "unimplemented") throw thrown;
+  }
+  return await scan(client, query, status, signal);
+}
+
+/** `countKeys` tells the number of keys with a prefix. */
+export async function usageQuery(
+  { prefix: bytes = EMPTY, by, depth, limit = ROWS_DEFAULT }: UsageOptions,
+  countKeys: (prefix: Key) => Promise<number> | number,
+): Promise<UsageQuery> {
+  const prefix = toKey(bytes);
+  const query = { prefix, depth: depth ?? 1, limit };
+  if (by !== undefined || depth !== undefined || !REGISTRY.startsWith(prefix))
+    return { ...query, by: by ?? "prefix" };
+  const [objects, all] = await Promise.all([countKeys(REGISTRY as Key), countKeys(prefix)]);
+  return { ...query, by: objects > all / 2 ? "resource" : "prefix" };
+}
+
+export function tallyFor(query: UsageQuery): Tally {
+  return new Tally([{ ...query, by: UsageGrouping[query.by] }]);
+}
+
+/** The report of a count by itself: without its age, and without the member's space. */
+export function reportOf(
+  query: UsageQuery,
+  count: UsageCount,
+  knows: { readonly history: boolean; readonly growth: boolean },
+): UsageReport {
+  const figuresOf = (group: UsageGroup): UsageFigures => ({
+    keys: group.keys,
+    liveBytes: group.liveBytes,
+    historyBytes: knows.history ? group.historyBytes : null,
+    grewBytes: knows.growth && group.earlierBytes >= 0 ? bytesOf(group) - group.earlierBytes : null,
+    writesPerSecond: count.writesMs > 0 ? (1000 * group.writes) / count.writesMs : null,
+    largestBytes: group.largestBytes > 0 ? group.largestBytes : null,
+  });
+  const total = count.total ?? usageGroup();
+  const other = restOf(total, count.rows);
+  return {
+    prefix: shownKey(fromKey(query.prefix)),
+    by: query.by,
+    revision: count.revision,
+    ageMs: null,
+    sinceUnixMs: null,
+    total: figuresOf(total),
+    rows: count.rows.map((row) => ({ ...namesOf(query, row), ...figuresOf(row) })),
+    other: bytesOf(other) > 0 ? figuresOf(other) : null,
+    largest: count.largest.map(({ name, liveBytes }) => ({
+      key: shownKey(name),
+      bytes: liveBytes,
+    })),
+    space: null,
+    gaps: [],
+  };
+}
+
+function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
+  const { ageMs, earlierUnixMs, dbBytes, quotaBytes, fullInMs } = response;
+  const count = response.count ?? usageCount();
+  const growth = earlierUnixMs > 0;
+  const gap = response.isPartial
+    ? "The figures leave out the growth, and the keys that this user may not read."
+    : "The member has no earlier count yet, from which it could tell the growth.";
+  return {
+    ...reportOf(query, count, { history: true, growth }),
+    ageMs,
+    sinceUnixMs: growth ? earlierUnixMs : null,
+    space: {
+      dbBytes,
+      quotaBytes: quotaBytes > 0 ? quotaBytes : null,
+      fullInMs: fullInMs >= 0 ? fullInMs : null,
+    },
+    gaps: growth ? [] : [gap],
+  };
+}
+
+async function scan(
+  client: Client,
+  query: UsageQuery,
+  { dbSize, dbSizeQuota }: StatusResponse,
+  signal: AbortSignal | undefined,
+): Promise<UsageReport> {
+  const beganMs = performance.now();
+  const tally = tallyFor(query);
+  const options = { pageSize: PAGE_ROWS, serializable: true, signal };
+  let revision = 0;
+  for await (const page of client.kv.pages({ prefix: fromKey(query.prefix) }, options)) {
+    revision = page.revision;
+    for (const row of page.rows) tally.add(toKey(row.key), encodeKeyValue(row).length, 0, 0);
+  }
+  const count = { ...tally.finish(), revision };
+  return {
+    ...reportOf(query, count, { history: false, growth: false }),
+    ageMs: Math.round(performance.now() - beganMs),
+    space: { dbBytes: dbSize, quotaBytes: dbSizeQuota > 0 ? dbSizeQuota : null, fullInMs: null },
+    gaps: [
+      "The member does not tell history, growth and write rates: it runs etcd or an older release of Quorate. 'quorate snapshot usage' shows the history in a snapshot.",
+    ],
+  };
+}
+
+function namesOf(
+  { by, prefix }: UsageQuery,
+  { kind, name }: UsageGroup,
+): Pick<UsageRow, "name" | "prefix" | "key"> {
+  const shown = shownKey(name);
+  if (kind === UsageKind.singleKey) return { name: shown.text, prefix: null, key: shown };
+  if (kind === UsageKind.keysOfNamespace)
+    return { name: shown.text || "(cluster-wide)", prefix: null, key: null };
+  const found = by === "resource" ? parseResourceKey(toKey(name), rootOf(prefix)) : null;
+  const text = found === null ? shown.text : printable(fromKey(found.resource as Key));
+  return { name: text, prefix: shown, key: null };
+}

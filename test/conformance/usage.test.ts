@@ -1,0 +1,65 @@
+/** A scan of etcd and its snapshot give the figures that Quorate counts for the same writes. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { Client, op } from "../../src/client/client.ts";
+import type { UsageReport } from "../../src/insight/usage-report.ts";
+import { Cluster, type Product } from "../support/cluster.ts";
+import { succeed, tool } from "../support/tools.ts";
+import { command } from "../unit/node/cli/command-io.ts";
+
+const RESOURCES = ["pods", "minions", "example.com/widgets"];
+
+async function reportOf(...args: string[]): Promise<UsageReport> {
+  const { code, stdout, stderr } = await command([...args, "-w", "json"]);
+  assert.equal(code, 0, stderr);
+  return JSON.parse(stdout) as UsageReport;
+}
+
+/** The report of the running member, and that of its snapshot. */
+async function reportsOf(product: Product): Promise<[UsageReport, UsageReport]> {
+  const cluster = await Cluster.start({ product, members: 1 });
+  try {
+    await using client = new Client({ endpoints: [cluster.endpoints] });
+    for (let round = 0; round < 30; round++) {
+      const key = (at: number): string => `/registry/${RESOURCES[at % 3]}/n${round % 20}/${at}`;
+      const puts = Array.from({ length: 100 }, (_, at) => op.put(key(at), "v".repeat(20 * at)));
+      await client.kv
+        .txn()
+        .do(...puts)
+        .commit();
+    }
+    await client.kv.compact(25, { physical: true });
+    await client.kv.delete({ prefix: "/registry/pods/n1" });
+    const [file, endpoints] = [
+      join(cluster.folder, "saved.db"),
+      `--endpoints=${cluster.endpoints}`,
+    ];
+    await succeed([tool("etcdctl"), endpoints, "snapshot", "save", file]);
+    return [await reportOf("ctl", "usage", endpoints), await reportOf("snapshot", "usage", file)];
+  } finally {
+    await cluster.stop();
+  }
+}
+
+describe("usage of etcd", () => {
+  it("equals that of Quorate, but only its snapshot tells the history", async () => {
+    const [scanned, saved] = await reportsOf("etcd");
+    const [counted, ours] = await reportsOf("quorate");
+    const live = ({ rows, largest }: UsageReport): unknown => [
+      rows.map(({ name, keys, liveBytes }) => `${name} ${keys} ${liveBytes}`).toSorted(),
+      largest,
+    ];
+    assert.deepEqual(counted.rows.map(({ name }) => name).toSorted(), [
+      "nodes",
+      "pods",
+      "widgets.example.com",
+    ]);
+    assert.deepEqual(live(scanned), live(counted));
+    assert.deepEqual(live(saved), live(counted));
+    assert.deepEqual(saved, ours);
+    assert.equal(saved.total.historyBytes, counted.total.historyBytes);
+    assert.equal(scanned.total.historyBytes, null);
+    assert.match(scanned.gaps.join(), /does not tell history/);
+  });
+});
