@@ -387,6 +387,9 @@ groups:
             The database has nearly reached its quota.
           description: >-
             At the quota, puts are rejected. Compact and defragment, or raise --quota-backend-bytes.
+            {{ range printf "topk(1, quorate_prefix_bytes{job=%q, prefix!='other'})" $labels.job | query }}The largest
+            prefix is {{ .Labels.prefix }} with {{ .Value | humanize1024 }}B. {{ end }}'quorate ctl usage' shows what
+            fills the store.
       - alert: QuorateExcessiveDatabaseGrowth
         expr: |
           predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|quorate).*|.+/.+"}[4h], 4 * 60 * 60)
@@ -400,6 +403,9 @@ groups:
           description: >-
             Find the client that writes so much, compact more often (--auto-compaction-retention), or raise the
             quota.
+            {{ range printf "topk(1, quorate_prefix_bytes{job=%q, prefix!='other'})" $labels.job | query }}The largest
+            prefix is {{ .Labels.prefix }} with {{ .Value | humanize1024 }}B. {{ end }}'quorate ctl usage' shows what
+            fills the store.
       - alert: QuorateDatabaseHighFragmentationRatio
         expr: |
           last_over_time(etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*(etcd|quorate).*|.+/.+"}[5m])
@@ -424,6 +430,9 @@ groups:
             The database has reached its quota, and puts are rejected.
           description: >-
             Compact and defragment, then run 'quorate ctl alarm disarm'.
+            {{ range printf "topk(1, quorate_prefix_bytes{job=%q, prefix!='other'})" $labels.job | query }}The largest
+            prefix is {{ .Labels.prefix }} with {{ .Value | humanize1024 }}B. {{ end }}'quorate ctl usage' shows what
+            fills the store.
       - alert: QuorateLogFull
         expr: |
           quorate_log_full{job=~".*(etcd|quorate).*|.+/.+"} == 1

@@ -51,6 +51,16 @@ function seriesOf(cluster: Cluster, values: SeriesValues): Series[] {
   }));
 }
 
+/** Puts `text` in place of the template that queries further series. */
+function rendered(annotations: Labels, text: string): Labels {
+  return Object.fromEntries(
+    Object.entries(annotations).map(([name, template]) => [
+      name,
+      template.replace(/\{\{ range .*\{\{ end \}\}/, text),
+    ]),
+  );
+}
+
 function ruleTest(of: AlertCase, { bad, good }: Deployment): RuleTest {
   const rules = readRules().filter(({ alert }) => alert === of.alert);
   const expected = rules.filter(({ labels }) => of.severities.includes(labels["severity"] ?? ""));
@@ -70,7 +80,7 @@ function ruleTest(of: AlertCase, { bad, good }: Deployment): RuleTest {
         alertname: of.alert,
         exp_alerts: expected.map((rule) => ({
           exp_labels: { ...(Object.fromEntries(labels) as Labels), ...rule.labels, ...own },
-          exp_annotations: rule.annotations,
+          exp_annotations: rendered(rule.annotations, of.queried ?? ""),
         })),
       },
     ],

@@ -18,6 +18,8 @@ export interface AlertCase {
   readonly quiet: SeriesValues;
   /** Labels of the alert, besides its severity and those of the cluster. */
   readonly labels: Readonly<Record<string, string>>;
+  /** What the query in its description prints; nothing by default. */
+  readonly queried?: string;
 }
 
 const WARNING = ["warning"];
@@ -40,6 +42,16 @@ function handled(code: string, aMinute: number): SeriesValues {
     [`grpc_server_handled_total{instance="a", ${labels}, grpc_code="${code}"}`]: `0+${aMinute}x60`,
   };
 }
+
+const PREFIXES = {
+  'quorate_prefix_bytes{instance="a", prefix="/registry/events/"}': "3221225472x60",
+  'quorate_prefix_bytes{instance="a", prefix="/registry/pods/"}': "1000x60",
+  'quorate_prefix_bytes{instance="a", prefix="other"}': "4000000000x60",
+};
+const FOREIGN_PREFIX = {
+  'quorate_prefix_bytes{instance="a", prefix="/foreign/"}': "5000000000x60",
+};
+const LARGEST_PREFIX = "The largest prefix is /registry/events/ with 3GiB. ";
 
 const PUT = { grpc_service: "etcdserverpb.KV", grpc_method: "Put" };
 const UP = { 'up{instance="a"}': "1x60", 'up{instance="b"}': "1x60", 'up{instance="c"}': "1x60" };
@@ -344,8 +356,9 @@ const RESOURCES: readonly AlertCase[] = [
     alert: "QuorateDatabaseQuotaLowSpace",
     severities: CRITICAL,
     at: "15m",
-    fires: { [SIZE]: "96x60", [QUOTA]: "100x60" },
-    quiet: { [SIZE]: "90x60", [QUOTA]: "100x60" },
+    fires: { [SIZE]: "96x60", [QUOTA]: "100x60", ...PREFIXES },
+    quiet: { [SIZE]: "90x60", [QUOTA]: "100x60", ...FOREIGN_PREFIX },
+    queried: LARGEST_PREFIX,
     labels: A,
   },
   {
@@ -361,7 +374,8 @@ const RESOURCES: readonly AlertCase[] = [
     alert: "QuorateExcessiveDatabaseGrowth",
     severities: WARNING,
     at: "40m",
-    fires: { [SIZE]: "0+1x60", [QUOTA]: "200x60" },
+    fires: { [SIZE]: "0+1x60", [QUOTA]: "200x60", ...PREFIXES },
+    queried: LARGEST_PREFIX,
     quiet: { [SIZE]: "0+1x60", [QUOTA]: "1000x60" },
     labels: A,
   },
@@ -377,7 +391,8 @@ const RESOURCES: readonly AlertCase[] = [
     alert: "QuorateAlarmNoSpace",
     severities: CRITICAL,
     at: "1m",
-    fires: { 'quorate_alarm{instance="a", alarm="NOSPACE"}': "1x60" },
+    fires: { 'quorate_alarm{instance="a", alarm="NOSPACE"}': "1x60", ...PREFIXES },
+    queried: LARGEST_PREFIX,
     quiet: { 'quorate_alarm{instance="a", alarm="NOSPACE"}': "0x60" },
     labels: { alarm: "NOSPACE" },
   },
