@@ -206,7 +206,6 @@ const MAINTENANCE_ROWS: readonly Row[] = [
     holders.encodeLockNamesRequest({ prefix: LOCK, limit: 0 }),
   ),
   row("quorate.Holders/ListWatchers", "user", holders.encodeWatchersRequest({ limit: 0 })),
-  ),
   row(
     "quorate.Usage/Count",
     "permitted",
