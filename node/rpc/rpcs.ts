@@ -3,7 +3,7 @@
  * permissions derive from it. `row.ts` explains the fields; `peer-service.ts` has the RPCs between members.
  */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
-import type { RangeRequest } from "../../src/api/gen/kv.ts";
+import { type RangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
 import { SERVICES } from "../../src/api/gen/methods.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import {
@@ -28,6 +28,7 @@ import { downgrade } from "./downgrade.ts";
 import * as election from "./election.ts";
 import * as events from "./events.ts";
 import * as follow from "./follow.ts";
+import * as history from "./history.ts";
 import * as holders from "./holders.ts";
 import * as kv from "./kv.ts";
 import * as lease from "./lease.ts";
@@ -141,6 +142,18 @@ const RPCS: {
     check: { always: ({ health }, call, message) => health.check(call, message) },
     list: { always: ({ health }, call) => health.list(call) },
     watch: { alwaysOpen: ({ health }, call) => health.openWatch(call) },
+  },
+  History: {
+    list: {
+      access: {
+        needs: "`read` on the key",
+        check: (authorizer, info, { key }) =>
+          authorizer.checkKeys(info, { kind: "range", value: rangeRequest({ key }) }),
+      },
+      validate: ({ key }) => (key.length === 0 ? API_ERRORS.emptyKey : null),
+      learner: "served",
+      handle: history.list,
+    },
   },
   Holders: {
     listLeases: { access: READ_LISTED, learner: "served", handle: holders.listLeases },

@@ -21,6 +21,7 @@ import { Core, type StoreCounts } from "./core.ts";
 import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from "./hash.ts";
 import { previousRecord, readChanges, readRecordNow, readRecords } from "./history.ts";
 import { estimateIndexBytes } from "./index-size.ts";
+import { type PastChange, pastChanges } from "./key-history.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { measureKeys, type SizeQuery } from "./key-sizes.ts";
 import { slotVersionAt } from "./leaf-slot.ts";
@@ -192,6 +193,11 @@ export class Store implements History {
       return true;
     };
     this.#core.index.visit(key, end, visit);
+  }
+
+  /** See `pastChanges`. */
+  pastChanges(key: Key, before: number, count: number): readonly PastChange[] {
+    return pastChanges(this.#core, key, before, count);
   }
 
   /** The encoded KeyValue of a version. May block the event loop, so only for applying entries. */

@@ -88,6 +88,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/backup/archive/serve.ts": [...BACKUP_LIBRARIES, "prom-client"],
   "src/insight/": [...BACKUP_LIBRARIES],
   "src/insight/kubernetes/": [...BACKUP_LIBRARIES, "cborg", "yaml"],
+  "src/insight/value-diff.ts": ["diff"],
   "src/client/examples/": ["quorate-client", "node:timers/promises"],
   "src/client/": [
     "src/base/",

@@ -45,14 +45,15 @@ export class Archiver {
     this.#keys = keys;
   }
 
-  get #archive(): readonly string[] {
+  /** The flags that name the archive. */
+  get flags(): readonly string[] {
     const keys = `--encryption-key-file=${this.#keyFile}`;
     return ["--store=claim", `--claim-root=${this.root}`, "--cluster=kv", keys];
   }
 
   get #run(): readonly string[] {
     const endpoints = this.#cluster.members.map(({ clientUrl }) => clientUrl).join(",");
-    return [...this.#archive, `--endpoints=${endpoints}`, "--interval=1s"];
+    return [...this.flags, `--endpoints=${endpoints}`, "--interval=1s"];
   }
 
   /** Starts `archive run` as a process. */
@@ -102,7 +103,7 @@ export class Archiver {
 
   /** Runs a command that prints a result. */
   async result(name: string, ...flags: readonly string[]): Promise<Record<string, unknown>> {
-    const args = [name, ...this.#archive, QUORATE, ...flags];
+    const args = [name, ...this.flags, QUORATE, ...flags];
     const { code, result } = await captured(runArchive, args);
     assert.equal(code, 0, JSON.stringify(result));
     return result;
@@ -116,7 +117,7 @@ export class Archiver {
   }
 
   async tryExtract(...flags: readonly string[]): ReturnType<typeof run> {
-    const command = [...commandOf("quorate"), "archive", "extract", ...this.#archive, QUORATE];
+    const command = [...commandOf("quorate"), "archive", "extract", ...this.flags, QUORATE];
     return await run([...command, ...flags], { timeoutMs: 60_000 });
   }
 

@@ -18,6 +18,7 @@ import { FOLLOW_COMMANDS } from "./follow.ts";
 import { parseLine, takeWord } from "./flags.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { quote } from "./go-text.ts";
+import { HISTORY_COMMAND } from "./history.ts";
 import { HOLDERS_COMMANDS } from "./holders.ts";
 import { KV_COMMANDS } from "./kv.ts";
 import { LEASE_COMMANDS } from "./lease.ts";
@@ -36,6 +37,7 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   ...KV_COMMANDS,
   TXN_COMMAND,
   WATCH_COMMAND,
+  HISTORY_COMMAND,
   LOAD_COMMAND,
   ...LOCK_COMMANDS,
   ...LEASE_COMMANDS,

@@ -1,14 +1,16 @@
 /** A snapshot file and the archived log after it as the data of a new member. */
 import { createHash } from "node:crypto";
 import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
-import type { Continuation } from "../../../src/archive/chain.ts";
+import type { ArchivedEntry, Continuation } from "../../../src/archive/chain.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
+import type { Mark } from "../../../src/archive/segment.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { openStore } from "../../../src/backend/open-store.ts";
 import { toRecordKey } from "../../../src/backend/record.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { timeText } from "../../../src/base/time-text.ts";
+import type { Store } from "../../../src/mvcc/store.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
 import type { Member } from "../../../src/state-machine/members.ts";
 import type { StateMachine } from "../../../src/state-machine/state-machine.ts";
@@ -33,6 +35,15 @@ export interface LogSourceOptions {
   /** Of the new member. */
   readonly config: Config;
   readonly io: CommandIo;
+  readonly observer?: ReplayObserver;
+}
+
+export interface ReplayObserver {
+  /** Called before the first entry. */
+  onSnapshot(store: Store): void;
+  /** Called for each part of the log, before its entries. */
+  onMarks(marks: readonly Mark[]): void;
+  onApplied(store: Store, entry: ArchivedEntry): void;
 }
 
 export class LogSource implements MemberSource {
@@ -108,6 +119,7 @@ export class LogSource implements MemberSource {
 
   async #replay(machine: StateMachine): Promise<void> {
     let frozenMs: number | null = null;
+    this.#options.observer?.onSnapshot(machine.store);
     for await (const part of this.#log.parts()) {
       const wantsMore = await this.#apply(machine, part);
       const since = this.#frozenIndex;
@@ -131,7 +143,8 @@ export class LogSource implements MemberSource {
 
   /** Returns false once the target is reached. */
   async #apply(machine: StateMachine, { entries, marks }: Continuation): Promise<boolean> {
-    const { target, io } = this.#options;
+    const { target, io, observer } = this.#options;
+    observer?.onMarks(marks);
     const revisions = new Map(marks.map(({ index, revision }) => [index, revision]));
     checkRevision(machine, revisions);
     for (const entry of entries) {
@@ -139,6 +152,7 @@ export class LogSource implements MemberSource {
       if (target.kind === "revision" && machine.store.revision >= target.revision) return false;
       io.signal.throwIfAborted();
       await applyEntry(machine, entry);
+      observer?.onApplied(machine.store, entry);
       this.#frozenIndex = machine.alarms.isFrozen ? (this.#frozenIndex ?? entry.index) : null;
       checkRevision(machine, revisions);
     }

@@ -13,6 +13,8 @@ import { encodeFollowBeginRequest, decodeFollowBeginRequest, encodeFollowBeginRe
 import type { FollowBeginRequest, FollowBeginResponse, FollowPromoteRequest, FollowPromoteResponse, FollowRoleRequest, FollowRoleResponse, FollowStatusRequest, FollowStatusResponse, FollowSwitchRequest, FollowSwitchResponse } from "./follow.ts";
 import { encodeHealthCheckRequest, decodeHealthCheckRequest, encodeHealthCheckResponse, decodeHealthCheckResponse, encodeHealthListRequest, decodeHealthListRequest, encodeHealthListResponse, decodeHealthListResponse } from "./health.ts";
 import type { HealthCheckRequest, HealthCheckResponse, HealthListRequest, HealthListResponse } from "./health.ts";
+import { encodeHistoryRequest, decodeHistoryRequest, encodeHistoryResponse, decodeHistoryResponse } from "./history.ts";
+import type { HistoryRequest, HistoryResponse } from "./history.ts";
 import { encodeEndedLeasesRequest, decodeEndedLeasesRequest, encodeEndedLeasesResponse, decodeEndedLeasesResponse, encodeHeldLeasesRequest, decodeHeldLeasesRequest, encodeHeldLeasesResponse, decodeHeldLeasesResponse, encodeLockNamesRequest, decodeLockNamesRequest, encodeLockNamesResponse, decodeLockNamesResponse, encodeWatchersRequest, decodeWatchersRequest, encodeWatchersResponse, decodeWatchersResponse } from "./holders.ts";
 import type { EndedLeasesRequest, EndedLeasesResponse, HeldLeasesRequest, HeldLeasesResponse, LockNamesRequest, LockNamesResponse, WatchersRequest, WatchersResponse } from "./holders.ts";
 import { encodeCompactionRequest, decodeCompactionRequest, encodeCompactionResponse, decodeCompactionResponse, encodeDeleteRangeRequest, decodeDeleteRangeRequest, encodeDeleteRangeResponse, decodeDeleteRangeResponse, encodePutRequest, decodePutRequest, encodePutResponse, decodePutResponse, encodeRangeRequest, decodeRangeRequest, encodeRangeResponse, decodeRangeResponse, encodeRangeStreamResponse, decodeRangeStreamResponse, encodeTxnRequest, decodeTxnRequest, encodeTxnResponse, decodeTxnResponse } from "./kv.ts";
@@ -559,6 +561,24 @@ export const Health: {
     decodeRequest: decodeHealthCheckRequest,
     encodeResponse: encodeHealthCheckResponse,
     decodeResponse: decodeHealthCheckResponse,
+  },
+};
+
+export const History: {
+  readonly list: MethodSpec<HistoryRequest, HistoryResponse, "unary">;
+} = {
+  list: {
+    path: "/quorate.History/List",
+    service: "quorate.History",
+    name: "List",
+    kind: "unary",
+    rest: [],
+    requestType: "HistoryRequest",
+    responseType: "HistoryResponse",
+    encodeRequest: encodeHistoryRequest,
+    decodeRequest: decodeHistoryRequest,
+    encodeResponse: encodeHistoryResponse,
+    decodeResponse: decodeHistoryResponse,
   },
 };
 
@@ -1239,6 +1259,7 @@ export const SERVICES: {
   readonly Events: typeof Events;
   readonly Follow: typeof Follow;
   readonly Health: typeof Health;
+  readonly History: typeof History;
   readonly Holders: typeof Holders;
   readonly KV: typeof KV;
   readonly Lease: typeof Lease;
@@ -1249,6 +1270,6 @@ export const SERVICES: {
   readonly ServerReflection: typeof ServerReflection;
   readonly Usage: typeof Usage;
   readonly Watch: typeof Watch;
-} = { Auth, Cluster, Election, Events, Follow, Health, Holders, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Usage, Watch };
+} = { Auth, Cluster, Election, Events, Follow, Health, History, Holders, KV, Lease, Lock, Log, Maintenance, Peer, ServerReflection, Usage, Watch };
 
 export const METHODS: readonly AnyMethod[] = Object.values(SERVICES).flatMap((methods) => Object.values<AnyMethod>(methods));

@@ -12,6 +12,7 @@ import { eventsRequest, encodeEventsRequest, decodeEventsRequest, eventsResponse
 import { followStatusRequest, encodeFollowStatusRequest, decodeFollowStatusRequest, followStatusResponse, encodeFollowStatusResponse, decodeFollowStatusResponse, followSwitchRequest, encodeFollowSwitchRequest, decodeFollowSwitchRequest, followSwitchResponse, encodeFollowSwitchResponse, decodeFollowSwitchResponse, followPromoteRequest, encodeFollowPromoteRequest, decodeFollowPromoteRequest, followPromoteResponse, encodeFollowPromoteResponse, decodeFollowPromoteResponse, followBeginRequest, encodeFollowBeginRequest, decodeFollowBeginRequest, followBeginResponse, encodeFollowBeginResponse, decodeFollowBeginResponse, followRoleRequest, encodeFollowRoleRequest, decodeFollowRoleRequest, followRoleResponse, encodeFollowRoleResponse, decodeFollowRoleResponse } from "./follow.ts";
 import { responseHeader, encodeResponseHeader, decodeResponseHeader } from "./header.ts";
 import { healthCheckRequest, encodeHealthCheckRequest, decodeHealthCheckRequest, healthCheckResponse, encodeHealthCheckResponse, decodeHealthCheckResponse, healthListRequest, encodeHealthListRequest, decodeHealthListRequest, healthListResponse, encodeHealthListResponse, decodeHealthListResponse, healthListEntry, encodeHealthListEntry, decodeHealthListEntry } from "./health.ts";
+import { historyRequest, encodeHistoryRequest, decodeHistoryRequest, historyResponse, encodeHistoryResponse, decodeHistoryResponse, keyChange, encodeKeyChange, decodeKeyChange, changeAuthor, encodeChangeAuthor, decodeChangeAuthor } from "./history.ts";
 import { clientInfo, encodeClientInfo, decodeClientInfo, leaseInfo, encodeLeaseInfo, decodeLeaseInfo, heldLeasesRequest, encodeHeldLeasesRequest, decodeHeldLeasesRequest, heldLeasesResponse, encodeHeldLeasesResponse, decodeHeldLeasesResponse, endedLeasesRequest, encodeEndedLeasesRequest, decodeEndedLeasesRequest, endedLeasesResponse, encodeEndedLeasesResponse, decodeEndedLeasesResponse, leaseEnd, encodeLeaseEnd, decodeLeaseEnd, lockNamesRequest, encodeLockNamesRequest, decodeLockNamesRequest, lockNamesResponse, encodeLockNamesResponse, decodeLockNamesResponse, watchersRequest, encodeWatchersRequest, decodeWatchersRequest, watchersResponse, encodeWatchersResponse, decodeWatchersResponse, watcherInfo, encodeWatcherInfo, decodeWatcherInfo, leaseNews, encodeLeaseNews, decodeLeaseNews, connectionNews, encodeConnectionNews, decodeConnectionNews, holderNews, encodeHolderNews, decodeHolderNews, outageNews, encodeOutageNews, decodeOutageNews } from "./holders.ts";
 import { rangeRequest, encodeRangeRequest, decodeRangeRequest, rangeResponse, encodeRangeResponse, decodeRangeResponse, rangeStreamResponse, encodeRangeStreamResponse, decodeRangeStreamResponse, putRequest, encodePutRequest, decodePutRequest, putResponse, encodePutResponse, decodePutResponse, deleteRangeRequest, encodeDeleteRangeRequest, decodeDeleteRangeRequest, deleteRangeResponse, encodeDeleteRangeResponse, decodeDeleteRangeResponse, requestOp, encodeRequestOp, decodeRequestOp, responseOp, encodeResponseOp, decodeResponseOp, compare, encodeCompare, decodeCompare, txnRequest, encodeTxnRequest, decodeTxnRequest, txnResponse, encodeTxnResponse, decodeTxnResponse, compactionRequest, encodeCompactionRequest, decodeCompactionRequest, compactionResponse, encodeCompactionResponse, decodeCompactionResponse } from "./kv.ts";
 import { leaseGrantRequest, encodeLeaseGrantRequest, decodeLeaseGrantRequest, leaseGrantResponse, encodeLeaseGrantResponse, decodeLeaseGrantResponse, leaseRevokeRequest, encodeLeaseRevokeRequest, decodeLeaseRevokeRequest, leaseRevokeResponse, encodeLeaseRevokeResponse, decodeLeaseRevokeResponse, leaseKeepAliveRequest, encodeLeaseKeepAliveRequest, decodeLeaseKeepAliveRequest, leaseKeepAliveResponse, encodeLeaseKeepAliveResponse, decodeLeaseKeepAliveResponse, leaseTimeToLiveRequest, encodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveRequest, leaseTimeToLiveResponse, encodeLeaseTimeToLiveResponse, decodeLeaseTimeToLiveResponse, leaseLeasesRequest, encodeLeaseLeasesRequest, decodeLeaseLeasesRequest, leaseStatus, encodeLeaseStatus, decodeLeaseStatus, leaseLeasesResponse, encodeLeaseLeasesResponse, decodeLeaseLeasesResponse } from "./lease.ts";
@@ -566,6 +567,28 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
   HealthListEntry: defineMessage("grpc.health.v1.HealthListEntry", healthListEntry, encodeHealthListEntry, decodeHealthListEntry, [
     {"name":"key","property":"key","number":1,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"value","property":"value","number":2,"type":"message","typeName":"HealthCheckResponse","repeated":false,"id":false,"oneof":null},
+  ]),
+  HistoryRequest: defineMessage("quorate.HistoryRequest", historyRequest, encodeHistoryRequest, decodeHistoryRequest, [
+    {"name":"key","property":"key","number":1,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"before_revision","property":"beforeRevision","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"limit","property":"limit","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  HistoryResponse: defineMessage("quorate.HistoryResponse", historyResponse, encodeHistoryResponse, decodeHistoryResponse, [
+    {"name":"header","property":"header","number":1,"type":"message","typeName":"ResponseHeader","repeated":false,"id":false,"oneof":null},
+    {"name":"changes","property":"changes","number":2,"type":"message","typeName":"KeyChange","repeated":true,"id":false,"oneof":null},
+    {"name":"more","property":"more","number":3,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"compact_revision","property":"compactRevision","number":4,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_stale","property":"isStale","number":5,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  KeyChange: defineMessage("quorate.KeyChange", keyChange, encodeKeyChange, decodeKeyChange, [
+    {"name":"kv","property":"kv","number":1,"type":"message","typeName":"KeyValue","repeated":false,"id":false,"oneof":null},
+    {"name":"unix_ms","property":"unixMs","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"earliest_unix_ms","property":"earliestUnixMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"author","property":"author","number":4,"type":"message","typeName":"ChangeAuthor","repeated":false,"id":false,"oneof":null},
+  ]),
+  ChangeAuthor: defineMessage("quorate.ChangeAuthor", changeAuthor, encodeChangeAuthor, decodeChangeAuthor, [
+    {"name":"user","property":"user","number":1,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"cause","property":"cause","number":2,"type":"enum","typeName":"ChangeCause","repeated":false,"id":false,"oneof":null},
   ]),
   ClientInfo: defineMessage("quorate.ClientInfo", clientInfo, encodeClientInfo, decodeClientInfo, [
     {"name":"member","property":"member","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
@@ -1252,6 +1275,7 @@ export const ENUMS: Readonly<Record<string, Readonly<Record<string, number>>>> =
   FollowSource: { QUORATE: 0, ETCD: 1 },
   FollowAction: { BEGIN: 0, END: 1, DIVERGE: 2, IDENTIFY: 3, FREEZE: 4, THAW: 5 },
   ServingStatus: { UNKNOWN: 0, SERVING: 1, NOT_SERVING: 2, SERVICE_UNKNOWN: 3 },
+  ChangeCause: { UNKNOWN: 0, REQUEST: 1, RANGE_DELETE: 2, LEASE_REVOKED: 3, LEASE_EXPIRED: 4 },
   SortOrder: { NONE: 0, ASCEND: 1, DESCEND: 2 },
   SortTarget: { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 },
   CompareResult: { EQUAL: 0, GREATER: 1, LESS: 2, NOT_EQUAL: 3 },
@@ -1273,6 +1297,7 @@ export const ENUM_NAMES: Readonly<Record<string, string>> = {
   FollowSource: "quorate.StoredFollow.FollowSource",
   FollowAction: "quorate.FollowChange.FollowAction",
   ServingStatus: "grpc.health.v1.HealthCheckResponse.ServingStatus",
+  ChangeCause: "quorate.ChangeAuthor.ChangeCause",
   SortOrder: "etcdserverpb.RangeRequest.SortOrder",
   SortTarget: "etcdserverpb.RangeRequest.SortTarget",
   CompareResult: "etcdserverpb.Compare.CompareResult",

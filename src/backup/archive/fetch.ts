@@ -32,8 +32,16 @@ export interface FetchOptions extends Wanted {
 
 /** Copies the snapshot and the log for `target` to a folder, which must be empty or missing. */
 export async function fetchArchive(options: FetchOptions, folder: string): Promise<Fetched> {
+  return await fetchFound(await findRestore(options), options, folder);
+}
+
+/** Like `fetchArchive`, from a snapshot that the caller has chosen. */
+export async function fetchFound(
+  found: Found,
+  options: FetchOptions,
+  folder: string,
+): Promise<Fetched> {
   const { archive, signal, log, checkSpace } = options;
-  const found = await findRestore(options);
   const { base, manifest } = found;
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const [present] = await readdir(folder);

@@ -6,6 +6,7 @@ import * as election from "../../../../src/api/gen/election.ts";
 import { encodeEventsRequest, eventsRequest } from "../../../../src/api/gen/events.ts";
 import * as follow from "../../../../src/api/gen/follow.ts";
 import { encodeHealthCheckRequest } from "../../../../src/api/gen/health.ts";
+import { encodeHistoryRequest, historyRequest } from "../../../../src/api/gen/history.ts";
 import * as holders from "../../../../src/api/gen/holders.ts";
 import * as kv from "../../../../src/api/gen/kv.ts";
 import * as lease from "../../../../src/api/gen/lease.ts";
@@ -86,6 +87,7 @@ const deleting = kv.txnRequest({
 });
 
 const KEY_ROWS: readonly Row[] = [
+  row("quorate.History/List", "permitted", encodeHistoryRequest(historyRequest({ key: KEY }))),
   row("KV/Range", "permitted", kv.encodeRangeRequest(kv.rangeRequest({ key: KEY, rangeEnd: END }))),
   row(
     "KV/Range serializable",

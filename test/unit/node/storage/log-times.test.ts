@@ -47,6 +47,22 @@ describe("the times of the log", () => {
     assert.equal(times.hadReaders, false);
   });
 
+  it("enclose a revision, with the present in place of the next mark", async () => {
+    using file = scratch();
+    const times = await LogTimes.open(file.path, silentLogger);
+    for (const index of [10, 20]) await note(times, index);
+    const around = (revision: number, now = mark(25)): unknown => {
+      const { previous, next } = times.around(revision, now);
+      return [previous?.index, next.index, next.isLate];
+    };
+    assert.deepEqual(around(20), [undefined, 10, true]);
+    assert.deepEqual(around(21), [10, 20, false]);
+    assert.deepEqual(around(40), [10, 20, false]);
+    assert.deepEqual(around(41), [20, 25, false]);
+    assert.deepEqual(around(41, mark(9_000)), [20, 9_000, true], "no quorum has answered for long");
+    assert.deepEqual(around(21, mark(15)), [undefined, 15, true], "the marks are of another log");
+  });
+
   it("are found by entry, before and after a restart", async () => {
     using file = scratch();
     const first = await LogTimes.open(file.path, silentLogger);

@@ -22,6 +22,7 @@ const STDIN = "\nput from txn\n\n\n";
 const ARGUMENTS: Readonly<Record<string, string>> = {
   put: "k v",
   get: "k",
+  history: "k",
   del: "k",
   compaction: "1",
   watch: "k --rev=1",

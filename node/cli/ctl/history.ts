@@ -1,0 +1,194 @@
+/** The command history: who changed a key when and how, and one of its versions to write back. */
+import { CLUSTER_ID, PLACE, STORE } from "../../../src/backup/flags.ts";
+import { size } from "../../../src/base/columns.ts";
+import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
+import { timeText } from "../../../src/base/time-text.ts";
+import type { HistoryPoint, KeyArchive } from "../../../src/insight/archived-changes.ts";
+import type { HistoryReport, KeyVersion } from "../../../src/insight/history-report.ts";
+import type { Change } from "../../../src/insight/key-changes.ts";
+import { printable, shownKey } from "../../../src/insight/report.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { type Context, command } from "./context.ts";
+import { badArgs, CtlError, Exit } from "./exit.ts";
+import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
+
+const ARCHIVE_FLAGS = {
+  ...PLACE,
+  cluster: { ...PLACE.cluster, help: "also read the archive of this name, in the store below" },
+  since: momentFlag("since", "24h", "read the archive back to this time"),
+  "cluster-id": {
+    ...CLUSTER_ID["cluster-id"],
+    help: "read the archive of this cluster instead, such as the one before a restore",
+  },
+  ...STORE,
+};
+
+const FLAGS = {
+  at: momentFlag("at", null, "print only the version of this time"),
+  revision: flag.integer(null, "print only the version that the key had at this revision", {
+    min: 1,
+    max: Number.MAX_SAFE_INTEGER - 1,
+  }),
+  raw: flag.boolean(false, "print that version's stored bytes, even of a Kubernetes object"),
+  limit: flag.integer(20, "most versions to list", { min: 1, max: 1_000 }),
+  "before-revision": flag.integer(null, "list only versions below this revision", {
+    min: 1,
+    max: Number.MAX_SAFE_INTEGER,
+  }),
+  "no-diff": flag.boolean(false, "list one line for each version"),
+  "show-secrets": flag.boolean(false, "show the content of Kubernetes Secrets"),
+  ...ARCHIVE_FLAGS,
+};
+
+type Ctl = Context<typeof FLAGS>;
+
+/** A version that has no diff is shown if it has no more lines. */
+const VALUE_LINES_MAX = 5;
+const INDENT = "    ";
+
+export const HISTORY_COMMAND = command({
+  words: "history",
+  usage: "KEY",
+  help: "lists the versions of a key with time, user and diff, or prints one to write it back",
+  misuse: "history needs one argument: a key, or a Kubernetes object as deployments/NAMESPACE/NAME",
+  flags: FLAGS,
+  formats: REPORT_FORMATS,
+  // An archive is restored in a temporary folder.
+  atSignal: "cleansUp",
+  async run(ctl, [name]) {
+    const point = pointOf(ctl);
+    if (name === "") throw badArgs("the key is empty");
+    using archive = await openArchive(ctl);
+    const { resolveKey } = await import("../../../src/insight/object-name.ts");
+    const resolved = await resolveKey(await ctl.client(), name);
+    if (resolved !== name) ctl.warn(`Key: ${printable(resolved)}`);
+    const key = Buffer.from(resolved);
+    if (point === null) await list(ctl, key, archive);
+    else await printVersion(ctl, key, point, archive);
+  },
+});
+
+function pointOf({ flags: { at, revision, raw } }: Ctl): HistoryPoint | null {
+  if (at !== null && revision !== null)
+    throw badArgs("--at and --revision exclude each other: leave one out");
+  if (at !== null) return { kind: "time", unixMs: at };
+  if (revision !== null) return { kind: "revision", revision };
+  if (raw) throw badArgs("--raw needs --at or --revision");
+  return null;
+}
+
+async function openArchive({ flags, io }: Ctl): Promise<(KeyArchive & Disposable) | undefined> {
+  if (flags.cluster !== null) {
+    const { RestoringArchive } = await import("../offline/key-archive.ts");
+    return await RestoringArchive.open(flags, io);
+  }
+  const names = ["store-dir", "store", "s3-bucket", "path", "cluster-id"] as const;
+  const given = names.find((name) => flags[name] !== null);
+  if (given !== undefined) throw badArgs(`--${given} needs --cluster, the name of the archive`);
+  return undefined;
+}
+
+async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined): Promise<void> {
+  const { flags, io } = ctl;
+  const { readHistory } = await import("../../../src/insight/history.ts");
+  const report = await readHistory(await ctl.client(), {
+    key,
+    limit: flags.limit,
+    beforeRevision: flags["before-revision"],
+    showsSecrets: flags["show-secrets"],
+    archive,
+    signal: io.signal,
+  });
+  showReport(ctl, report, (width) => historyText(report, !flags["no-diff"], width));
+  if (ctl.format === "simple" && report.nextBeforeRevision !== null)
+    ctl.warn(`Older versions: --before-revision=${report.nextBeforeRevision}`);
+}
+
+async function printVersion(
+  ctl: Ctl,
+  key: Uint8Array,
+  point: HistoryPoint,
+  archive: KeyArchive | undefined,
+): Promise<void> {
+  const { readVersion } = await import("../../../src/insight/version-at.ts");
+  const { describeChanges } = await import("../../../src/insight/history.ts");
+  const { signal } = ctl.io;
+  const { change, gaps } = await readVersion(await ctl.client(), { key, point, archive, signal });
+  const versions = await describeChanges([change], { showsSecrets: ctl.flags["show-secrets"] });
+  const report = { key: shownKey(key), versions, nextBeforeRevision: null, gaps };
+  if (ctl.format !== "simple") return showReport(ctl, report, () => "");
+  const output = await outputOf(ctl, change, versions[0]?.value ?? null);
+  ctl.io.stderr.write(historyText(report, false, columnsOf(ctl.io.stderr)));
+  for (const gap of gaps) ctl.warn(gap);
+  ctl.print(output);
+}
+
+async function outputOf(
+  ctl: Ctl,
+  { kv }: Change,
+  shown: KeyVersion["value"],
+): Promise<string | Uint8Array> {
+  const { applicable } = await import("../../../src/insight/value.ts");
+  if (!ctl.flags.raw || shown?.isHidden) {
+    const found = await applicable(kv.key, kv.value, { showsSecrets: ctl.flags["show-secrets"] });
+    if (found.kind === "unavailable") {
+      const hint = shown?.isHidden ? "" : " --raw prints the stored bytes.";
+      throw new CtlError(Exit.error, found.reason + hint);
+    }
+    if (found.kind === "manifest") {
+      for (const note of found.notes) ctl.warn(note);
+      return found.text;
+    }
+  }
+  // The bytes could control a terminal.
+  return columnsOf(ctl.io.stdout) === null ? kv.value : `${shown?.text ?? ""}\n`;
+}
+
+function historyText({ versions }: HistoryReport, hasDiffs: boolean, width: number | null): string {
+  if (versions.length === 0) return "no versions found\n";
+  const lines = versions.flatMap((version) => [
+    fitText(headline(version), width),
+    ...(hasDiffs ? details(version).flatMap((line) => indented(line, width)) : []),
+  ]);
+  return `${lines.join("\n")}\n`;
+}
+
+function headline({
+  revision,
+  kind,
+  unixMs,
+  isTimeVague,
+  user,
+  by,
+  cause,
+  value,
+}: KeyVersion): string {
+  // Rounded up, so that --at with this time finds this version.
+  const time = unixMs === null ? "" : `${isTimeVague ? "before " : ""}${timeText(unixMs + 999)}  `;
+  const author =
+    user === null ? ", user unknown" : cause === "leaseExpired" ? `: ${by}` : ` by ${by}`;
+  const manager = value?.manager ? ` (latest field manager: ${value.manager})` : "";
+  return `${time}revision ${revision} ${kind}${author}${manager}`;
+}
+
+function details({ value, diff }: KeyVersion): readonly string[] {
+  if (value === null) return [];
+  if (diff === null) {
+    const lines = value.text.split("\n");
+    if (lines.length <= VALUE_LINES_MAX && !value.isCut) return lines.map((line) => ` ${line}`);
+    return [`(${size(value.bytes)}${value.isHidden ? ", hidden without --show-secrets" : ""})`];
+  }
+  const { lines, isCut } = diff;
+  if (isCut) return [...lines, "(more differences than are shown)"];
+  if (lines.length === 0) return ["(no visible difference)"];
+  // The position of the first hunk adds nothing to a short value.
+  return lines[0]?.startsWith("@@ -1,") ? lines.slice(1) : lines;
+}
+
+/** Breaks a line anywhere, since its spaces are content. */
+function indented(line: string, width: number | null): readonly string[] {
+  if (width === null) return [INDENT + line];
+  const room = Math.max(1, width - INDENT.length - 1);
+  const parts = line.slice(1).match(new RegExp(`.{1,${room}}`, "gsu")) ?? [""];
+  return parts.map((part, at) => `${INDENT}${at === 0 ? line.charAt(0) : " "}${part}`);
+}

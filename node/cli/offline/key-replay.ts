@@ -1,0 +1,81 @@
+/** Notes the changes of one key while a snapshot and the log after it are restored. Only that tells which entries took effect. */
+import { decodeKeyValue, type KeyValue, keyValue } from "../../../src/api/gen/mvcc.ts";
+import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
+import type { ArchivedEntry } from "../../../src/archive/chain.ts";
+import type { Mark } from "../../../src/archive/segment.ts";
+import { copyBytes, type Key, toKey } from "../../../src/base/bytes.ts";
+import {
+  bareChange,
+  type Change,
+  type ChangeQuery,
+  type Changes,
+  withExtent,
+} from "../../../src/insight/key-changes.ts";
+import type { Store } from "../../../src/mvcc/store.ts";
+import type { Version } from "../../../src/mvcc/version.ts";
+import { authorOf } from "../../insight/change-author.ts";
+import type { ReplayObserver } from "./log-source.ts";
+
+export class KeyReplay implements ReplayObserver {
+  readonly #query: ChangeQuery;
+  readonly #key: Key;
+  /** The newest first, without times. */
+  #changes: Change[] = [];
+  readonly #marks: Mark[] = [];
+  #snapshotRevision = 0;
+  #compactRevision = 0;
+  /** The revision of the key's current version; 0 while it does not exist. */
+  #current = 0;
+
+  constructor(query: ChangeQuery) {
+    this.#query = query;
+    this.#key = toKey(query.key);
+  }
+
+  get result(): Changes {
+    const changes = this.#changes.map((change) => ({ ...change, ...this.#timesOf(change.kv) }));
+    return withExtent(changes, this.#query.count, this.#compactRevision);
+  }
+
+  onSnapshot(store: Store): void {
+    const { before, count } = this.#query;
+    this.#snapshotRevision = store.revision;
+    this.#compactRevision = store.compactRevision;
+    this.#current = store.current(this.#key)?.main ?? 0;
+    this.#changes = store
+      .pastChanges(this.#key, before, count)
+      .map(({ main, version }) => bareChange(this.#rowOf(store, main, version), "archive"));
+  }
+
+  onMarks(marks: readonly Mark[]): void {
+    for (const mark of marks) this.#marks.push(mark);
+  }
+
+  onApplied(store: Store, { data }: ArchivedEntry): void {
+    const version = store.current(this.#key);
+    if ((version?.main ?? 0) === this.#current) return;
+    this.#current = version?.main ?? 0;
+    const kv = this.#rowOf(store, store.revision, version);
+    this.#changes.unshift({ ...bareChange(kv, "archive"), author: authorOf(data, { kv }) });
+    if (this.#changes.length > this.#query.count) this.#changes.pop();
+  }
+
+  #rowOf(store: Store, modRevision: number, version: Version | null): KeyValue {
+    if (version === null) return keyValue({ key: this.#query.key, modRevision });
+    return decodeKeyValue(copyBytes(store.recordSync(version)));
+  }
+
+  #timesOf({ modRevision }: KeyValue): Pick<Change, "unixMs" | "earliestUnixMs"> {
+    const marks = this.#marks;
+    const first = marks.findIndex(({ revision }) => revision >= modRevision);
+    // Where a clock went back, earlier releases have only repeated the last time.
+    const hasTime = ({ isUntimed, unixMs }: Mark, at: number): boolean =>
+      isUntimed !== true && marks[at - 1]?.unixMs !== unixMs;
+    const next = marks.findIndex((mark, at) => first >= 0 && at >= first && hasTime(mark, at));
+    const unixMs = marks[next]?.unixMs ?? 0;
+    if (unixMs === 0 || modRevision <= this.#snapshotRevision) return { unixMs, earliestUnixMs: 0 };
+    if (next === first) return { unixMs, earliestUnixMs: unixMs - MARK_DELAY_MS_MAX };
+    const previous = marks.findLast((mark, at) => at < first && hasTime(mark, at));
+    return { unixMs, earliestUnixMs: previous?.unixMs ?? 0 };
+  }
+}

@@ -1,0 +1,120 @@
+/** The service quorate.History: the changes of a key from the store, their times from the marks, and their users from the log. */
+import {
+  decodeHistoryRequest,
+  encodeHistoryResponse,
+  type HistoryRequest,
+  type HistoryResponse,
+  type KeyChange,
+} from "../../src/api/gen/history.ts";
+import { decodeKeyValue, type KeyValue, keyValue } from "../../src/api/gen/mvcc.ts";
+import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
+import { copyBytes, toKey } from "../../src/base/bytes.ts";
+import { SUB_MAX } from "../../src/mvcc/key-index.ts";
+import type { Store } from "../../src/mvcc/store.ts";
+import { NO_MEMBER } from "../../src/raft/types.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
+import { AuthorSearch, type Step } from "../insight/change-author.ts";
+import { headerOf } from "./headers.ts";
+import { outdated } from "./principal.ts";
+import type { Unary } from "./row.ts";
+
+const CHANGES_MAX = 100;
+/** A response ends with the value that exceeds this. */
+const VALUE_BYTES_MAX = 2 * 1024 * 1024;
+/** How long the member waits for a quorum before it answers with what it has. */
+const QUORUM_WAIT_MS = 1_000;
+
+/** The last call of each member. Calls take turns, so that many of them need no more memory and time per turn than one. */
+const lastCalls = new WeakMap<MemberContext, Promise<void>>();
+
+export const list: Unary = (context, call, message, principal) => {
+  const request = decodeHistoryRequest(copyBytes(message));
+  const answer = async ([isCurrent]: readonly [boolean, unknown]): Promise<void> => {
+    if (call.ended) return;
+    const response = await respond(context, request, !isCurrent);
+    const error = corruptError(context) ?? outdated(context, principal);
+    if (error === null) call.reply(encodeHistoryResponse(response));
+    else fail(call, error);
+  };
+  const ready = Promise.all([catchUp(context), lastCalls.get(context)]);
+  lastCalls.set(
+    context,
+    ready.then(answer).catch((error: unknown) => failWith(call, error)),
+  );
+};
+
+/** Resolves with whether this member has every write that was acknowledged before. */
+function catchUp(context: MemberContext): Promise<boolean> {
+  return new Promise((resolve) => {
+    if (context.leader() === NO_MEMBER) return resolve(false);
+    const timer = setTimeout(() => resolve(false), QUORUM_WAIT_MS);
+    void linearize(context)
+      .then(
+        () => resolve(true),
+        () => resolve(false),
+      )
+      .finally(() => clearTimeout(timer));
+  });
+}
+
+async function respond(
+  context: MemberContext,
+  request: HistoryRequest,
+  isStale: boolean,
+): Promise<HistoryResponse> {
+  const { store } = context.machine;
+  const header = headerOf(context, store.revision);
+  const compactRevision = Math.max(0, store.compactRevision);
+  const { rows, more } = await readRows(store, request);
+  const search = new AuthorSearch(context.wal);
+  const changes: KeyChange[] = [];
+  for (const [at, kv] of rows.entries())
+    changes.push(await explain(context, { kv, replaced: rows[at + 1] }, search));
+  return { header, changes, more, compactRevision, isStale };
+}
+
+async function readRows(
+  store: Store,
+  { key, beforeRevision, limit }: HistoryRequest,
+): Promise<{ readonly rows: readonly KeyValue[]; readonly more: boolean }> {
+  const count = limit > 0 ? Math.min(limit, CHANGES_MAX) : CHANGES_MAX;
+  const before = beforeRevision > 0 ? beforeRevision : Number.POSITIVE_INFINITY;
+  const changes = store.pastChanges(toKey(key), before, count + 1);
+  const pin = store.pin({ main: store.compactRevision, sub: SUB_MAX });
+  try {
+    const rows: KeyValue[] = [];
+    let bytes = 0;
+    for (const { main, version } of changes) {
+      if (rows.length === count || bytes > VALUE_BYTES_MAX) break;
+      const [record] = version === null ? [] : await store.records([version]);
+      rows.push(record ? decodeKeyValue(copyBytes(record)) : keyValue({ key, modRevision: main }));
+      bytes += record?.length ?? 0;
+    }
+    return { rows, more: rows.length < changes.length };
+  } finally {
+    pin.release();
+  }
+}
+
+async function explain(
+  { machine, logTimes }: MemberContext,
+  step: Step,
+  search: AuthorSearch,
+): Promise<KeyChange> {
+  const { kv } = step;
+  const { appliedIndex: index, store, following } = machine;
+  const now = { index, revision: store.revision, unixMs: Date.now() };
+  const { previous, next } = logTimes.around(kv.modRevision, now);
+  const { unixMs } = next;
+  // What came from a followed cluster was written there at any earlier time, by an entry of another log.
+  if (following.isActive || kv.modRevision <= following.record.endedRevision || previous === null)
+    return { kv, unixMs, earliestUnixMs: 0, author: null };
+  const sinceMs = previous.unixMs < unixMs ? previous.unixMs : 0;
+  const earliestUnixMs = next.isLate ? sinceMs : unixMs - MARK_DELAY_MS_MAX;
+  // A promotion raises the revision by more than one.
+  const { endedIndex, endedRevision } = following.record;
+  const from =
+    previous.index < endedIndex ? { index: endedIndex, revision: endedRevision } : previous;
+  return { kv, unixMs, earliestUnixMs, author: await search.find(step, from, next) };
+}

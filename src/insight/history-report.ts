@@ -1,0 +1,44 @@
+/** What `readHistory` reports. */
+import type { Report, ShownKey } from "./report.ts";
+import type { ShownValue } from "./shown-value.ts";
+
+export interface HistoryReport extends Report {
+  readonly key: ShownKey;
+  /** The newest first. */
+  readonly versions: readonly KeyVersion[];
+  /** The `beforeRevision` of the next page; null if this is the last. */
+  readonly nextBeforeRevision: number | null;
+}
+
+export interface KeyVersion {
+  readonly revision: number;
+  readonly kind: "created" | "changed" | "deleted";
+  /** Counts the puts since the key was created, from 1; 0 for a deletion. */
+  readonly version: number;
+  /** Hexadecimal; null without a lease. */
+  readonly lease: string | null;
+  /** The change was made by this time, usually less than a second before it; null if unknown. */
+  readonly unixMs: number | null;
+  /** It was not made before this time; null if unknown. */
+  readonly earliestUnixMs: number | null;
+  /** The change may be much older than `unixMs`: show it as "before …". */
+  readonly isTimeVague: boolean;
+  /** Null if unknown; empty if authentication was off or a lease expired. */
+  readonly user: string | null;
+  /** Null if unknown. */
+  readonly cause: "request" | "rangeDelete" | "leaseRevoked" | "leaseExpired" | null;
+  /** User and cause for people, such as "alice", "alice, with a range of keys", "its lease expired" or "unknown". */
+  readonly by: string;
+  readonly source: "store" | "archive";
+  /** Null for a deletion. */
+  readonly value: ShownValue | null;
+  /** Null unless the key was changed, and both this value and the one right before it are known and not hidden. */
+  readonly diff: ValueDiff | null;
+}
+
+export interface ValueDiff {
+  /** A unified diff without file names: each line begins with "@@", "+", "-" or a space. Empty if the texts are equal. */
+  readonly lines: readonly string[];
+  /** There are more differences than these lines show. */
+  readonly isCut: boolean;
+}

@@ -1,0 +1,109 @@
+/** Who changed a key when and how, through its deletions and earlier lives. */
+import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
+import type { Client } from "../client/client.ts";
+import { type KeyArchive, withArchived } from "./archived-changes.ts";
+import type { HistoryReport, KeyVersion, ValueDiff } from "./history-report.ts";
+import { type Change, FIRST_WRITE, isTimed, readStored } from "./key-changes.ts";
+import { printable, shownKey } from "./report.ts";
+import type { ShownValue, ValueOptions } from "./shown-value.ts";
+import { diffTexts } from "./value-diff.ts";
+import { showValue } from "./value.ts";
+
+export interface HistoryOptions extends ValueOptions {
+  readonly key: Uint8Array;
+  /** At least 1; 50 by default. */
+  readonly limit?: number | undefined;
+  /** Only versions below this revision. Absent, null or 0: from the newest on. */
+  readonly beforeRevision?: number | null | undefined;
+  readonly archive?: KeyArchive | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const LIMIT = 50;
+
+const CAUSES: Readonly<Record<number, NonNullable<KeyVersion["cause"]>>> = {
+  [ChangeCause.request]: "request",
+  [ChangeCause.rangeDelete]: "rangeDelete",
+  [ChangeCause.leaseRevoked]: "leaseRevoked",
+  [ChangeCause.leaseExpired]: "leaseExpired",
+};
+
+/** Rejects if the user may not read the key, even with an archive. */
+export async function readHistory(client: Client, options: HistoryOptions): Promise<HistoryReport> {
+  const { key, limit = LIMIT, beforeRevision, archive, signal } = options;
+  const before = beforeRevision || Number.POSITIVE_INFINITY;
+  // One more, with which the last one is compared.
+  const query = { key, before, count: limit + 1, signal };
+  const stored = await readStored(client, query);
+  const archived = archive && (await withArchived(stored, archive, query));
+  const { changes, completeFrom } = archived ?? stored;
+  const versions = (await describeChanges(changes, options)).slice(0, limit);
+  const hasMore = changes.length > limit;
+  const gaps = [...stored.gaps, ...(archived?.gaps ?? [])];
+  const unknown = versions.filter(({ user }) => user === null).length;
+  if (unknown > 0 && stored.knowsAuthors)
+    gaps.push(
+      `The user of ${unknown === 1 ? "one version" : `${unknown} versions`} is not certain from what is left of the log.`,
+    );
+  if (!hasMore && completeFrom > FIRST_WRITE && (archived?.gaps.length ?? 0) === 0) {
+    const where = archive ? "the archive does not have them" : "only an archive can have them";
+    gaps.push(`Any changes before revision ${completeFrom} were compacted, and ${where}.`);
+  }
+  return {
+    key: shownKey(key),
+    versions,
+    nextBeforeRevision: hasMore ? (versions.at(-1)?.revision ?? null) : null,
+    gaps: [...new Set([...gaps, ...versions.flatMap(({ value }) => value?.gaps ?? [])])],
+  };
+}
+
+/** `changes`: of one key, the newest first. */
+export async function describeChanges(
+  changes: readonly Change[],
+  options: ValueOptions,
+): Promise<KeyVersion[]> {
+  const values: (ShownValue | null)[] = [];
+  for (const { kv } of changes)
+    values.push(kv.version === 0 ? null : await showValue(kv.key, kv.value, options));
+  return changes.map((change, at) => {
+    const { kv, unixMs, earliestUnixMs, author, source } = change;
+    const older = changes[at + 1]?.kv;
+    const follows = older?.createRevision === kv.createRevision && older.version === kv.version - 1;
+    const value = values[at] ?? null;
+    return {
+      revision: kv.modRevision,
+      kind: kv.version === 0 ? "deleted" : kv.version === 1 ? "created" : "changed",
+      version: kv.version,
+      lease: kv.lease === 0n ? null : kv.lease.toString(16),
+      unixMs: unixMs || null,
+      earliestUnixMs: earliestUnixMs || null,
+      isTimeVague: unixMs > 0 && !isTimed(change),
+      ...describeAuthor(author),
+      source,
+      value,
+      diff: follows ? diffOf(values[at + 1] ?? null, value) : null,
+    };
+  });
+}
+
+function describeAuthor(author: ChangeAuthor | null): Pick<KeyVersion, "user" | "cause" | "by"> {
+  if (author === null) return { user: null, cause: null, by: "unknown" };
+  const user = printable(author.user);
+  const cause = CAUSES[author.cause] ?? null;
+  const name = user === "" ? "anonymous" : user;
+  const texts = {
+    request: name,
+    rangeDelete: `${name}, with a range of keys`,
+    leaseRevoked: `${name}, by revoking its lease`,
+    leaseExpired: "its lease expired",
+  };
+  return { user, cause, by: texts[cause ?? "request"] };
+}
+
+function diffOf(before: ShownValue | null, after: ShownValue | null): ValueDiff | null {
+  if (before === null || after === null) return null;
+  if ([before, after].some(({ isHidden, format }) => isHidden || format === "encrypted"))
+    return null;
+  const { lines, isCut } = diffTexts(before.text, after.text);
+  return { lines, isCut: isCut || before.isCut || after.isCut };
+}

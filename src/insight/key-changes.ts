@@ -1,0 +1,182 @@
+/** The changes of a key that the store still has: by the service History, or else by what Range and Watch tell. */
+import type { ResponseHeader } from "../api/gen/header.ts";
+import type { KeyChange } from "../api/gen/history.ts";
+import { rangeRequest } from "../api/gen/kv.ts";
+import { History, KV } from "../api/gen/methods.ts";
+import type { KeyValue } from "../api/gen/mvcc.ts";
+import { MARK_DELAY_MS_MAX } from "../api/log-marks.ts";
+import { assertDefined } from "../base/assert.ts";
+import type { Client } from "../client/client.ts";
+import { ClientError, CompactedError, toClientError } from "../client/error.ts";
+import { whyUntold } from "./members.ts";
+import { idText, type Report } from "./report.ts";
+
+/** The revision of the first write to a store. */
+export const FIRST_WRITE = 2;
+/** A server ignores a request for progress until the watch has caught up, so it is repeated. */
+const PROGRESS_EVERY_MS = 250;
+const WATCH_TIMEOUT_MS = 60_000;
+
+export interface Change extends KeyChange {
+  readonly kv: KeyValue;
+  readonly source: "store" | "archive";
+}
+
+export interface ChangeQuery {
+  readonly key: Uint8Array;
+  /** Only changes below this revision; may be infinite. */
+  readonly before: number;
+  readonly count: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Changes {
+  /** The newest first. */
+  readonly changes: readonly Change[];
+  /** No change is missing from this revision on. */
+  readonly completeFrom: number;
+}
+
+export interface StoredChanges extends Changes, Report {
+  /** Hexadecimal. */
+  readonly clusterId: string;
+  /** Of the store. */
+  readonly revision: number;
+  /** False for a server without the service History. */
+  readonly knowsAuthors: boolean;
+}
+
+export async function readStored(client: Client, query: ChangeQuery): Promise<StoredChanges> {
+  try {
+    return await readByHistory(client, query);
+  } catch (thrown) {
+    if (toClientError(thrown).code !== "unimplemented") throw thrown;
+    const gap = `The member does not tell the times and users of changes: ${whyUntold(thrown)}.`;
+    return { ...(await readByRange(client, query)), gaps: [gap], knowsAuthors: false };
+  }
+}
+
+/** Whether the time of the change is known to within a few seconds. */
+export function isTimed({ unixMs, earliestUnixMs }: KeyChange): boolean {
+  return unixMs > 0 && unixMs - earliestUnixMs <= MARK_DELAY_MS_MAX;
+}
+
+/** A change of which neither the time nor the author is known. */
+export function bareChange(kv: KeyValue, source: Change["source"]): Change {
+  return { kv, unixMs: 0, earliestUnixMs: 0, author: null, source };
+}
+
+/** `changes` are the newest `count` of a store that was compacted at `compactRevision`. */
+export function withExtent(
+  changes: readonly Change[],
+  count: number,
+  compactRevision: number,
+): Changes {
+  const oldest = changes.at(-1)?.kv.modRevision ?? Number.POSITIVE_INFINITY;
+  const completeFrom = changes.length >= count ? oldest : Math.min(oldest, compactRevision);
+  return { changes, completeFrom };
+}
+
+async function readByHistory(client: Client, query: ChangeQuery): Promise<StoredChanges> {
+  const { key, before, count, signal } = query;
+  const changes: Change[] = [];
+  for (;;) {
+    const beforeRevision = changes.at(-1)?.kv.modRevision ?? (Number.isFinite(before) ? before : 0);
+    const request = { key, beforeRevision, limit: count - changes.length };
+    const page = await client.call(History.list, request, "local", { signal });
+    for (const { kv, ...known } of page.changes)
+      changes.push({ ...known, kv: assertDefined(kv, "a change has a row"), source: "store" });
+    if (page.more && changes.length < count) continue;
+    const gaps = page.isStale
+      ? ["The member that answered reaches no quorum, so it may lack the newest changes."]
+      : [];
+    const extent = withExtent(changes, count, page.compactRevision);
+    return { ...extent, ...originOf(page.header), gaps, knowsAuthors: true };
+  }
+}
+
+type Origin = Pick<StoredChanges, "clusterId" | "revision">;
+
+function originOf(header: ResponseHeader | null): Origin {
+  const { clusterId, revision } = assertDefined(header, "an answer has a header");
+  return { clusterId: idText(clusterId), revision };
+}
+
+/** Steps back from version to version as far as that goes, since a watch makes etcd read the history of all keys. */
+async function readByRange(client: Client, query: ChangeQuery): Promise<Changes & Origin> {
+  const { key, before, count, signal } = query;
+  const request = rangeRequest({ key, countOnly: true });
+  const origin = originOf((await client.call(KV.range, request, "read", { signal })).header);
+  const rows: KeyValue[] = [];
+  let last = Math.min(before - 1, origin.revision);
+  while (rows.length < count && last >= FIRST_WRITE) {
+    const row = await rowAt(client, query, last);
+    if (row === null) break;
+    rows.push(row);
+    last = row.modRevision - 1;
+  }
+  const isDone = rows.length === count || last < FIRST_WRITE;
+  const rest = { ...query, before: last + 1, count: count - rows.length };
+  const older = isDone ? { rows: [], compactRevision: 0 } : await readByWatch(client, rest, 0);
+  const changes = [...rows, ...older.rows].map((kv) => bareChange(kv, "store"));
+  return { ...withExtent(changes, count, older.compactRevision), ...origin };
+}
+
+/** Null if the key did not exist, or if the revision was compacted. */
+async function rowAt(
+  client: Client,
+  { key, signal }: ChangeQuery,
+  revision: number,
+): Promise<KeyValue | null> {
+  try {
+    return await client.kv.get(key, { revision, signal });
+  } catch (thrown) {
+    if (toClientError(thrown).is("compacted")) return null;
+    throw thrown;
+  }
+}
+
+/** Only a watch shows deletions. It is also the only call that tells the compact revision: in its error. */
+async function readByWatch(
+  client: Client,
+  query: ChangeQuery,
+  compactRevision: number,
+): Promise<{ readonly rows: readonly KeyValue[]; readonly compactRevision: number }> {
+  const { before, count } = query;
+  try {
+    const kept = compactRevision === 0 ? null : await rowAt(client, query, compactRevision);
+    const rows = await watchRows(client, query, Math.max(1, compactRevision));
+    if (kept !== null && kept.modRevision < Math.min(before, compactRevision)) rows.push(kept);
+    return { rows: rows.slice(0, count), compactRevision };
+  } catch (thrown) {
+    const isNew = thrown instanceof CompactedError && thrown.compactRevision > compactRevision;
+    if (!isNew) throw thrown;
+    return await readByWatch(client, query, thrown.compactRevision);
+  }
+}
+
+/** The newest rows from `fromRevision` on, the newest first. */
+async function watchRows(
+  client: Client,
+  { key, before, count, signal }: ChangeQuery,
+  fromRevision: number,
+): Promise<KeyValue[]> {
+  const ends = AbortSignal.any([
+    AbortSignal.timeout(WATCH_TIMEOUT_MS),
+    ...(signal ? [signal] : []),
+  ]);
+  const watch = client.watch(key, { fromRevision, signal: ends });
+  const asking = setInterval(() => watch.requestProgress(), PROGRESS_EVERY_MS);
+  let rows: KeyValue[] = [];
+  try {
+    for await (const { events, nextRevision } of watch) {
+      const added = events.map(({ row }) => row).filter((row) => row.modRevision < before);
+      rows = [...rows, ...added].slice(-count);
+      if (nextRevision >= before) return rows.toReversed();
+    }
+  } finally {
+    clearInterval(asking);
+  }
+  signal?.throwIfAborted();
+  throw new ClientError("deadlineExceeded", "the member did not send the key's history in time");
+}

@@ -1,0 +1,91 @@
+/** The version that a key had at a time or a revision. */
+import { QuorateError } from "../base/errors.ts";
+import { timeText } from "../base/time-text.ts";
+import type { Client } from "../client/client.ts";
+import { type HistoryPoint, isForeign, type KeyArchive } from "./archived-changes.ts";
+import {
+  type Change,
+  type ChangeQuery,
+  FIRST_WRITE,
+  isTimed,
+  readStored,
+  type StoredChanges,
+} from "./key-changes.ts";
+import { printable, type Report } from "./report.ts";
+
+export interface VersionOptions {
+  readonly key: Uint8Array;
+  readonly point: HistoryPoint;
+  readonly archive?: KeyArchive | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The last change up to the point; null if the key did not exist; or why the store does not tell. */
+type Answer = Change | null | string;
+
+const PAGE_CHANGES = 50;
+
+/** Resolves with a put. Rejects with "notFound", and says why, if there was none or it is not certain which one it was. */
+export async function readVersion(
+  client: Client,
+  options: VersionOptions,
+): Promise<Report & { readonly change: Change }> {
+  const { key, point, archive, signal } = options;
+  const query =
+    point.kind === "time"
+      ? { key, before: Number.POSITIVE_INFINITY, count: PAGE_CHANGES, signal }
+      : { key, before: point.revision + 1, count: 1, signal };
+  const stored = await readStored(client, query);
+  let answer: Answer = "the store is that of another cluster";
+  if (!isForeign(archive, stored))
+    answer =
+      point.kind === "time"
+        ? await findByTime(client, query, stored, point.unixMs)
+        : findByRevision(stored, point.revision);
+  if (typeof answer === "string" && archive !== undefined)
+    answer = await archive.changeAt(archive.clusterId ?? stored.clusterId, key, point);
+  const when = point.kind === "time" ? timeText(point.unixMs) : `revision ${point.revision}`;
+  const name = printable(key);
+  if (answer === null) throw notFound(`${name} did not exist at ${when}`);
+  if (typeof answer === "string")
+    throw notFound(`the version of ${name} at ${when} is unknown: ${answer}`);
+  const { version, modRevision } = answer.kv;
+  if (version > 0) return { change: answer, gaps: stored.gaps };
+  throw notFound(
+    `${name} did not exist at ${when}: revision ${modRevision} deleted it, so its last version is --revision=${modRevision - 1}`,
+  );
+}
+
+function findByRevision(stored: StoredChanges, revision: number): Answer {
+  if (revision > stored.revision)
+    throw notFound(`revision ${revision} is in the future: the store is at ${stored.revision}`);
+  const isCompacted = revision < stored.completeFrom;
+  return stored.changes[0] ?? (isCompacted ? "it was compacted. An archive may have it" : null);
+}
+
+/** As in a restore, the result is never a later write, and may lack a write of the last second or two. */
+async function findByTime(
+  client: Client,
+  query: ChangeQuery,
+  first: StoredChanges,
+  unixMs: number,
+): Promise<Answer> {
+  for (
+    let page = first;
+    ;
+    page = await readStored(client, { ...query, before: page.completeFrom })
+  ) {
+    for (const change of page.changes) {
+      if (change.unixMs > 0 && change.unixMs <= unixMs) return change;
+      if (!isTimed(change) && change.earliestUnixMs <= unixMs)
+        return `the member does not know whether revision ${change.kv.modRevision} was written before that. Use --revision, or an archive`;
+    }
+    if (page.completeFrom <= FIRST_WRITE) return null;
+    if (page.changes.length < query.count)
+      return "the key did not exist, or that version was compacted. An archive may have it";
+  }
+}
+
+function notFound(text: string): QuorateError {
+  return new QuorateError("notFound", text);
+}

@@ -1,0 +1,40 @@
+/** Lists the changes of one key from the index, through all its generations. */
+import { type Key, successor } from "../base/bytes.ts";
+import type { Core } from "./core.ts";
+import { type Generation, SUB_MAX, versionAt } from "./key-index.ts";
+import { onlyPut } from "./leaf-slot.ts";
+import type { Version } from "./version.ts";
+
+export interface PastChange {
+  readonly main: number;
+  /** Null for a deletion. */
+  readonly version: Version | null;
+}
+
+/** At most `count` changes below the revision `before`, the newest first. Pin the compact revision to read their records. */
+export function pastChanges(core: Core, key: Key, before: number, count: number): PastChange[] {
+  const { index, revision, compactRevision } = core;
+  const changes: PastChange[] = [];
+  // The index may have more at both ends: a write in progress, and what a running compaction is about to remove.
+  const last = Math.max(Math.min(before - 1, revision), compactRevision);
+  index.visit(key, successor(key), (leaf, slot) => {
+    for (const change of changesUpTo(key, leaf.historyAt(slot) ?? onlyPut(leaf, slot), last)) {
+      const isRetained = change.version !== null || change.main >= compactRevision;
+      if (isRetained && change.main < before) changes.push(change);
+      if (change.main <= compactRevision || changes.length >= count) break;
+    }
+    return false;
+  });
+  return changes;
+}
+
+function* changesUpTo(key: Key, newest: Generation, last: number): Generator<PastChange> {
+  let upTo = last;
+  for (let life: Generation | null = newest; life !== null; life = life.older) {
+    for (let at = life.search(upTo, SUB_MAX); at >= 0; at = life.search(upTo, SUB_MAX)) {
+      const main = life.mains[at] as number;
+      yield { main, version: versionAt(key, life, main, SUB_MAX) };
+      upTo = main - 1;
+    }
+  }
+}
