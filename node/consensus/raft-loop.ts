@@ -52,6 +52,8 @@ export class RaftLoop {
   slices = 0;
   /** The last term whose election a leader has asked for, as far as this member was told. */
   transferTerm = 0;
+  /** Counts the messages that only a leader sends. */
+  leaderMessages = 0;
 
   #turnDue = false;
   #inTurn = false;
@@ -146,7 +148,8 @@ export class RaftLoop {
       return this.#options.onFatal(error);
     }
     const { kind } = message;
-    if (kind === "timeoutNow") this.transferTerm = message.term + 1;
+    if (kind === "append" || kind === "heartbeat") this.leaderMessages++;
+    else if (kind === "timeoutNow") this.transferTerm = message.term + 1;
     else if (kind === "vote" && message.transfer) this.transferTerm = message.term;
     if (kind === "readIndex" || (kind === "heartbeat" && message.context > 0))
       this.#options.stats.readActivity++;

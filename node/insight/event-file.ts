@@ -49,7 +49,7 @@ export class EventFile {
       at = end;
       if (count % EVENTS_PER_TURN === 0) await nextTurn();
     }
-    return [...bySequence.values()];
+    return [...bySequence.values()].toSorted((a, b) => a.sequence - b.sequence);
   }
 
   async append(events: readonly MemberEvent[]): Promise<void> {

@@ -12,7 +12,10 @@ interface Loss {
   readonly cause: EventCauses["noLeader"];
   readonly formerLeader: MemberId;
   readonly term: number;
+  /** When the member noticed it. */
   readonly atMs: number;
+  /** For how long the leader had been of no use by then. */
+  readonly unnoticedMs: number;
 }
 
 export class LeaderEvents {
@@ -20,16 +23,25 @@ export class LeaderEvents {
   readonly #noLeader: Condition;
   /** Null while there is a leader. */
   #loss: Loss | null;
+  #leaderMessages = 0;
+  #heardMs = 0;
 
   constructor(context: MemberContext) {
     this.#context = context;
     this.#noLeader = new Condition(context.events);
     const { term } = context.raftStatus();
-    this.#loss = { cause: "start", formerLeader: NO_MEMBER, term, atMs: performance.now() };
+    this.#loss = {
+      cause: "start",
+      formerLeader: NO_MEMBER,
+      term,
+      atMs: performance.now(),
+      unnoticedMs: 0,
+    };
   }
 
   get leaderlessMs(): number {
-    return this.#loss === null ? 0 : Math.ceil(performance.now() - this.#loss.atMs);
+    const loss = this.#loss;
+    return loss === null ? 0 : Math.ceil(performance.now() - loss.atMs + loss.unnoticedMs);
   }
 
   onSoftState(next: SoftState, before: SoftState): void {
@@ -37,17 +49,26 @@ export class LeaderEvents {
     if (before.leader !== NO_MEMBER) {
       const cause = this.#causeOfLoss(next, before);
       const { leader: formerLeader, term } = before;
-      this.#loss = { cause, formerLeader, term, atMs: performance.now() };
+      this.#loss = {
+        cause,
+        formerLeader,
+        term,
+        atMs: performance.now(),
+        unnoticedMs: this.#unnoticedMs(cause),
+      };
     }
     if (next.leader !== NO_MEMBER && this.#loss !== null) this.#onLeader(next, this.#loss);
   }
 
   /** Called at each heartbeat. */
   tick(): void {
+    const { config, loop } = this.#context;
+    if (loop.leaderMessages !== this.#leaderMessages) this.#heardMs = performance.now();
+    this.#leaderMessages = loop.leaderMessages;
     if (this.#loss === null) return;
-    const { cause, formerLeader, term } = this.#loss;
+    const { cause, formerLeader, term, atMs } = this.#loss;
     const elections = cause === "start" ? START_ELECTIONS : 1;
-    if (this.leaderlessMs < elections * this.#context.config.electionMs) return;
+    if (performance.now() - atMs < elections * config.electionMs) return;
     this.#noLeader.holds({ kind: "noLeader", cause, formerLeader, term }, this.leaderlessMs);
   }
 
@@ -60,11 +81,17 @@ export class LeaderEvents {
     return next.leader === NO_MEMBER ? "leaderSilent" : "unknown";
   }
 
+  #unnoticedMs(cause: Loss["cause"]): number {
+    if (cause === "quorumLost") return this.#context.config.electionMs;
+    return cause === "leaderSilent" ? performance.now() - this.#heardMs : 0;
+  }
+
   #onLeader({ leader: peer, term }: SoftState, loss: Loss): void {
     const { events, loop } = this.#context;
     const fields = { peer, term, formerLeader: loss.formerLeader, totalMs: this.leaderlessMs };
     this.#noLeader.end();
     this.#loss = null;
+    this.#heardMs = performance.now();
     const hasVoted = term > loss.term && this.#context.raftStatus().vote !== NO_MEMBER;
     if (loss.cause === "start" && !hasVoted)
       events.add({ kind: "leaderFound", cause: "start", ...fields });

@@ -14,14 +14,25 @@ interface Reading {
 
 /** Failed calls that the cluster is to blame for. The others are answers, such as that a lease is unknown. */
 const OUR_FAILURES = new Set([
-  ...["noSpace", "corrupt", "dataLoss", "internal", "tooManyRequests", "resourceExhausted"],
-  ...["noLeader", "leaderChanged", "unavailable", "deadlineExceeded", "unhealthy"],
-  ...["timeout", "timeoutLeaderFail", "timeoutConnectionLost", "timeoutWaitApplied"],
+  "noSpace",
+  "corrupt",
+  "dataLoss",
+  "internal",
+  "tooManyRequests",
+  "resourceExhausted",
+  "noLeader",
+  "leaderChanged",
+  "unavailable",
+  "deadlineExceeded",
+  "unhealthy",
+  "timeout",
+  "timeoutLeaderFail",
+  "timeoutConnectionLost",
+  "timeoutWaitApplied",
 ]);
 
 const info = (): EventSeverity => "info";
 const warning = (): EventSeverity => "warning";
-const problem = (): EventSeverity => "problem";
 
 function byDelay(ms: number, electionMs: number): EventSeverity {
   if (ms >= electionMs) return "problem";
@@ -47,12 +58,21 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
   },
   stop: { text: () => "Shut down", severity: info },
   election: {
-    text: (event) =>
-      `${event.peer} was elected in term ${event.term} after ${span(event.totalMs)} without a leader: ${lossText(event)}`,
+    text: (event) => {
+      const { cause, peer, term, totalMs } = event;
+      // A member that has learned of the election afterward does not know how long it took.
+      const isKnown = cause !== "deposed" && cause !== "unknown";
+      const after = isKnown ? ` after ${span(totalMs)} without a leader` : "";
+      return `${peer} was elected in term ${term}${after}: ${lossText(event)}`;
+    },
     severity: ({ cause }) =>
       ["transfer", "start", "unknown"].includes(cause) ? "info" : "warning",
   },
-  noLeader: { text: (event) => `No leader${lasted(event)}: ${lossText(event)}`, severity: problem },
+  noLeader: {
+    text: (event) => `No leader${lasted(event)}: ${lossText(event)}`,
+    // The first member of a cluster waits for the others.
+    severity: ({ cause, isOngoing }) => (cause === "start" && !isOngoing ? "info" : "problem"),
+  },
   leaderFound: {
     text: ({ cause, peer, term, totalMs }) =>
       `Follows ${peer} in term ${term}${cause === "contact" ? ` again, after ${span(totalMs)} without a leader` : ""}`,
@@ -93,14 +113,14 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
   memoryPressure: {
     text: (event) =>
       byCause<"memoryPressure">(event, {
-        limit: `Used up to ${size(event.bytes)} of the memory limit of ${size(event.limitBytes)}${lasted(event)}`,
+        limit: `Used up to ${size(event.bytes)} of the memory limit of ${size(event.limitBytes)}`,
         reclaim: `Waited ${span(event.totalMs)} for memory${within(event)}`,
       }),
     severity: warning,
   },
   slowPeer: {
     text: (event) =>
-      `Round trips to ${event.peer} took ${span(event.totalMs / Math.max(1, event.count))} on average${lasted(event)}, the longest ${span(event.worstMs)}`,
+      `Round trips to ${event.peer} took ${span(event.totalMs / Math.max(1, event.count))} on average${within(event)}, the longest ${span(event.worstMs)}`,
     severity: ({ totalMs, count }, electionMs) =>
       totalMs / count >= electionMs / 10 ? "warning" : "info",
   },

@@ -71,15 +71,15 @@ function shownEvents(
 }
 
 function factsOf(
-  { detail: _, ...event }: MemberEvent,
+  event: MemberEvent,
   nameOf: NameOf,
 ): Omit<ShownEvent, "member" | "memberId" | "severity" | "text"> {
-  const { peer, formerLeader, leaseId } = event;
+  const { peer, formerLeader, leaseId, detail: _detail, ...plain } = event;
   const texts = Object.entries(event).flatMap(([name, value]) =>
     typeof value === "string" && value !== "" ? [[name, printable(value)] as const] : [],
   );
   return {
-    ...event,
+    ...plain,
     ...Object.fromEntries(texts),
     peer: nameOf(peer),
     peerId: shownId(peer),

@@ -7,7 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "../../src/client/client.ts";
 import type { ShownEvent } from "../../src/insight/events-report.ts";
 import { readEvents } from "../../src/insight/events.ts";
-import { commandOf, type Cluster } from "../support/cluster.ts";
+import { type Survey, surveyMembers } from "../../src/insight/members.ts";
+import { commandOf, type Cluster, type Member } from "../support/cluster.ts";
 import { succeed, until } from "../support/tools.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import { awaitLeader, withMembers } from "./support.ts";
@@ -21,13 +22,16 @@ function clientOf({ members }: Cluster, name: string | null = null): Client {
 async function awaitEvent(
   client: Client,
   fields: Partial<ShownEvent>,
-  meanwhile: () => Promise<unknown> = () => sleep(50),
+  {
+    meanwhile = () => sleep(50),
+    survey,
+  }: { meanwhile?: () => Promise<unknown>; survey?: Survey } = {},
 ): Promise<ShownEvent> {
   const matches = (event: ShownEvent): boolean =>
     Object.entries(fields).every(([name, value]) => event[name as keyof ShownEvent] === value);
   for (const end = performance.now() + 30_000; ;) {
     await meanwhile();
-    const { events } = await readEvents(client);
+    const { events } = await readEvents(client, {}, survey);
     const found = events.findLast(matches);
     if (found !== undefined) return found;
     const seen = events.map(({ member, text }) => `${member}: ${text}`).join("\n");
@@ -52,27 +56,49 @@ describe("the members' events", () => {
         for (const { name } of cluster.members)
           await awaitEvent(client, { member: name, kind: "election", ...transfer });
 
-        const killed = await awaitLeader(cluster);
-        await killed.stop("SIGKILL");
-        await awaitEvent(client, {
-          kind: "election",
-          cause: "leaderGone",
-          formerLeader: killed.name,
+        // A new survey would wait for the members that are down.
+        const { reached } = await surveyMembers(client);
+        const at = ({ name }: Member): { survey: Survey } => ({
+          survey: {
+            reached: reached.filter(({ label }) => label === name),
+            unreached: reached
+              .filter(({ label }) => label !== name)
+              .map((one) => ({ ...one, reason: "" })),
+          },
         });
+        const paused = await awaitLeader(cluster);
+        process.kill(paused.pid ?? Number.NaN, "SIGSTOP");
+        const killed = await awaitLeader(cluster, paused);
+        const silence = await awaitEvent(
+          client,
+          { kind: "election", cause: "leaderSilent", formerLeader: paused.name },
+          at(killed),
+        );
+        assert.ok(silence.totalMs >= 800, silence.text);
+        process.kill(paused.pid ?? Number.NaN, "SIGCONT");
+        await awaitEvent(client, { member: paused.name, kind: "election", cause: "deposed" });
+
+        await killed.stop("SIGKILL");
         const last = await awaitLeader(cluster);
+        await awaitEvent(
+          client,
+          { kind: "election", cause: "leaderGone", formerLeader: killed.name },
+          at(last),
+        );
         const stopped = cluster.members.find((member) => member.running && member !== last);
         assert.ok(stopped);
         await stopped.stop("SIGTERM");
-        const alone = { member: last.name, isOngoing: true };
-        await awaitEvent(client, { ...alone, kind: "noLeader", cause: "quorumLost" });
-        await awaitEvent(client, {
-          ...alone,
-          kind: "peerUnreachable",
-          cause: "gone",
-          peer: killed.name,
-        });
-        const { vitals, gaps } = await readEvents(client, { vitalsOnly: true });
-        assert.equal(gaps.length, 2);
+        await awaitEvent(
+          client,
+          { kind: "noLeader", cause: "quorumLost", isOngoing: true },
+          at(last),
+        );
+        await awaitEvent(
+          client,
+          { kind: "peerUnreachable", cause: "gone", peer: killed.name, isOngoing: true },
+          at(last),
+        );
+        const { vitals } = await readEvents(client, { vitalsOnly: true }, at(last).survey);
         assert.ok((vitals[0]?.leaderlessMs ?? 0) >= 1000);
         assert.deepEqual(
           vitals[0]?.peers.map(({ isConnected }) => isConnected),
@@ -80,6 +106,7 @@ describe("the members' events", () => {
         );
 
         for (const member of [killed, stopped]) cluster.restart(member);
+        await cluster.awaitHealthy();
         await awaitEvent(client, { member: killed.name, kind: "start", cause: "unclean" });
         await awaitEvent(client, { member: killed.name, kind: "start", cause: "first" });
         await awaitEvent(client, { member: stopped.name, kind: "start", cause: "clean" });
@@ -144,9 +171,9 @@ describe("the members' events", () => {
       await put();
       const read = (): Promise<unknown> =>
         Promise.all(Array.from({ length: 8 }, () => rita.kv.get("secret/own")));
-      await awaitEvent(root, { kind: "heavyCaller", ...caller }, read);
+      await awaitEvent(root, { kind: "heavyCaller", ...caller }, { meanwhile: read });
       const alarm = { kind: "alarmRaised", cause: "nospace", peer: "m0" };
-      await awaitEvent(root, alarm, () => put().catch(() => {}));
+      await awaitEvent(root, alarm, { meanwhile: () => put().catch(() => {}) });
       await awaitEvent(root, { kind: "failedCalls", cause: "noSpace" });
 
       const seen = await readEvents(rita);
