@@ -1,6 +1,6 @@
 /**
- * Records stalls of the event loop and slow writes. They are judged together, because each looks like the other: the event loop does
- * small writes itself, and a write seems slow if the whole process stood still.
+ * Records stalls of the event loop and slow writes. They are judged together, because each looks like the other: the event loop
+ * does small writes itself, and a write seems slow if the whole process stood still.
  */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";

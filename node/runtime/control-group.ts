@@ -23,8 +23,8 @@ export class ControlGroup {
   }
 
   /**
-   * The nearest quota of this process's group or one above it, in version 1 or 2; null if there is none. Looking upward also finds
-   * that of a container which has its own group mounted as the root, but sees the host's path.
+   * The nearest quota of this process's group or one above it, in version 1 or 2; null if there is none. Looking upward also
+   * finds that of a container which has its own group mounted as the root, but sees the host's path.
    */
   cpuQuota(): CpuQuota | null {
     const version1 = this.#pathIn(/^\d+:(?:[^:\n]*,)?cpu(?:,[^:\n]*)?:(\/.*)$/m);

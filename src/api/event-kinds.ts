@@ -1,6 +1,6 @@
 /**
- * The kinds of `MemberEvent`, each with its causes and the fields that it uses. They are text on the wire, and a newer member may send
- * others. In an episode, `unixMs` and `durationMs` span what `count`, `totalMs`, and `worstMs` sum up.
+ * The kinds of `MemberEvent`, each with its causes and the fields that it uses. They are text on the wire, and a newer member
+ * may send others. In an episode, `unixMs` and `durationMs` span what `count`, `totalMs`, and `worstMs` sum up.
  */
 export interface EventCauses {
   /** The cause is how the last run ended. `version`; `lastSeenUnixMs`: the last run was alive until then at least. */
@@ -19,8 +19,8 @@ export interface EventCauses {
   /** An episode of slow writes. `worstMs` also grows while a write of the WAL hangs. */
   readonly slowDisk: "wal" | "store";
   /**
-   * An episode in which the event loop stood still. It was "busy" with work, waited for the "disk", was "throttled" by its CPU limit,
-   * "starved" by other processes, or else "paused": stopped, frozen, swapped out, or blocked in a system call.
+   * An episode in which the event loop stood still. It was "busy" with work, waited for the "disk", was "throttled" by its CPU
+   * limit, "starved" by other processes, or else "paused": stopped, frozen, swapped out, or blocked in a system call.
    */
   readonly stall: "busy" | "disk" | "throttled" | "starved" | "paused";
   /** An episode. `percent`: the highest share of throttled periods in a second; `totalMs`: time throttled, summed over CPUs. */
@@ -35,15 +35,22 @@ export interface EventCauses {
   /** An episode without a link to `peer`: nothing listens at its address, it does not answer, or it rejects this member. */
   readonly peerUnreachable: "gone" | "silent" | "rejecting";
   /**
-   * An episode of `count` calls. The cause is a name in `API_ERRORS`, or else of a gRPC status, such as "noSpace" or "deadlineExceeded".
-   * `method`, `address`, and `user` are those of the first call.
+   * An episode of `count` calls. The cause is a name in `API_ERRORS`, or else of a gRPC status, such as "noSpace" or
+   * "deadlineExceeded". `method`, `address`, and `user` are those of the first call.
    */
   readonly failedCalls: string;
-  /** An episode of calls beyond --warning-unary-request-duration, like `failedCalls`. The cause is the phase that took longest. */
+  /**
+   * An episode of calls beyond --warning-unary-request-duration, like `failedCalls`. The cause is the phase that took longest.
+   */
   readonly slowCalls: string;
-  /** An episode of `count` connections that were rejected: there were too many, or TLS failed on the port for clients or peers. */
+  /**
+   * An episode of `count` connections that were rejected: there were too many, or TLS failed on the port for clients or peers.
+   */
   readonly rejectedConnections: "limit" | "clientTls" | "peerTls";
-  /** An episode in which `address` and `user` made `count` calls with `bytes` in both directions, up to `percent` of all; `method`. */
+  /**
+   * An episode in which `address` and `user` made `count` calls with `bytes` in both directions, up to `percent` of all;
+   * `method`.
+   */
   readonly heavyCaller: "";
   /** An alarm of the member `peer`. */
   readonly alarmRaised: AlarmCause;
@@ -54,7 +61,10 @@ export interface EventCauses {
   readonly clockJump: "forward" | "backward";
   /** The member's data was replaced by a peer's snapshot, because it was "behind" or "damaged". */
   readonly dataReplaced: "behind" | "damaged";
-  /** The cause is the reason. `leaseId`, `ttlSeconds`, `keys`, `revision`, `address`, `user`; `lastSeenUnixMs`: the last renewal. */
+  /**
+   * The cause is the reason. `leaseId`, `ttlSeconds`, `keys`, `revision`, `address`, `user`; `lastSeenUnixMs`: the last
+   * renewal.
+   */
   readonly leaseEnded: string;
 }
 

@@ -1,6 +1,7 @@
 /** How one event reads: its sentence and its severity. Kinds and causes of a newer release are shown by their names. */
 import { API_ERRORS } from "../api/api-errors.ts";
 import type { EventCauses, EventKind } from "../api/event-kinds.ts";
+import { isClusterFault } from "../api/lease-ends.ts";
 import { age, size } from "../base/columns.ts";
 import type { EventSeverity, ShownEvent } from "./events-report.ts";
 
@@ -197,8 +198,7 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
       const from = event.address === "" ? "" : ` of ${callerText(event)}`;
       return `${event.leaseId === "" ? "A lease" : `Lease ${event.leaseId}`}${from} ended: ${event.cause}`;
     },
-    severity: ({ cause }) =>
-      /^(?:leaderLost|serverSlow|memberLost)$/.test(cause) ? "problem" : "info",
+    severity: ({ cause }) => (isClusterFault(cause) ? "problem" : "info"),
   },
 };
 

@@ -11,6 +11,7 @@ const OWN_FILES: readonly string[] = [
   "node/dev/",
   "node/discovery/srv.ts",
   "node/etcd-database/wal.ts",
+  "node/insight/",
   "node/integrity/",
   "node/runtime/",
   "node/storage/",

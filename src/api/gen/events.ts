@@ -178,8 +178,8 @@ export function decodeEventsResponse(buffer: Uint8Array, start = 0, end: number 
 }
 
 /**
- * One thing that happened, or an episode: a condition that lasted or repeated. It never contains a key or a value. The kinds, their
- * causes, and the fields that each one uses are in src/api/event-kinds.ts. Members also store this message.
+ * One thing that happened, or an episode: a condition that lasted or repeated. It never contains a key or a value. The kinds,
+ * their causes, and the fields that each one uses are in src/api/event-kinds.ts. Members also store this message.
  */
 export interface MemberEvent {
   /** Ascends on one member. An episode keeps its number while it grows. */
