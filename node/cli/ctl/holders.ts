@@ -58,13 +58,16 @@ export const HOLDERS_COMMANDS = [
     flags: {
       id: flag.text(null, "only this lease", { placeholder: "LEASE" }),
       since: momentFlag("since", null, "only leases that have ended since then"),
-      reason: flag.choice(END_REASONS, null, "only leases that have ended for this reason"),
+      reason: flag.text(null, `only for this reason: ${END_REASONS.join(", ")}`, { placeholder: "REASON" }),
       limit: limitFlag(50, LISTED_MAX, "leases, the newest"),
     },
     formats: REPORT_FORMATS,
     misuse: "lease history takes at most one argument, a key or the name of a lock",
     async run(ctl, [key]) {
       const { since, reason, limit } = ctl.flags;
+      const reasons = END_REASONS.filter((one) => one === reason);
+      if (reason !== null && reasons.length === 0)
+        throw badArgs(`--reason must be one of ${END_REASONS.join(", ")}`);
       const id = ctl.flags.id === null ? undefined : leaseOf(ctl.flags.id, "bad lease ID in --id");
       if (id === 0n) throw badArgs("--id is 0, which names no lease");
       if (key === "") throw badArgs("the key is empty");
@@ -73,7 +76,7 @@ export const HOLDERS_COMMANDS = [
         key: key === undefined ? undefined : Buffer.from(key),
         id,
         sinceUnixMs: since ?? undefined,
-        reasons: reason === null ? [] : [reason],
+        reasons,
         limit,
       });
       showReport(ctl, report, (width) => {

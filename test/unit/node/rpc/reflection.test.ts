@@ -120,6 +120,7 @@ describe("reflection", () => {
           "grpc.reflection.v1.ServerReflection",
           "grpc.reflection.v1alpha.ServerReflection",
           "quorate.Follow",
+          "quorate.Holders",
           "quorate.Log",
           "v3electionpb.Election",
           "v3lockpb.Lock",
