@@ -1,7 +1,7 @@
 /**
  * Tells the peers who uses which lease, and hears the same from them. So the leader can explain an expiry although the client has
- * used another member, which may be gone by then. News travels with the Raft messages, and older members ignore it. What is lost is
- * not repeated: the next renewal tells it again.
+ * used another member, which may be gone by then. News travels with the Raft messages, and older members ignore it. What is
+ * lost is not repeated: the next renewal tells it again.
  */
 import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";

@@ -88,8 +88,8 @@ export class LeaseOutages {
   }
 
   /**
-   * The outage that took much of the client's chance; null if there was none. Every renewal needs the leader, so its outages count
-   * for the clients of all members. Silence comes last, since a member that was stalled itself has heard nothing either.
+   * The outage that took much of the client's chance; null if there was none. Every renewal needs the leader, so its outages
+   * count for the clients of all members. Silence comes last, since a member that was stalled has heard nothing either.
    */
   blame(chance: Chance, isLeader: boolean): Blame | null {
     const { member } = chance;

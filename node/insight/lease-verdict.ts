@@ -35,8 +35,8 @@ export function judgeEnding(ending: Ending, outages: LeaseOutages): Verdict {
 }
 
 /**
- * An outage seldom ends a lease itself, since a new leader starts the TTL again. But the client gives up once it has had no answer
- * for the TTL, and then revokes the lease or lets it expire. So what counts is the TTL after the last renewal, not that before the end.
+ * An outage seldom ends a lease itself, since a new leader starts the TTL again. But the client gives up once it has had no
+ * answer for the TTL, and then revokes the lease or lets it expire. So what counts is the TTL after the last renewal.
  */
 function blameCluster(
   { ttlMs, isExpired, nowMs }: Ending,

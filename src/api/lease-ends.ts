@@ -27,8 +27,8 @@ export function toEndReason(text: string): EndReason {
 }
 
 /**
- * The name of the lock or election in whose queue the key stands; null if it does not look like such a key. The key is the name, a
- * slash, and its own lease: in hexadecimal from etcd's and Quorate's libraries, in decimal from Vitess.
+ * The name of the lock or election in whose queue the key stands; null if it does not look like such a key. The key is the name,
+ * a slash, and its own lease: in hexadecimal from etcd's and Quorate's libraries, in decimal from Vitess.
  */
 export function lockNameOf(key: Key, lease: bigint): Key | null {
   const slash = key.lastIndexOf("/");

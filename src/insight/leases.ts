@@ -104,7 +104,7 @@ async function findPlainLeases(
   return { leases, total: ids.length - asked.length + leases.length, revisionUnixMs: [] };
 }
 
-/** Reads a few items at a time. Leaves out those that are gone, which `read` tells by null, and those that the user may not read. */
+/** Reads a few items at a time. Leaves out those for which `read` returns null, and those that the user may not read. */
 export async function gatherPermitted<Item, Result>(
   items: readonly Item[],
   read: (item: Item) => Promise<Result | null>,

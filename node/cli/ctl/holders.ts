@@ -58,7 +58,9 @@ export const HOLDERS_COMMANDS = [
     flags: {
       id: flag.text(null, "only this lease", { placeholder: "LEASE" }),
       since: momentFlag("since", null, "only leases that have ended since then"),
-      reason: flag.text(null, `only for this reason: ${END_REASONS.join(", ")}`, { placeholder: "REASON" }),
+      reason: flag.text(null, `only for this reason: ${END_REASONS.join(", ")}`, {
+        placeholder: "REASON",
+      }),
       limit: limitFlag(50, LISTED_MAX, "leases, the newest"),
     },
     formats: REPORT_FORMATS,
