@@ -20,7 +20,7 @@ const CRC_BYTES = 4;
 const HEAD_BYTES = CRC_BYTES + 2;
 /** The file is rewritten once it has grown by so much, which drops replaced and evicted events. */
 const GROWTH_BYTES_MAX = 256 * 1024;
-/** So many events are encoded or decoded in one turn of the event loop, which takes about a millisecond. */
+/** So many events are encoded or decoded in one turn of the event loop, which takes a few milliseconds at most. */
 export const EVENTS_PER_TURN = 500;
 
 export class EventFile {
