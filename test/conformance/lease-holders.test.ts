@@ -10,7 +10,9 @@ import { LeaseUsers, LOOPBACK, TTL } from "../process/lease-users.ts";
 import { unpackReleasedBuild } from "../process/released-build.ts";
 import { awaitLeader, QUICK } from "../process/support.ts";
 import { Cluster, type ClusterOptions, Member } from "../support/cluster.ts";
+import { Pki } from "../support/tls.ts";
 import { Running, tool, until } from "../support/tools.ts";
+import { scratch } from "../unit/node/cli/offline/fixture.ts";
 
 async function withUsers(
   options: Omit<ClusterOptions, "flags">,
@@ -122,6 +124,21 @@ describe("holders", () => {
       assert.deepEqual(await Promise.all(reasons), [["disconnected"], ["clientSilent"]]);
     });
   });
+
+  for (const threads of [0, 2]) {
+    it(`names a client by its certificate and sees it disconnect, with ${threads} network threads`, async () => {
+      using folder = scratch();
+      const tls = new Pki(folder.path);
+      const flagsOf = (): string[] => [`--network-threads=${threads}`];
+      await withUsers({ product: "quorate", members: 3, tls, flagsOf }, async (users) => {
+        const client = users.connect([users.cluster.member(0)]);
+        const id = await users.renewOnce(client, "key");
+        client.close();
+        const { reason, holder } = await users.endOf(id);
+        assert.deepEqual([reason, holder?.user], ["disconnected", "client"]);
+      });
+    });
+  }
 
   for (const signal of ["SIGTERM", "SIGSTOP"] as const) {
     it(`blames a follower that has got ${signal}, not its client`, async () => {

@@ -24,7 +24,12 @@ export class LeaseUsers {
   }
 
   connect(members: readonly Member[], user?: ClientOptions["user"]): Client {
-    const client = new Client({ endpoints: members.map(({ endpoint }) => endpoint), user });
+    const pki = this.cluster.tls;
+    const tls =
+      pki === null
+        ? undefined
+        : { ca: pki.trusted, cert: pki.client.certificate, key: pki.client.key };
+    const client = new Client({ endpoints: members.map(({ endpoint }) => endpoint), user, tls });
     this.#clients.push(client);
     return client;
   }
