@@ -17,6 +17,7 @@ import { ProbeServer } from "./http/probe-server.ts";
 import { CallStats } from "./metrics/grpc-calls.ts";
 import type { Config } from "./config/config.ts";
 import { transferLeadershipAway } from "./consensus/leadership-transfer.ts";
+import { type Diagnostics, openDiagnostics } from "./diagnostics.ts";
 import { findingOf } from "./integrity/damage.ts";
 import { Access } from "./http/gateway/access.ts";
 import { Gateway } from "./http/gateway/gateway.ts";
@@ -199,7 +200,8 @@ async function startServing(
   });
   const health = new HealthService();
   const stalls = new Stalls(member);
-  const served = { options, member, status: parts.status, stalls, watchdog, slow, health };
+  const diagnostics = await openDiagnostics(member);
+  const served = { ...parts, options, stalls, watchdog, slow, health, diagnostics };
   const { clients, plain, http, observer } = buildListeners(served, async (calls, server) => {
     // Loaded at the first scrape, to keep the start short.
     const { buildMetrics } = await import("./collectors/build.ts");
@@ -230,6 +232,7 @@ async function startServing(
   return async (graceful) => {
     clearInterval(poll);
     clearInterval(reclaiming);
+    diagnostics.profiles?.close();
     if (graceful) {
       await member.version.onStopping();
       await transferLeadershipAway(member);
@@ -237,7 +240,7 @@ async function startServing(
     await Promise.all([clients.drain(graceful ? DRAIN_MS : 0), plain.close()]);
     parts.status.freeze("the process ends");
     probes.use(null);
-    await member.stop();
+    await Promise.all([member.stop(), diagnostics.spans?.close()]);
     await peers.close();
   };
 }
@@ -265,7 +268,7 @@ function buildPeerServer(
 interface ClientListeners {
   readonly clients: GrpcServer;
   readonly plain: GrpcServer;
-  /** Health checks and metrics, without the HTTP API. */
+  /** Health checks and metrics, without the HTTP API and profiles. */
   readonly http: HttpHandler;
   readonly observer: CallStats;
 }
@@ -283,15 +286,16 @@ function buildListeners(
     readonly watchdog: StreamWatchdog;
     readonly slow: SlowRequests;
     readonly health: HealthService;
+    readonly diagnostics: Diagnostics;
   },
   metrics: (calls: CallStats, clients: GrpcServer) => Promise<Registry>,
 ): ClientListeners {
-  const { options, member, status, stalls, watchdog, slow, health } = parts;
+  const { options, member, status, stalls, watchdog, slow, health, diagnostics } = parts;
   const { config } = options;
   const onError = errorHandler(options);
   const limits = clientLimits(config);
   const router = buildRouter(member, watchdog, onError, health);
-  const observer = new CallStats(
+  const calls = new CallStats(
     router,
     {
       extensive: config.extensiveMetrics,
@@ -300,6 +304,7 @@ function buildListeners(
     },
     (path, status, ms, call) => slow.onSlow(path, status, ms, call),
   );
+  const observer = diagnostics.spans?.around(calls) ?? calls;
   const access = new Access(
     config,
     () => config.clientCertAuth && config.gateway && member.machine.auth.enabled,
@@ -310,9 +315,11 @@ function buildListeners(
     heldBytesMax: limits.heldBytesMax,
   });
   const streams = config.gateway ? buildHttpStreams(access, gateway, limits.messageBytesMax) : null;
-  let http: HttpHandler | null = null;
+  let registry: Promise<Registry> | null = null;
+  const scrape = (): Promise<Registry> => (registry ??= metrics(calls, clients));
+  const http = buildHttp(member, status, stalls, access, scrape);
+  const answer = diagnostics.profiles?.around(http, access) ?? http;
   const shared = config.listenClientHttpUrls.length === 0;
-  const answer: HttpHandler = (request, respond) => http?.(request, respond);
   const onDisconnected = (address: string): void => member.holders.onDisconnected(address);
   const clients = new GrpcServer({
     router,
@@ -326,15 +333,16 @@ function buildListeners(
     manyClients: true,
     onDisconnected,
   });
-  let registry: Promise<Registry> | null = null;
-  http = buildHttp(member, status, stalls, access, () => (registry ??= metrics(observer, clients)));
-  const alone = { router: new Map(), http, limits, observer: null, onError, onDisconnected };
-  return {
-    clients,
-    plain: new GrpcServer({ ...alone, streams, manyClients: true }),
-    http,
-    observer,
+  const alone = {
+    router: new Map(),
+    http: answer,
+    limits,
+    observer: null,
+    onError,
+    onDisconnected,
   };
+  const plain = new GrpcServer({ ...alone, streams, manyClients: true });
+  return { clients, plain, http, observer: calls };
 }
 
 function clientLimits(config: Config): Limits {

@@ -16,6 +16,7 @@ import { type FlagFields, type FlagName, FLAGS, type MemberFlags } from "./flags
 import { type MemoryBudgets, readMemoryBudgets } from "./memory.ts";
 import { DIALECT, readSettings, type Settings, type SettingsSource } from "./sources.ts";
 import { readTlsSettings, type TlsSettings } from "./tls.ts";
+import { readTracing, type TracingConfig } from "./tracing.ts";
 
 /** A field that is the value of one flag is declared in that flag's row. The fields here combine several flags. */
 export interface Config extends FlagFields, AuthConfig, MemoryBudgets {
@@ -40,6 +41,9 @@ export interface Config extends FlagFields, AuthConfig, MemoryBudgets {
   /** Whether each feature gate of etcd is on. */
   readonly featureGates: ReadonlyMap<string, boolean>;
   readonly extensiveMetrics: boolean;
+  /** Null if tracing is off. */
+  readonly tracing: TracingConfig | null;
+  readonly servesProfiles: boolean;
   /** Whether the directory of a log file is created, as etcd does if it rotates the file. */
   readonly createsLogDirectory: boolean;
   /** Logged once there is a logger. */
@@ -110,6 +114,8 @@ export function buildConfig(settings: Settings, memoryLimitBytes: number | null 
     follow: readFollow(flags),
     featureGates: gates.enabled,
     extensiveMetrics: flags.metrics === "extensive",
+    tracing: readTracing(flags, warnings),
+    servesProfiles: flags["enable-pprof"] === true,
     createsLogDirectory: unused["enable-log-rotation"] === true,
     warnings,
   };

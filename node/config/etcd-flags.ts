@@ -17,19 +17,14 @@ function graduated(flag: Flag, name: string): Record<never, Flag> {
 
 /** A member logs a warning for each of these flags, and rejects values that etcd would reject. */
 export const UNUSED_FLAGS = {
-  // Quorate has its own storage engine, sockets and log files, and no tracer.
+  // Quorate has its own storage engine, sockets and log files.
   ...ignored(TEXT, "backend-bbolt-freelist-type", "logger", "log-rotation-config-json"),
-  ...graduated(TEXT, "distributed-tracing-address"),
-  ...graduated(TEXT, "distributed-tracing-service-name"),
-  ...graduated(TEXT, "distributed-tracing-instance-id"),
   ...ignored(INTEGER, "backend-batch-limit", "max-snapshots", "max-wals"),
   ...graduated(INTEGER, "bootstrap-defrag-threshold-megabytes"),
-  ...graduated(INTEGER, "distributed-tracing-sampling-rate"),
   ...ignored(DURATION, "backend-batch-interval", "raft-read-timeout", "raft-write-timeout"),
   ...graduated(DURATION, "downgrade-check-time"),
-  ...graduated(BOOLEAN, "enable-distributed-tracing"),
   ...graduated(BOOLEAN, "memory-mlock"),
-  ...ignored(BOOLEAN, "enable-pprof", "enable-log-rotation"),
+  ...ignored(BOOLEAN, "enable-log-rotation"),
   ...ignored(BOOLEAN, "socket-reuse-address", "socket-reuse-port"),
   // The v2 API and its proxy, which etcd 3.6 has removed.
   ...ignored(BOOLEAN, "enable-v2"),

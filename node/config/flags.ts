@@ -4,7 +4,19 @@
  */
 import { nearest } from "../../src/base/nearest.ts";
 import { type Flags, namesOf } from "../../src/process/flag-parser.ts";
-import { boolean, choice, duration, type FlagTable, type FlagValues, integer, list, map, text } from "../../src/process/flag.ts";
+import {
+  boolean,
+  choice,
+  duration,
+  type Flag,
+  type FlagOptions,
+  type FlagTable,
+  type FlagValues,
+  integer,
+  list,
+  map,
+  text,
+} from "../../src/process/flag.ts";
 import { UNUSED_FLAGS } from "./etcd-flags.ts";
 import { free, type MemberFlag, owned } from "./flag.ts";
 import { logLevel, logOutputs, networkThreads } from "./flag-values.ts";
@@ -282,6 +294,46 @@ const OBSERVE = {
   "config-file": owned(text("", "YAML file with these names as keys; other flags and the environment are then ignored")),
 };
 
+/** Null if the flag is not set. */
+const optIn = (help: string, options: FlagOptions = {}): Flag<boolean | null> => ({
+  ...boolean(false, help, options),
+  default: null,
+});
+const emptyAsUnset = (flag: Flag<number | null>): Flag<number | null> => ({
+  ...flag,
+  read: (given, reading) => (given === "" ? null : flag.read(given, reading)),
+});
+const experimental = (name: string): FlagOptions => ({ formerNames: [`experimental-${name}`] });
+
+const TRACES = {
+  "enable-distributed-tracing": free(
+    optIn("send spans of clients' calls to an OpenTelemetry collector", experimental("enable-distributed-tracing")),
+  ),
+  "distributed-tracing-address": free(
+    text(
+      null,
+      "host:port of the collector's OTLP over gRPC; https://host:port for TLS (default: localhost:4317)",
+      experimental("distributed-tracing-address"),
+    ),
+  ),
+  "distributed-tracing-service-name": free(
+    text(null, "service.name of the spans (default: etcd)", experimental("distributed-tracing-service-name")),
+  ),
+  "distributed-tracing-instance-id": free(
+    text(null, "service.instance.id of the spans (default: --name)", experimental("distributed-tracing-instance-id")),
+  ),
+  "distributed-tracing-sampling-rate": free(
+    emptyAsUnset(
+      integer(
+        null,
+        "calls per million that are traced if their client sends no traceparent (default: 0)",
+        experimental("distributed-tracing-sampling-rate"),
+      ),
+    ),
+  ),
+  "enable-pprof": free(optIn("serve CPU and heap profiles under /debug/pprof on the client URLs")),
+};
+
 /** Sections of --help, in its order. */
 export const FLAG_SECTIONS = {
   Member: MEMBER,
@@ -294,6 +346,7 @@ export const FLAG_SECTIONS = {
   "Following another cluster": FOLLOW,
   Users: USERS,
   "Logs, metrics, HTTP": OBSERVE,
+  "Traces and profiles": TRACES,
 } satisfies Record<string, Record<string, MemberFlag>>;
 
 /** The flags of all sections. */
@@ -308,6 +361,7 @@ export const FLAGS = {
   ...FOLLOW,
   ...USERS,
   ...OBSERVE,
+  ...TRACES,
 };
 
 type Table = typeof FLAGS;

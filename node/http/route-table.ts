@@ -2,7 +2,7 @@
 import { NOT_FOUND } from "../../src/grpc/http-exchange.ts";
 import type { HttpResponse } from "../../src/grpc/service.ts";
 
-interface Route {
+export interface Route {
   readonly path: string;
   /** One line for the reference. */
   readonly help: string;
@@ -47,6 +47,29 @@ export const ROUTES: readonly Route[] = [
     statuses: { 200: "always" },
   },
 ];
+
+const PROFILE_STATUSES = {
+  200: "the profile",
+  400: "`seconds` is not valid",
+  401: "no user",
+  403: "the user is not root",
+  429: "another profile is being taken",
+  503: "the pause would be too long",
+};
+
+/** Only with --enable-pprof, and only on the client URLs. */
+export const PROFILE_ROUTES: Readonly<Record<"cpu" | "heap", Route>> = {
+  cpu: {
+    path: "/debug/pprof/profile",
+    help: "where the main thread spends its time during the next `?seconds=30`, at most 120",
+    statuses: PROFILE_STATUSES,
+  },
+  heap: {
+    path: "/debug/pprof/heap",
+    help: "which functions allocated the objects that are alive",
+    statuses: PROFILE_STATUSES,
+  },
+};
 
 const NAMES: ReadonlySet<string> = new Set(ROUTES.map(({ path }) => path.slice(1)));
 

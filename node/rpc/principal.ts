@@ -17,6 +17,9 @@ export type Identification =
   | { readonly kind: "known"; readonly principal: Principal }
   | { readonly kind: "denied"; readonly error: ApiError };
 
+/** Where a call or an HTTP request names its user. */
+type Credentials = Pick<ServerCall, "header" | "certificate">;
+
 const ANONYMOUS: Identification = { kind: "denied", error: API_ERRORS.userEmpty };
 const INVALID: Identification = { kind: "denied", error: API_ERRORS.invalidAuthToken };
 const OLD: Identification = { kind: "denied", error: API_ERRORS.authOldRevision };
@@ -24,7 +27,7 @@ const OLD: Identification = { kind: "denied", error: API_ERRORS.authOldRevision 
 const BEARER = "Bearer ";
 
 /** Called only while authentication is on. With an invalid token the certificate is not considered. */
-export function identify(context: MemberContext, call: ServerCall): Identification {
+export function identify(context: MemberContext, call: Credentials): Identification {
   const token = tokenOf(call);
   if (token === null) return identifyByCertificate(context, call);
   const { auth } = context.machine;
@@ -89,10 +92,7 @@ export function renewed(context: MemberContext, principal: Principal): Principal
  * The name under which a caller appears in events: the user of its token, or else the name in its certificate, also while
  * authentication is off. Empty if there is none. This does not prolong the token.
  */
-export function nameOfCaller(
-  context: MemberContext,
-  caller: Pick<ServerCall, "header" | "certificate">,
-): string {
+export function nameOfCaller(context: MemberContext, caller: Credentials): string {
   const token = tokenOf(caller);
   if (token === null) {
     const name = caller.certificate?.subject.CN;
@@ -105,7 +105,7 @@ export function nameOfCaller(
   return parts === null ? "" : (context.machine.auth.tokens.userOf(parts) ?? "");
 }
 
-function tokenOf(call: Pick<ServerCall, "header">): string | null {
+function tokenOf(call: Credentials): string | null {
   const token = call.header("token") ?? call.header("authorization");
   if (token === undefined) return null;
   return token.startsWith(BEARER) ? token.slice(BEARER.length) : token;
@@ -115,7 +115,7 @@ function tokenOf(call: Pick<ServerCall, "header">): string | null {
  * Requests of the JSON gateway are not identified by certificate, as in etcd, where the gateway is itself a client with a
  * certificate that names no user.
  */
-function identifyByCertificate(context: MemberContext, call: ServerCall): Identification {
+function identifyByCertificate(context: MemberContext, call: Credentials): Identification {
   if (!context.config.clientCertAuth || call.header("grpcgateway-accept") !== undefined)
     return ANONYMOUS;
   const name = call.certificate?.subject.CN;

@@ -145,9 +145,11 @@ const MEMBER: Program = {
     "src/backup/": ["cli/"],
     // For the reference of all commands.
     "operator/plugin/": [],
-    "@grpc/grpc-js": ["peer/", "integrity/", "cli/"],
+    "@grpc/grpc-js": ["metrics/span-queue.ts", "peer/", "integrity/", "cli/"],
+    "@opentelemetry/": ["metrics/call-spans.ts", "metrics/span-queue.ts"],
     bcryptjs: ["auth/"],
     esbuild: [],
+    "pprof-format": ["runtime/pprof.ts"],
     "prom-client": ["collectors/", "http/"],
     ws: ["http/gateway/"],
     yaml: ["config/"],

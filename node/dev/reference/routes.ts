@@ -2,13 +2,16 @@
 import { STATUS_NAMES } from "../../../src/api/api-errors.ts";
 import { METHODS } from "../../../src/api/gen/methods.ts";
 import { httpStatus } from "../../http/gateway/reply.ts";
-import { ROUTES } from "../../http/route-table.ts";
+import { PROFILE_ROUTES, type Route, ROUTES } from "../../http/route-table.ts";
 import { code, GENERATED, page, table } from "./markdown.ts";
 
 const INTRODUCTION = `[The HTTP API](../http-api.md) shows how to use them. \`--listen-client-urls\` serves all routes,
 or \`--listen-client-http-urls\` if it is set. \`--listen-metrics-urls\` serves the first table only.`;
 
 const PLAIN = "These answer to GET and HEAD. Another method gets 405, another path 404.";
+
+const PROFILES =
+  "With `--enable-pprof`, these answer to GET with a [profile](../traces.md#profiles) for `go tool pprof`.";
 
 const GATEWAY = `Each takes a POST with the RPC's request as JSON. A reply with \`stream\` is one JSON object a line, for as long as the
 call lasts. \`/v3beta/\` works as \`/v3/\` does.`;
@@ -23,16 +26,10 @@ export function routesPage(): string {
     INTRODUCTION,
     "## Health, version, metrics",
     PLAIN,
-    table(
-      ["route", "answers", "status"],
-      ROUTES.map(({ path, help, statuses }) => [
-        code(path),
-        help,
-        Object.entries(statuses)
-          .map(([status, meaning]) => `${status}: ${meaning}`)
-          .join(". "),
-      ]),
-    ),
+    routesTable(ROUTES),
+    "## Profiles",
+    PROFILES,
+    routesTable(Object.values(PROFILE_ROUTES)),
     "## RPCs as JSON",
     GATEWAY,
     table(
@@ -46,6 +43,19 @@ export function routesPage(): string {
     "## Status codes",
     STATUSES,
     table(["HTTP status", "gRPC codes"], statusRows()),
+  );
+}
+
+function routesTable(routes: readonly Route[]): string {
+  return table(
+    ["route", "answers", "status"],
+    routes.map(({ path, help, statuses }) => [
+      code(path),
+      help,
+      Object.entries(statuses)
+        .map(([status, meaning]) => `${status}: ${meaning}`)
+        .join(". "),
+    ]),
   );
 }
 

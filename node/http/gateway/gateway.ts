@@ -74,16 +74,17 @@ function reject(
 }
 
 const METADATA = "grpc-metadata-";
+const UNPREFIXED: ReadonlySet<string> = new Set(["authorization", "traceparent", "tracestate"]);
 
 /**
- * The caller, for the gRPC services. Metadata are the headers `Grpc-Metadata-…`, and Authorization. As in etcd, the gateway
- * ignores certificates: its clients authenticate with a token.
+ * The caller, for the gRPC services. Metadata are the headers `Grpc-Metadata-…`, and those of `UNPREFIXED`. As in etcd, the
+ * gateway ignores certificates: its clients authenticate with a token.
  */
 function callerOf({ headers, remoteAddress }: HttpHead): Caller {
   return {
     header: (name) => {
       const value = headers.get(METADATA + name);
-      return name === "authorization" ? (headers.get(name) ?? value) : value;
+      return UNPREFIXED.has(name) ? (headers.get(name) ?? value) : value;
     },
     remoteAddress,
     certificate: null,

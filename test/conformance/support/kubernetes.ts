@@ -90,9 +90,10 @@ export class ApiServerCaller {
     path: string,
     body?: object,
     contentType = "application/json",
+    more: Readonly<Record<string, string>> = {},
   ): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      const headers = { authorization: `Bearer ${TOKEN}`, "content-type": contentType };
+      const headers = { authorization: `Bearer ${TOKEN}`, "content-type": contentType, ...more };
       const outgoing = request(
         `${this.#url}${path}`,
         { method, headers, agent: this.#agent, timeout: 5000 },
@@ -194,8 +195,8 @@ export class ControlPlane {
   }
 
   /** The same as `ApiServerCaller.call`. */
-  async call(method: string, path: string, body?: object, contentType?: string): Promise<Answer> {
-    return await this.#caller.call(method, path, body, contentType);
+  async call(...request: Parameters<ApiServerCaller["call"]>): Promise<Answer> {
+    return await this.#caller.call(...request);
   }
 
   logs(): string {

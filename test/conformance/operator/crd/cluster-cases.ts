@@ -234,6 +234,13 @@ function flags(table: Table): void {
   const field = "spec.server.extraArgs";
   for (const flag of ["snapshot-catchup-entries", "max-txn-ops", "log-level", "auth-token", "cors"])
     table.accept(`the flag ${flag} is free`, { "server.extraArgs": { [flag]: "1" } });
+  table.accept("the flags for traces and profiles are free", {
+    "server.extraArgs": {
+      "enable-distributed-tracing": "true",
+      "distributed-tracing-address": "otel-collector.monitoring:4317",
+      "enable-pprof": "true",
+    },
+  });
   for (const flag of OWNED_FLAGS)
     table.refuse(
       `the flag ${flag} is the operator's`,

@@ -1,0 +1,49 @@
+/** Where a member sends its spans. Earlier releases ignored these flags, so a value that cannot be used is only a warning. */
+import type { MemberFlags } from "./flags.ts";
+
+export interface TracingConfig {
+  /** `host:port`, or `unix://` and an absolute path. */
+  readonly target: string;
+  readonly usesTls: boolean;
+  readonly serviceName: string;
+  readonly instanceId: string;
+  /** The share of the calls without a `traceparent` that are traced, 0 to 1. */
+  readonly share: number;
+}
+
+const MILLION = 1_000_000;
+const ADDRESS =
+  /^(?<scheme>https?:\/\/|dns:\/\/\/)?(?<host>[\w.-]*|\[[\da-f:.]+\]):(?<port>\d+)\/?$/i;
+
+/** Null if tracing is off. */
+export function readTracing(flags: MemberFlags, warnings: string[]): TracingConfig | null {
+  if (flags["enable-distributed-tracing"] !== true) return null;
+  const address = flags["distributed-tracing-address"] || "localhost:4317";
+  const target = targetOf(address);
+  if (target === null) {
+    warnings.push(`tracing is off: --distributed-tracing-address=${address} must be host:port`);
+    return null;
+  }
+  const given = flags["distributed-tracing-sampling-rate"] ?? 0;
+  const rate = Math.min(Math.max(given, 0), MILLION);
+  if (rate !== given) {
+    warnings.push(
+      `--distributed-tracing-sampling-rate=${given} is not between 0 and ${MILLION}: using ${rate}`,
+    );
+  }
+  return {
+    target,
+    usesTls: /^https:\/\//i.test(address),
+    serviceName: flags["distributed-tracing-service-name"] || "etcd",
+    instanceId: flags["distributed-tracing-instance-id"] || flags.name,
+    share: rate / MILLION,
+  };
+}
+
+/** Takes the usual forms of gRPC's targets, as etcd does, and URLs. */
+function targetOf(address: string): string | null {
+  if (address.startsWith("unix:///")) return address;
+  const { host, port } = ADDRESS.exec(address)?.groups ?? {};
+  const target = `${host || "localhost"}:${port}`;
+  return port !== undefined && URL.canParse(`http://${target}`) ? target : null;
+}

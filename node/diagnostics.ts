@@ -1,0 +1,41 @@
+/** Traces and profiles. Their modules are loaded only if a flag asks for them, and a member serves even if that fails. */
+import type { Profiles } from "./http/profiles.ts";
+import type { Member } from "./member/member.ts";
+import type { CallSpans } from "./metrics/call-spans.ts";
+
+/** Each is null if it is off. */
+export interface Diagnostics {
+  readonly spans: CallSpans | null;
+  readonly profiles: Profiles | null;
+}
+
+export async function openDiagnostics(member: Member): Promise<Diagnostics> {
+  const off = (what: string) => (error: unknown) => {
+    member.logger.warn({ reason: String(error) }, `${what} could not be enabled`);
+    return null;
+  };
+  return {
+    spans: await openSpans(member).catch(off("tracing")),
+    profiles: await openProfiles(member).catch(off("profiles")),
+  };
+}
+
+async function openSpans(member: Member): Promise<CallSpans | null> {
+  const { config, logger } = member;
+  if (config.tracing === null) return null;
+  const { CallSpans } = await import("./metrics/call-spans.ts");
+  const spans = new CallSpans({
+    config: config.tracing,
+    logger,
+    timeline: member.loop.timeline,
+    isRestricted: () => member.machine.auth.enabled,
+  });
+  logger.info({ collector: config.tracing.target }, "tracing is on");
+  return spans;
+}
+
+async function openProfiles(member: Member): Promise<Profiles | null> {
+  if (!member.config.servesProfiles) return null;
+  const { Profiles } = await import("./http/profiles.ts");
+  return await Profiles.start(member);
+}

@@ -1,0 +1,152 @@
+/**
+ * Turns sampled calls into spans, with the names that etcd's have. The spans are made when the call has ended, from the times
+ * that are recorded for slow requests anyway, so no service knows of tracing.
+ */
+import {
+  type Attributes,
+  type Context,
+  ROOT_CONTEXT,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+} from "@opentelemetry/api";
+import { parseTraceParent, TraceState } from "@opentelemetry/core";
+import type { Logger } from "../../src/base/ports.ts";
+import { type CallObserver, type Method, type ServerCall, Status } from "../../src/grpc/service.ts";
+import type { TracingConfig } from "../config/tracing.ts";
+import type { Timeline } from "./log-timeline.ts";
+import { isTrace } from "./request-trace.ts";
+import { SpanQueue } from "./span-queue.ts";
+
+/** The lengths of the headers in W3C's Trace Context. Longer ones are ignored, since a waiting span keeps them in memory. */
+const TRACEPARENT_LENGTH = 55;
+const TRACESTATE_LENGTH_MAX = 512;
+/** The last digit of a `traceparent` whose flag `sampled` is not set. */
+const UNSAMPLED_DIGITS = "02468ace";
+/** `Date.now()` has whole milliseconds. If it differs by more, the clock was set. */
+const CLOCK_STEP_MS = 2;
+
+/** Such as DEADLINE_EXCEEDED, by status code. */
+const STATUS_TEXTS = Object.keys(Status).map((name) => snakeCase(name).toUpperCase());
+/** By OpenTelemetry's conventions, other statuses are the client's fault and no error of a server's span. */
+const SERVER_ERRORS: ReadonlySet<Status> = new Set([
+  Status.unknown,
+  Status.deadlineExceeded,
+  Status.unimplemented,
+  Status.internal,
+  Status.unavailable,
+  Status.dataLoss,
+]);
+
+export interface CallSpansOptions {
+  readonly config: TracingConfig;
+  readonly logger: Logger;
+  readonly timeline: Timeline;
+  /** Whether authentication is on. The collector is no user, so it then gets no sizes and no addresses. */
+  readonly isRestricted: () => boolean;
+}
+
+interface SampledCall {
+  readonly parent: Context;
+  /** Monotonic. The server's own times are those of the event loop's turn, in which a short call takes no time. */
+  readonly startMs: number;
+}
+
+export class CallSpans {
+  readonly #options: CallSpansOptions;
+  readonly #queue: SpanQueue;
+  readonly #sampled = new WeakMap<ServerCall, SampledCall>();
+  /** Unix time at which the monotonic time was 0. */
+  #originMs: number = performance.timeOrigin;
+
+  constructor(options: CallSpansOptions) {
+    this.#options = options;
+    this.#queue = new SpanQueue(options.config, options.logger);
+  }
+
+  /** An observer that traces the calls, and passes them on to `next`. */
+  around(next: CallObserver): CallObserver {
+    return {
+      onStart: (method: Method, path: string, call?: ServerCall): void => {
+        next.onStart(method, path, call);
+        if (call === undefined) return;
+        const parent = this.#sample(call);
+        if (parent !== null) this.#sampled.set(call, { parent, startMs: performance.now() });
+      },
+      onEnd: (method, path, status, elapsedMs, call): void => {
+        next.onEnd(method, path, status, elapsedMs, call);
+        if (call === undefined) return;
+        const sampled = this.#sampled.get(call);
+        if (sampled !== undefined) this.#record(call, status, sampled);
+      },
+    };
+  }
+
+  /** See `SpanQueue.close`. */
+  async close(): Promise<void> {
+    await this.#queue.close();
+  }
+
+  /** Null if the call is not traced. Decides like the SDK's `ParentBasedSampler`, which would allocate for every call. */
+  #sample(call: ServerCall): Context | null {
+    const header = call.header("traceparent");
+    if (header?.length === TRACEPARENT_LENGTH) {
+      if (UNSAMPLED_DIGITS.includes(header.charAt(TRACEPARENT_LENGTH - 1))) return null;
+      const parent = parseTraceParent(header);
+      if (parent !== null) {
+        const state = call.header("tracestate");
+        if (state !== undefined && state.length <= TRACESTATE_LENGTH_MAX)
+          parent.traceState = new TraceState(state);
+        return trace.setSpanContext(ROOT_CONTEXT, { ...parent, isRemote: true });
+      }
+    }
+    return Math.random() < this.#options.config.share ? ROOT_CONTEXT : null;
+  }
+
+  #record(call: ServerCall, status: Status, { parent, startMs }: SampledCall): void {
+    const endMs = performance.now();
+    const timed = isTrace(call.trace) ? call.trace : null;
+    const phases = Object.entries(timed?.phases(this.#options.timeline, startMs, endMs) ?? {});
+    const taken = phases.filter(([, ms]) => ms > 0);
+    const tracer = this.#queue.reserve(1 + taken.length);
+    if (tracer === null) return;
+    const originMs = this.#origin();
+    const name = call.path.slice(1);
+    const attributes = {
+      "rpc.system.name": "grpc",
+      "rpc.method": name,
+      "rpc.response.status_code": STATUS_TEXTS[status],
+      ...this.#describe(call, timed?.describe() ?? {}),
+    };
+    let atMs = originMs + startMs;
+    const options = { kind: SpanKind.SERVER, startTime: atMs, attributes };
+    const span = tracer.startSpan(name, options, parent);
+    if (SERVER_ERRORS.has(status)) span.setStatus({ code: SpanStatusCode.ERROR });
+    const inside = trace.setSpan(ROOT_CONTEXT, span);
+    for (const [phase, ms] of taken) {
+      tracer.startSpan(phase, { startTime: atMs }, inside).end(atMs + ms);
+      atMs += ms;
+    }
+    span.end(originMs + endMs);
+  }
+
+  #describe(call: ServerCall, request: object): Attributes {
+    const isRestricted = this.#options.isRestricted();
+    const attributes: Attributes = isRestricted ? {} : { "client.address": call.remoteAddress };
+    for (const [field, value] of Object.entries(request)) {
+      if (isRestricted && /bytes$/i.test(field)) continue;
+      attributes[`quorate.request.${snakeCase(field)}`] = value as Attributes[string];
+    }
+    return attributes;
+  }
+
+  #origin(): number {
+    const originMs = Date.now() - performance.now();
+    if (Math.abs(originMs - this.#originMs) > CLOCK_STEP_MS) this.#originMs = originMs;
+    return this.#originMs;
+  }
+}
+
+function snakeCase(name: string): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+}

@@ -1,0 +1,110 @@
+/** Sends spans to a collector, by OTLP over gRPC. What a collector does not take in time is dropped, and logged. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { credentials } from "@grpc/grpc-js";
+import type { Tracer } from "@opentelemetry/api";
+import type { ExportResult } from "@opentelemetry/core";
+import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-grpc";
+import { defaultResource, resourceFromAttributes } from "@opentelemetry/resources";
+import {
+  AlwaysOnSampler,
+  BasicTracerProvider,
+  BatchSpanProcessor,
+  type ReadableSpan,
+} from "@opentelemetry/sdk-trace-base";
+import type { Logger } from "../../src/base/ports.ts";
+import type { TracingConfig } from "../config/tracing.ts";
+import { QUORATE_VERSION } from "../runtime/version.ts";
+
+const WAITING_SPANS_MAX = 2_048;
+/** A batch is encoded in one turn of the event loop. One batch is under way at a time. */
+const BATCH_SPANS = 256;
+const BATCH_DELAY_MS = 1_000;
+const EXPORT_MS_MAX = 10_000;
+const CLOSE_MS_MAX = 200;
+const WARN_EVERY_MS = 60_000;
+
+export class SpanQueue {
+  readonly #target: string;
+  readonly #logger: Logger;
+  readonly #exporter: OTLPTraceExporter;
+  readonly #provider: BasicTracerProvider;
+  readonly #tracer: Tracer;
+  #waiting = 0;
+  /** Since the last warning. */
+  #dropped = 0;
+  #warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor({ target, usesTls, serviceName, instanceId }: TracingConfig, logger: Logger) {
+    this.#target = target;
+    this.#logger = logger;
+    this.#exporter = new OTLPTraceExporter({
+      // The exporter parses this as a URL, and would lose the port of `http://host:80`.
+      url: target.startsWith("unix://") ? target : `grpc://${target}`,
+      timeoutMillis: EXPORT_MS_MAX,
+      // Without credentials it uses TLS, with the certificates that the `OTEL_EXPORTER_OTLP_…` variables name.
+      ...(usesTls ? {} : { credentials: credentials.createInsecure() }),
+    });
+    const batches = new BatchSpanProcessor(
+      {
+        export: (spans, done) => this.#export(spans, done),
+        shutdown: () => this.#exporter.shutdown(),
+      },
+      {
+        maxQueueSize: WAITING_SPANS_MAX,
+        maxExportBatchSize: BATCH_SPANS,
+        scheduledDelayMillis: BATCH_DELAY_MS,
+        exportTimeoutMillis: 2 * EXPORT_MS_MAX,
+      },
+    );
+    const service = resourceFromAttributes({
+      "service.name": serviceName,
+      "service.instance.id": instanceId,
+      "service.version": QUORATE_VERSION,
+    });
+    this.#provider = new BasicTracerProvider({
+      resource: defaultResource().merge(service),
+      sampler: new AlwaysOnSampler(),
+      spanProcessors: [batches],
+    });
+    this.#tracer = this.#provider.getTracer("quorate", QUORATE_VERSION);
+  }
+
+  /**
+   * The tracer for exactly so many spans, which must end at once; null if there is no room for them. The SDK would drop single
+   * spans of a call, and only after they were made.
+   */
+  reserve(spans: number): Tracer | null {
+    if (this.#waiting + spans > WAITING_SPANS_MAX) {
+      this.#onDropped(spans, "the collector does not keep up");
+      return null;
+    }
+    this.#waiting += spans;
+    return this.#tracer;
+  }
+
+  /** Sends the waiting spans, but gives the collector only a moment. Never rejects. */
+  async close(): Promise<void> {
+    await Promise.race([this.#provider.shutdown().catch(() => {}), sleep(CLOSE_MS_MAX)]);
+  }
+
+  #export(spans: ReadableSpan[], done: (result: ExportResult) => void): void {
+    this.#waiting -= spans.length;
+    // The span that fills a batch belongs to a call whose reply is not written yet.
+    setImmediate(() => {
+      this.#exporter.export(spans, (result) => {
+        if (result.error !== undefined) this.#onDropped(spans.length, result.error.message);
+        done(result);
+      });
+    });
+  }
+
+  #onDropped(spans: number, reason: string): void {
+    this.#dropped += spans;
+    const nowMs = performance.now();
+    if (nowMs - this.#warnedAtMs < WARN_EVERY_MS) return;
+    const fields = { collector: this.#target, spans: this.#dropped, reason };
+    this.#logger.warn(fields, "spans were dropped");
+    this.#warnedAtMs = nowMs;
+    this.#dropped = 0;
+  }
+}
