@@ -97,6 +97,8 @@ for (const [custom, flags] of SETUPS) {
         controllers: false,
         flags: [
           ...flags,
+          // The machine may have no default route.
+          "--advertise-address=127.0.0.1",
           `--encryption-provider-config=${folder}/encryption`,
           // Without controllers, nothing would remove its finalizers.
           "--disable-admission-plugins=StorageObjectInUseProtection",
@@ -106,12 +108,14 @@ for (const [custom, flags] of SETUPS) {
     });
     after(async () => {
       client.close();
-      await plane.stop();
       await cluster.stop();
+      await plane.stop();
       rmSync(folder, { recursive: true });
     });
 
     it("each stored object is what the API serves", async (context) => {
+      // The API adds some defaults when it reads an object. An update stores them.
+      await kubectl("annotate -f - touched=yes", OBJECTS);
       const resources = (await kubectl("api-resources --verbs=list,watch -o name")).trim();
       const what = `${resources.replaceAll("\n", ",")} -A --show-managed-fields`;
       const name = ({ apiVersion, kind, metadata }: Fields): string =>
@@ -134,6 +138,9 @@ for (const [custom, flags] of SETUPS) {
         // The API server keeps renewing its own lease.
         if (path.includes("/kube-system/apiserver-")) continue;
         delete fieldsAt(expected, "metadata")["resourceVersion"];
+        // Protobuf has no type for an embedded object. The API adds it.
+        for (const claim of (fieldsAt(object, "spec")["volumeClaimTemplates"] ?? []) as Fields[])
+          Object.assign(claim, { apiVersion: "v1", kind: "PersistentVolumeClaim" });
         assert.deepEqual(object, expected, path);
         kinds.add(object["kind"]);
       }

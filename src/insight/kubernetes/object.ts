@@ -52,28 +52,26 @@ function fromCbor(item: unknown): Tree {
 }
 
 /**
- * Replaces the content of each Secret in a tree, and returns whether there was any. That includes all annotations, since kubectl
- * and other tools keep a copy of the whole object there.
+ * Replaces the content of each Secret in a tree, and returns whether there was any. That includes all annotations, also of an
+ * object that contains a Secret, since kubectl and other tools keep a copy of the whole object there.
  */
 export function hideSecrets(tree: Tree): boolean {
   if (typeof tree !== "object" || tree === null) return false;
-  let isHidden = false;
-  if (isFields(tree) && tree["kind"] === "Secret") {
-    const places = [
-      [tree, "data"],
-      [tree, "stringData"],
-      [fieldsAt(tree, "metadata"), "annotations"],
-    ] as const;
-    for (const [parent, name] of places) {
-      const content = parent[name] ?? null;
-      if (content === null) continue;
-      parent[name] = isFields(content)
-        ? Object.fromEntries(Object.keys(content).map((key) => [key, HIDDEN]))
-        : HIDDEN;
-      isHidden = true;
-    }
-  }
-  return Object.values(tree).map(hideSecrets).includes(true) || isHidden;
+  const isSecret = isFields(tree) && tree["kind"] === "Secret";
+  const found = Object.values(tree).map(hideSecrets);
+  if (isSecret) found.push(hide(tree, "data"), hide(tree, "stringData"));
+  if (isSecret || found.includes(true)) found.push(hide(fieldsAt(tree, "metadata"), "annotations"));
+  return found.includes(true);
+}
+
+/** Keeps the keys of a map. Returns whether there was such a field. */
+function hide(parent: Fields, name: string): boolean {
+  const content = parent[name] ?? null;
+  if (content === null) return false;
+  parent[name] = isFields(content)
+    ? Object.fromEntries(Object.keys(content).map((key) => [key, HIDDEN]))
+    : HIDDEN;
+  return true;
 }
 
 /** The times in `managedFields` are whole seconds, so several managers may have been the last. */

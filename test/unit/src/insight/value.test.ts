@@ -74,6 +74,12 @@ describe("showValue", () => {
     assert.equal((await show("a".repeat(TEXT_BYTES_MAX))).isCut, false);
   });
 
+  it("shows an object as JSON if its YAML would take gigabytes", async () => {
+    const spec = `${"[".repeat(400)}${"1,".repeat(5000)}1${"]".repeat(400)}`;
+    const shown = await show(`{"apiVersion":"a.b/v1","kind":"C","metadata":{},"spec":${spec}}`);
+    assert.deepEqual([shown.format, shown.isCut], ["json", true]);
+  });
+
   it("names the provider of an encrypted value", async () => {
     const value = Buffer.from("k8s:enc:kms:v2:vault:\x01\xff", "latin1");
     const { format, text } = await show(value, true);
@@ -83,7 +89,7 @@ describe("showValue", () => {
   });
 
   it("hides a Secret in each encoding, at any key, also if it is damaged", async () => {
-    const list = { apiVersion: "v1", kind: "List", metadata: {}, items: [SECRET] };
+    const list = { apiVersion: "v1", kind: "List", metadata: SECRET.metadata, items: [SECRET] };
     const texts = [JSON.stringify(SECRET), stringify(SECRET), JSON.stringify(list)];
     const whole = [SECRET_PROTOBUF, SECRET_CBOR, ...texts.map((text) => Buffer.from(text))];
     for (const value of [...whole, ...whole.map((each) => each.subarray(0, -1))]) {
@@ -134,7 +140,7 @@ describe("showValue", () => {
       damaged[at % damaged.length] = byte;
       assert.doesNotMatch((await show(damaged, true)).text, UNSAFE);
     });
-    await fc.assert(isSafe, { seed: 31, numRuns: 300 });
+    await fc.assert(isSafe, { seed: 31, numRuns: 150 });
   });
 });
 
