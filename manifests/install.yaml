@@ -2877,7 +2877,7 @@ spec:
                   maxLength: 16
                   type: string
                 conditions:
-                  description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, ArchiveReady with spec.archive, and Following with spec.follow.
+                  description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
                   items:
                     description: One condition of the object.
                     properties:

@@ -39,6 +39,10 @@ const CLAIMS_DELETED = info(
   "Do not delete these pods or drain their nodes until then.",
 );
 
+const NO_SPACE = info(
+  "The alarm NOSPACE is raised, so writes are refused. It is a reason of Stalled only if the operator cannot repair it.",
+  "Delete keys, or raise storage.size or server.quotaBackend.",
+);
 const OUT_OF_MEMORY = info(
   "A member has run out of memory in the last hour.",
   "Raise the memory of the container quorate in spec.podTemplate.",
@@ -148,10 +152,7 @@ export const STALLED_REASONS = {
   ),
   ClaimsDeleted: CLAIMS_DELETED,
   OutOfMemory: OUT_OF_MEMORY,
-  NoSpace: info(
-    "The alarm NOSPACE is raised, so writes are refused. It is a reason of Stalled only if the operator cannot repair it.",
-    "Delete keys, or raise storage.size or server.quotaBackend.",
-  ),
+  NoSpace: NO_SPACE,
   NoStorageClass: info(
     "Claims get no volume: their StorageClass does not exist, or they name none and there is no default.",
     "Create the class. A cluster without data can also be deleted, and applied again with another one.",
@@ -364,6 +365,18 @@ export const CLUSTER_CONDITIONS = {
         "The keys take 80% or more of the memory that the container's limit leaves for them.",
         "Raise the memory limit in spec.podTemplate, or delete keys and compact.",
       ),
+    },
+  },
+  SpaceLow: {
+    means:
+      "The database is near its quota, or has reached it. The message names the largest prefix.",
+    reasons: {
+      None: NOTHING,
+      NearQuota: info(
+        "A member's database takes 80% or more of its quota.",
+        "See kubectl quorate usage. Delete keys, or raise storage.size or server.quotaBackend.",
+      ),
+      NoSpace: NO_SPACE,
     },
   },
   ArchiveReady: {

@@ -2,18 +2,21 @@
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
-import { Follow } from "../../src/api/gen/methods.ts";
+import { Follow, Usage } from "../../src/api/gen/methods.ts";
+import { UsageGrouping, usageRequest } from "../../src/api/gen/usage.ts";
 import { AlarmType, Client, ClientError } from "../../src/client/client.ts";
 import type {
   Admin,
   AdminAccess,
   AdminPool,
   FollowReport,
+  LargestPrefix,
   MemberState,
   RaisedAlarm,
   StoreUser,
 } from "./port.ts";
 import { toFollowReport } from "./follow-report.ts";
+import { LargestPrefixCache, RECOUNT_MS } from "./largest-prefix.ts";
 import { removeUser, setUser } from "./users.ts";
 import { digestOf } from "../base/digest.ts";
 import { fetchText } from "../base/fetch-text.ts";
@@ -72,6 +75,7 @@ export class MemberAdmin implements Admin {
   #access: AdminAccess;
   /** Null before the first call, and after the members rejected the password. */
   #client: Promise<Client> | null = null;
+  readonly #largest = new LargestPrefixCache();
 
   constructor(access: AdminAccess) {
     this.#access = access;
@@ -236,6 +240,19 @@ export class MemberAdmin implements Admin {
   async beginFollowing(): Promise<void> {
     const options = { timeoutMs: OTHER_PLACE_MS, attemptTimeoutMs: OTHER_PLACE_MS };
     await this.#call((client) => client.call(Follow.begin, {}, "write", options));
+  }
+
+  largestPrefix(member: string): LargestPrefix | null {
+    return this.#largest.read(performance.now(), async () => {
+      const request = usageRequest({
+        by: UsageGrouping.resource,
+        wait: true,
+        maxAgeMs: RECOUNT_MS,
+      });
+      const endpoint = this.#endpoint(member);
+      const options = { endpoint, timeoutMs: RECOUNT_MS, attemptTimeoutMs: RECOUNT_MS };
+      return await this.#call((client) => client.call(Usage.count, request, "local", options));
+    });
   }
 
   async boot(member: string): Promise<BootReport> {

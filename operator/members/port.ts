@@ -102,6 +102,13 @@ export interface FollowReport {
   readonly needsSeed: boolean;
 }
 
+export interface LargestPrefix {
+  /** Printable. */
+  readonly name: string;
+  /** Of all keys with their history, from 0 to 1. */
+  readonly share: number;
+}
+
 /**
  * The members of one cluster. Methods without a member go to any that answers. All methods reject if the result is unknown:
  * a failed read never looks like an empty result.
@@ -149,6 +156,8 @@ export interface Admin {
    * the same history.
    */
   beginFollowing(): Promise<void>;
+  /** What a member has last counted; null if none has yet, or can. Asks this one if that is old, and does not wait for it. */
+  largestPrefix(member: string): LargestPrefix | null;
   /** GET /boot, which a member answers without a quorum too. */
   boot(member: string): Promise<BootReport>;
 }

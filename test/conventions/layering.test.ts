@@ -183,6 +183,7 @@ const OPERATOR: Program = {
   common: ["src/base/", "src/process/", "src/api/", "node:*"],
   only: {
     "src/client/": ["members/", "backup/", "plugin/"],
+    "src/insight/report.ts": ["members/"],
     "src/x509/": ["cluster/", "users/"],
     "src/archive/": ["backup/"],
     "src/backup/": ["backup/", "plugin/"],

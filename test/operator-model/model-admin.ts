@@ -64,6 +64,10 @@ class ModelAdmin implements Admin {
     });
   }
 
+  largestPrefix(): ReturnType<Admin["largestPrefix"]> {
+    return { name: "/registry/events/", share: 0.62 };
+  }
+
   addLearner(peerUrl: string): Promise<string> {
     return this.#call(`addLearner ${peerUrl}`, () => {
       const { lineage, running } = this.#leading();

@@ -1193,7 +1193,7 @@ export interface QuorateClusterStatus {
   readonly follow?: FollowStatus | undefined;
   /**
    * Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied,
-   * QuorumLost, MemoryPressure, ArchiveReady with spec.archive, and Following with spec.follow.
+   * QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
    */
   readonly conditions?: readonly Condition[] | undefined;
 }

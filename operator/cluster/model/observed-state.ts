@@ -4,6 +4,7 @@ import { durationMs } from "../../../src/process/duration.ts";
 import type {
   FollowReport,
   HistoryHash,
+  LargestPrefix,
   MemberEntry,
   MemberState,
   RaisedAlarm,
@@ -121,6 +122,8 @@ export interface ObservedState {
   readonly followed: Read<FollowedCluster> | null;
   /** What the members say about following; null if they have nothing to follow. */
   readonly following: Read<FollowReport> | null;
+  /** Null unless space is low and a member has told it. */
+  readonly largestPrefix: LargestPrefix | null;
   /** Pinned when the cluster is created. */
   readonly defaults: OperatorDefaults;
 }

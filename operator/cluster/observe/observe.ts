@@ -35,6 +35,7 @@ import {
   known,
   unknown,
   specOf,
+  valueOf,
 } from "../model/observed-state.ts";
 import { isBeforeStop } from "../model/journal.ts";
 import { belongsTo } from "../model/drift.ts";
@@ -48,6 +49,7 @@ import {
 } from "../model/names.ts";
 import type { Claim, ConfigMap, Node, Pod, Secret, StatefulSet } from "../model/kube-types.ts";
 import type { BackupPorts } from "../model/backup-port.ts";
+import { SPACE_LOW, shareOf } from "../model/space.ts";
 import { heldJobs } from "../model/transfer-pod.ts";
 import { findFollowed } from "./followed.ts";
 import { findRefusedResizes } from "./resizes.ts";
@@ -153,6 +155,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     archive: await observer.restores(kube).archive(cluster, observer.now()),
     followed: await findFollowed(kube, cluster),
     following: await askFollowing(admin, cluster, journal, members),
+    largestPrefix: findLargestPrefix(admin, members),
     defaults: observer.defaults,
   };
   const refusedResizes = await findRefusedResizes(kube, observed);
@@ -354,6 +357,19 @@ async function askFollowing(
   return [...members.values()].some(({ state }) => state.known)
     ? await attempt(admin.following())
     : unknown(whyNone(members));
+}
+
+/** Only when space is low, since a member has to look at every key. */
+function findLargestPrefix(
+  admin: Admin,
+  { members, alarms }: MemberAnswers,
+): ObservedState["largestPrefix"] {
+  const isFull = valueOf(alarms)?.some(({ alarm }) => alarm === "NOSPACE") === true;
+  const low = [...members].find(
+    ([, { state }]) =>
+      state.known && (isFull || shareOf(state.value, state.value.dbSize) >= SPACE_LOW),
+  );
+  return low === undefined ? null : admin.largestPrefix(low[0]);
 }
 
 /** Why no member answered: the first error of one that runs. */

@@ -10,6 +10,7 @@ import { isBackupReading, valueOf, isFollowing } from "../model/observed-state.t
 import type { MemberState, RaisedAlarm } from "../../members/port.ts";
 import { type MemberSlot, type ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { shareOf } from "../model/space.ts";
 import { quotaOf } from "../model/volumes.ts";
 import { describePod } from "./pod-diagnosis.ts";
 import { corruptAlarms } from "./corruption-repair.ts";
@@ -20,8 +21,6 @@ const FULL = 0.9;
 /** Time until the next attempt after a failed repair: `ROOM_MS` if the data in use fit into the quota by now, else `RETRY_MS`. */
 const ROOM_MS = 600_000;
 const RETRY_MS = 3_600_000;
-/** The member's default quota, for members that report none. */
-const DEFAULT_QUOTA = 2 * 2 ** 30;
 
 export function spaceAlarms(view: ClusterView): readonly RaisedAlarm[] {
   return (valueOf(view.observed.alarms) ?? []).filter(({ alarm }) => alarm === "NOSPACE");
@@ -127,7 +126,7 @@ function nextToDefragment(
 }
 
 /** Share of the quota that the fullest member uses, by default measured in the size of its file. */
-function quotaShare(
+export function quotaShare(
   { slots }: ClusterView,
   bytesOf: (state: MemberState) => number = ({ dbSize }) => dbSize,
 ): number {
@@ -135,10 +134,6 @@ function quotaShare(
     state === null ? [] : [shareOf(state, bytesOf(state))],
   );
   return Math.max(0, ...shares);
-}
-
-function shareOf({ dbSizeQuota }: MemberState, bytes: number): number {
-  return bytes / (dbSizeQuota > 0 ? dbSizeQuota : DEFAULT_QUOTA);
 }
 
 /**
@@ -160,10 +155,12 @@ export function spaceRefusal(view: ClusterView): string | null {
     return `the operator may not repair it: ${REMEDIES.repairAutomatically()}`;
   const last = view.journal.history.findLast(({ type }) => type === "RepairSpace");
   if (last?.outcome !== "Failed" || isQuotaRaised(view) || quotaShare(view) < FULL) return null;
-  // A quota that the spec names does not follow the volumes.
-  const raise =
-    view.spec.server.quotaBackend === undefined
-      ? REMEDIES.raiseVolumeSize()
-      : REMEDIES.raiseQuota();
-  return `the data in use fill the database: ${raise}. Or ${REMEDIES.deleteKeys()}`;
+  return `the data in use fill the database: ${spaceRemedy(view)}. Or ${REMEDIES.deleteKeys()}`;
+}
+
+/** A quota that the spec names does not follow the volumes. */
+export function spaceRemedy({ spec }: ClusterView): string {
+  return spec.server.quotaBackend === undefined
+    ? REMEDIES.raiseVolumeSize()
+    : REMEDIES.raiseQuota();
 }

@@ -22,6 +22,7 @@ import { followingState } from "./following.ts";
 import { buildMemoryPressure } from "./memory.ts";
 import { type Problem, messageOf, type Outcome } from "./problems.ts";
 import { buildReady, hasTemplate } from "./ready.ts";
+import { buildSpaceLow } from "./space.ts";
 import { buildTransportCondition } from "./tls-condition.ts";
 import {
   type ClusterView,
@@ -65,6 +66,7 @@ export function buildConditions(
     BackupHealthy: observed.backupHealth,
     QuorumLost: buildQuorumLost(observed, view, available),
     MemoryPressure: buildMemoryPressure(view),
+    SpaceLow: buildSpaceLow(view),
     ArchiveReady: observed.archive?.condition ?? null,
     Following: following?.condition ?? null,
   };

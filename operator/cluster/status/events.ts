@@ -68,11 +68,13 @@ function newWarnings(
   problems: readonly Note[],
 ): Note[] {
   const lost = findCondition(status.conditions, "QuorumLost");
-  const memory = findCondition(status.conditions, "MemoryPressure");
   const raised: Note[] = [];
   if (lost?.status === "True") raised.push({ reason: "QuorumLost", message: lost.message });
-  if (memory?.status === "True" && !problems.some(({ reason }) => reason === memory.reason))
-    raised.push(memory);
+  for (const type of ["MemoryPressure", "SpaceLow"] as const) {
+    const warning = findCondition(status.conditions, type);
+    if (warning?.status === "True" && !problems.some(({ reason }) => reason === warning.reason))
+      raised.push(warning);
+  }
   const ready = findCondition(status.conditions, "Ready");
   const hasLostQuorum =
     ready?.reason === "NoQuorum" &&

@@ -14,6 +14,7 @@ import { failedRolloutMessage } from "../plan/rollout-rollback.ts";
 import { refusedAuth } from "../plan/root-password.ts";
 import { spaceAlarms, spaceRefusal } from "../plan/space-repair.ts";
 import { volumeProblem } from "../plan/volume-problems.ts";
+import { fillerText } from "./space.ts";
 
 /** `message` stays the same while the problem does: each new one is an event. `isStalling`: it needs a person to end. */
 export type Problem = { readonly message: string } & (
@@ -110,8 +111,8 @@ function spaceProblem(view: ClusterView): Problem[] {
   const what = "the cluster refuses writes for lack of space (alarm NOSPACE)";
   const refusal = spaceRefusal(view);
   return refusal === null
-    ? passing("NoSpace", what)
-    : stalling("NoSpace", `${what}, and ${refusal}`);
+    ? passing("NoSpace", `${what}${fillerText(view)}`)
+    : stalling("NoSpace", `${what}, and ${refusal}${fillerText(view)}`);
 }
 
 /** Which parts of the spec cannot be fulfilled, and why; null if none. */

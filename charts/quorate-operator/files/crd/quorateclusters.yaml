@@ -2027,7 +2027,7 @@ spec:
                         maxLength: 32768
                         description: Reason in a sentence, with what to do.
                     description: One condition of the object.
-                  description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, ArchiveReady with spec.archive, and Following with spec.follow.
+                  description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
               description: The observed state of the cluster.
               default:
                 observedGeneration: 0

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { AdminAccess } from "../../../../operator/members/port.ts";
 import { MemberAdminPool } from "../../../../operator/members/client.ts";
+import { Client } from "../../../../src/client/client.ts";
 import { until } from "../../../support/tools.ts";
 import { refusingEndpoint } from "../../../support/cluster.ts";
 import { BootCluster, ticket } from "../../../process/boot-cluster.ts";
@@ -145,6 +146,26 @@ describe("the client for members", () => {
     } finally {
       admins.close();
     }
+  });
+
+  it("tells the largest prefix once a member has counted, and never a single key", async () => {
+    await BootCluster.with(1, async (cluster) => {
+      await cluster.bootstrap();
+      await using client = new Client({ endpoints: [cluster.member(0).clientUrl] });
+      const sizes = { "/registry/pods/a/b": 1000, "/registry/events/a/b": 3000, lone: 6000 };
+      for (const [key, size] of Object.entries(sizes)) await client.kv.put(key, "x".repeat(size));
+      const admins = new MemberAdminPool();
+      try {
+        const admin = admins.connect("kv", accessTo(cluster, 0));
+        assert.equal(admin.largestPrefix("m0"), null);
+        await until("m0 has counted", 20_000, () => admin.largestPrefix("m0") !== null);
+        const { name, share = 0 } = admin.largestPrefix("m0") ?? {};
+        assert.deepEqual([name, share.toFixed(1)], ["/registry/events/", "0.3"]);
+        assert.equal(admins.connect("other", accessTo(cluster)).largestPrefix("m0"), null);
+      } finally {
+        admins.close();
+      }
+    });
   });
 
   it("rejects while the cluster has no members, and connects again when they return", async () => {

@@ -201,6 +201,7 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     archive: null,
     followed: null,
     following: null,
+    largestPrefix: null,
     defaults: {
       version: "1.4.2",
       repository: "example.org/quorate",

@@ -61,8 +61,10 @@ describe("Ready", () => {
         await sandbox.time.run(2 * MINUTE);
         assert.deepEqual([...untruths], []);
         assert.deepEqual(sizes(), ["65Mi", "64Mi"]);
-        for (const type of ["Ready", "Stalled"])
+        for (const type of ["Ready", "Stalled", "SpaceLow"]) {
           assert.equal(condition(sandbox, type).reason, "NoSpace");
+          assert.match(condition(sandbox, type).message, /largest prefix is \/registry\/events\//);
+        }
         assert.match(condition(sandbox, "Available").message, /refuses writes/);
       },
       { server: { quotaBackend: "64Mi" } },
@@ -212,6 +214,17 @@ describe("the events", () => {
       },
       { replicas: 1, ...limited("512Mi") },
     );
+  });
+
+  it("name the largest prefix once when space gets low, which holds nothing up", async () => {
+    await settled(100, async (sandbox) => {
+      assert.equal(sandbox.condition("SpaceLow"), "False");
+      for (const { id } of lineageOf(sandbox).seats) sandbox.world.sizes.set(id, 85);
+      await sandbox.time.run(2 * MINUTE);
+      assert.match(condition(sandbox, "SpaceLow").message, /events\/, with about 60% of the data/);
+      assert.equal(warnings(sandbox, "NearQuota").length, 1);
+      assert.ok(sandbox.isSettled(3));
+    });
   });
 
   it("tell of a lack of space that the operator has repaired", async () => {

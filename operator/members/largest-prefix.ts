@@ -1,0 +1,38 @@
+/** Remembers what fills a store. Counting may take seconds, so it happens beside the reconciles, which use the last answer. */
+import { UsageKind, type UsageResponse } from "../../src/api/gen/usage.ts";
+import { printable } from "../../src/insight/report.ts";
+import type { LargestPrefix } from "./port.ts";
+
+export const RECOUNT_MS = 300_000;
+/** Also for members of older releases, which cannot count. */
+const RETRY_MS = 30_000;
+const STALE_MS = 3 * RECOUNT_MS;
+const NAME_BYTES_MAX = 120;
+
+export class LargestPrefixCache {
+  #found: { readonly largest: LargestPrefix | null; readonly atMs: number } | null = null;
+  #dueMs = 0;
+
+  /** Calls `count` if the last answer is old, and does not wait for it. */
+  read(nowMs: number, count: () => Promise<UsageResponse>): LargestPrefix | null {
+    if (nowMs >= this.#dueMs) {
+      this.#dueMs = nowMs + RECOUNT_MS;
+      count().then(
+        (answer) => (this.#found = { largest: largestOf(answer), atMs: nowMs }),
+        () => (this.#dueMs = nowMs + RETRY_MS),
+      );
+    }
+    return this.#found !== null && nowMs - this.#found.atMs < STALE_MS ? this.#found.largest : null;
+  }
+}
+
+/** Never a whole key: more people may read the cluster's status than its keys. */
+function largestOf({ count }: UsageResponse): LargestPrefix | null {
+  const row = count?.rows.find(({ kind }) => kind === UsageKind.keysWithPrefix);
+  if (row === undefined || count?.total == null) return null;
+  const { liveBytes, historyBytes } = count.total;
+  return {
+    name: printable(row.name.subarray(0, NAME_BYTES_MAX)),
+    share: (row.liveBytes + row.historyBytes) / Math.max(1, liveBytes + historyBytes),
+  };
+}
