@@ -162,8 +162,8 @@ for (const [custom, flags] of SETUPS) {
     it("deleted objects come back by kubectl apply", async () => {
       const all = OBJECTS.slice(0, OBJECTS.lastIndexOf("---"));
       const content = async (): Promise<unknown[]> =>
-        (await served("-f -", all)).map(({ metadata, status: _, ...rest }) => {
-          const text = JSON.stringify({ name: fieldsAt(metadata)["name"], ...rest });
+        (await served("-f -", all)).map(({ metadata, ...rest }) => {
+          const text = JSON.stringify({ ...rest, name: fieldsAt(metadata)["name"], status: null });
           // Kubernetes chooses addresses and the labels of a Job anew.
           return text.replaceAll(/10\.96\.[\d.]+|[\da-f-]{36}/g, "");
         });
@@ -200,7 +200,9 @@ for (const [custom, flags] of SETUPS) {
         "12:30",
         "<<",
       ];
-      const pieces = [..." \n\t\r#:-'\"\\|>=.01e_\u0085\u00a0\u2028\u202e\ufeff\ufffe\u001b\u007f"];
+      const pieces = Array.from(
+        " \n\t\r#:-'\"\\|>=.01e_\u0085\u00a0\u2028\u202e\ufeff\ufffe\u001b\u007f",
+      );
       const unit = fc.constantFrom(...pieces, ...words, "\u{e0001}", "---", "2001-01-01", "abc");
       const texts = [...words, ...fc.sample(fc.string({ unit }), { seed: 31, numRuns: 3000 })];
       const free = { list: texts, map: Object.fromEntries(texts.map((text) => [text, text])) };
