@@ -11,6 +11,7 @@ import { hint, meantBy, similar } from "../base/hints.ts";
 import { AUTH_COMMANDS } from "./auth.ts";
 import { COMPLETION_COMMAND } from "./completion.ts";
 import type { CtlCommand } from "./context.ts";
+import { DOCTOR_COMMAND } from "./doctor.ts";
 import { ENDPOINT_COMMANDS } from "./endpoint.ts";
 import { EVENTS_COMMAND } from "./events.ts";
 import { CtlError, Exit } from "./exit.ts";
@@ -44,6 +45,7 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   ...HOLDERS_COMMANDS,
   ...MEMBER_COMMANDS,
   ...ENDPOINT_COMMANDS,
+  DOCTOR_COMMAND,
   SNAPSHOT_COMMAND,
   ...MAINTENANCE_COMMANDS,
   USAGE_COMMAND,

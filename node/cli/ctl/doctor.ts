@@ -1,0 +1,102 @@
+/** The command doctor. */
+import { writeFile } from "node:fs/promises";
+import { fitText } from "../../../src/base/terminal-text.ts";
+import type { Finding } from "../../../src/insight/doctor-report.ts";
+import type { Report } from "../../../src/insight/report.ts";
+import * as flag from "../../../src/process/flag.ts";
+import { QUORATE_VERSION } from "../../runtime/version.ts";
+import { type Context, command, type CtlCommand } from "./context.ts";
+import { badArgs, CtlError, Exit, fileMessage } from "./exit.ts";
+import { tlsOf } from "./globals.ts";
+import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
+
+const INDENT = " ".repeat("PROBLEM  ".length);
+
+const FLAGS = {
+  since: momentFlag("since", "24h", "look back to this time"),
+  quick: flag.boolean(false, "do not compare the members' data, for which each reads its store"),
+  report: flag.text(null, "also write the findings and their evidence, without keys or values", {
+    placeholder: "FILE",
+  }),
+  disk: flag.text(null, "judge the disk of this directory instead of a cluster", {
+    placeholder: "DIR",
+  }),
+};
+
+type Findings = Report & { readonly findings: readonly Finding[] };
+
+export const DOCTOR_COMMAND: CtlCommand = command({
+  words: "doctor",
+  help: "says what is wrong and what has happened, why, and what to do; exits with 1 on a problem",
+  flags: FLAGS,
+  formats: REPORT_FORMATS,
+  misuse: "doctor takes no arguments",
+  run: async (ctl) => {
+    const { report: file, disk } = ctl.flags;
+    if (file === "" || disk === "") throw badArgs(`--${file === "" ? "report" : "disk"} is empty`);
+    const { diagnosis, shareable } = await (disk === null ? ofCluster(ctl) : ofDisk(ctl, disk));
+    showReport(ctl, diagnosis, (width) => findingsText(diagnosis.findings, Date.now(), width));
+    if (file !== null) await writeReport(file, shareable);
+    const hasProblem = diagnosis.findings.some(({ severity }) => severity === "problem");
+    return hasProblem ? Exit.error : Exit.success;
+  },
+});
+
+interface Examined {
+  readonly diagnosis: Findings;
+  readonly shareable: Findings;
+}
+
+async function ofCluster(ctl: Context<typeof FLAGS>): Promise<Examined> {
+  const { examine } = await import("../../../src/insight/doctor.ts");
+  return await examine(await ctl.client(), {
+    sinceUnixMs: ctl.flags.since,
+    readsAllData: !ctl.flags.quick,
+    tls: tlsOf(ctl.flags, await ctl.endpoints()),
+    signal: ctl.io.signal,
+  });
+}
+
+async function ofDisk(ctl: Context, directory: string): Promise<Examined> {
+  const { diagnoseDisk } = await import("../../../src/insight/doctor/disk.ts");
+  const diagnosis = await diagnoseDisk(directory, ctl.io.signal);
+  return { diagnosis, shareable: diagnosis };
+}
+
+async function writeReport(file: string, shareable: Findings): Promise<void> {
+  const text = JSON.stringify({ quorate: QUORATE_VERSION, ...shareable }, null, 1);
+  await writeFile(file, `${text}\n`, { mode: 0o600 }).catch((thrown: unknown) => {
+    throw new CtlError(Exit.error, `the report was not written: ${fileMessage(thrown)}`);
+  });
+}
+
+/** A paragraph for each finding. */
+export function findingsText(
+  findings: readonly Finding[],
+  nowMs: number,
+  width: number | null,
+): string {
+  const paragraphs = findings.map((finding) => {
+    const { severity, cause, effect, remedy } = finding;
+    const when = severity === "ok" ? "" : `${whenText(finding, nowMs)}: `;
+    const lines = [
+      severity.toUpperCase().padEnd(INDENT.length) + when + cause,
+      ...(effect === "" ? [] : [`${INDENT}Effect: ${effect}`]),
+      ...(remedy === "" ? [] : [`${INDENT}Remedy: ${remedy}`]),
+    ];
+    return `${fitText(lines.join("\n"), width)}\n`;
+  });
+  return paragraphs.join("\n");
+}
+
+/** In local time, as `--since` takes it, and with the date unless it is today. */
+function whenText({ unixMs, isOngoing }: Finding, nowMs: number): string {
+  if (unixMs === null) return "now";
+  const [day, time] = localTime(unixMs);
+  return `${isOngoing ? "since " : ""}${day === localTime(nowMs)[0] ? "" : `${day} `}${time}`;
+}
+
+function localTime(unixMs: number): readonly [day: string, time: string] {
+  const shifted = new Date(unixMs - new Date(unixMs).getTimezoneOffset() * 60_000).toISOString();
+  return [shifted.slice(0, 10), shifted.slice(11, 19)];
+}

@@ -1,0 +1,60 @@
+/** What `diagnose` reports. */
+import type { Report } from "./report.ts";
+
+/** A problem has failed calls or lost redundancy, or soon will. A warning deserves a look. */
+export type FindingSeverity = "problem" | "warning" | "ok";
+
+/** The cause, for programs. An election has the kind of what explains it, and `election` only if nothing does. */
+export type FindingKind =
+  | "down"
+  | "unreachable"
+  | "crashed"
+  | "restarted"
+  | "paused"
+  | "stalled"
+  | "stuck"
+  | "throttled"
+  | "slowDisk"
+  | "volatileDisk"
+  | "slowNetwork"
+  | "partition"
+  | "election"
+  | "noQuorum"
+  | "behind"
+  | "quota"
+  | "diskFull"
+  | "memory"
+  | "clock"
+  | "certificate"
+  | "damaged"
+  | "differs"
+  | "frozen"
+  | "heavyCaller"
+  | "failedCalls"
+  | "rejectedConnections"
+  | "leasesEnded"
+  /** Only with the severity `ok`: `cause` says what was checked. */
+  | "checked";
+
+export interface Finding {
+  readonly severity: FindingSeverity;
+  readonly kind: FindingKind;
+  /** The name of the member at fault; null if it is the cluster as a whole. */
+  readonly member: string | null;
+  /** When it began; null if that is not known. */
+  readonly unixMs: number | null;
+  /** False if it is over. */
+  readonly isOngoing: boolean;
+  /** Sentences. `effect` and `remedy` are empty with the severity `ok`. */
+  readonly cause: string;
+  readonly effect: string;
+  readonly remedy: string;
+}
+
+export interface Diagnosis extends Report {
+  readonly unixMs: number;
+  /** Events before this time were left out. */
+  readonly sinceUnixMs: number;
+  /** Problems, then warnings, then what is in order. Within each, what lasts comes first, and then the rest by time. */
+  readonly findings: readonly Finding[];
+}

@@ -1,0 +1,102 @@
+/** What each kind of fault does to clients, and what to do about it. A rule that knows more says so itself. */
+import type { FaultKind } from "./fault.ts";
+
+const WAITS = "Calls to it wait meanwhile, and all writes do if it leads.";
+
+export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy: string]>> = {
+  down: [
+    "The cluster tolerates one failure less.",
+    "Start it, or find out why it has stopped: its last log line says. If its disk is lost, replace the member (docs/recovery.md).",
+  ],
+  unreachable: [
+    "Clients may not reach it either.",
+    "Check its --advertise-client-urls and its certificate, or name its address in --endpoints.",
+  ],
+  crashed: [
+    "Its clients had to connect again.",
+    "Read the end of its previous log, and the kernel's log for an out-of-memory kill or a reboot.",
+  ],
+  restarted: [
+    "Its clients had to connect again.",
+    "Restart members one at a time, and give clients the endpoints of all of them.",
+  ],
+  paused: [
+    WAITS,
+    "Find what froze it: a migration or snapshot of its virtual machine, swapping, SIGSTOP, or a log output that blocks.",
+  ],
+  stalled: [WAITS, "Give it CPUs of its own, or move other work off its machine."],
+  stuck: [WAITS, "Restart it, and check its disk."],
+  throttled: [WAITS, "Raise its CPU limit, or remove the limit and keep the request."],
+  slowDisk: [
+    "Writes through it wait for that disk, and all writes do if a majority needs it.",
+    "Find what else uses the disk, or give the WAL a faster one (--wal-dir). `quorate ctl doctor --disk=DIR` measures a disk.",
+  ],
+  slowNetwork: [
+    "Writes and linearizable reads that need this path wait for it.",
+    "Check the path for congestion and packet loss, and the load of the machines.",
+  ],
+  partition: [
+    "A member without a path to the leader serves only serializable reads.",
+    "Check routes, firewalls, and network policies between the peer URLs.",
+  ],
+  election: [
+    "Writes wait during an election, and those in flight may fail.",
+    "Look for packet loss and overloaded machines. Between distant sites, raise --election-timeout and --heartbeat-interval.",
+  ],
+  noQuorum: [
+    "Without a quorum, writes and linearizable reads fail.",
+    "Start the missing members or repair the network, and delete no data. If most disks are lost for good, see docs/recovery.md.",
+  ],
+  behind: [
+    "Its watchers and serializable reads see old data, and its linearizable reads wait.",
+    "If it does not catch up, check its disk, CPU, and network.",
+  ],
+  quota: [
+    "At the quota, the cluster rejects puts and new leases.",
+    "Delete what is not needed, compact, defragment, and disarm the alarm, or raise --quota-backend-bytes (docs/disk-space.md).",
+  ],
+  diskFull: [
+    "With a full disk, a member rejects puts and new leases.",
+    "Free or add disk space, or delete keys and compact. The member resumes by itself (docs/disk-space.md).",
+  ],
+  memory: [
+    "It slows down, and the kernel may kill it.",
+    "Raise its memory limit, or delete keys and compact (docs/disk-space.md).",
+  ],
+  clock: [
+    "Certificates, tokens, and the times in its log may be wrong. Leases and elections do not depend on it.",
+    "Check the time service of its machine, such as chrony.",
+  ],
+  certificate: [
+    "With an expired certificate, new connections fail.",
+    "Replace the file. The member loads it without a restart (docs/tls.md).",
+  ],
+  damaged: [
+    "It served nothing until it was rebuilt.",
+    "Its log names the file. Replace the disk if it happens again.",
+  ],
+  differs: [
+    "Clients get different answers from different members.",
+    "Replace or rebuild a member that differs from the majority; without a majority, restore a snapshot (docs/recovery.md).",
+  ],
+  frozen: [
+    "It rejects writes.",
+    "Move its clients to the other cluster. Do not disarm the alarm: both clusters would take writes (docs/standby.md).",
+  ],
+  heavyCaller: [
+    "Other clients share the member with it.",
+    "Slow that client down, or have it read in pages and watch instead of polling.",
+  ],
+  failedCalls: [
+    "No fault of a member explains it.",
+    "Check the timeouts and the load of the clients. `quorate ctl events` lists the calls.",
+  ],
+  rejectedConnections: [
+    "Those clients or peers are not served.",
+    "The member's log names their addresses and the reason.",
+  ],
+  leasesEnded: [
+    "Their keys were deleted, and their holders lost locks and leaderships.",
+    "`quorate ctl lease history` lists them. A longer TTL outlasts such a fault.",
+  ],
+};

@@ -1,0 +1,215 @@
+/** Attaches what clients have suffered, such as elections, failed calls, and ended leases, to the fault that explains it best. */
+import { API_ERRORS } from "../../api/api-errors.ts";
+import { isClusterFault } from "../../api/lease-ends.ts";
+import type { ShownEvent } from "../events-report.ts";
+import type { Evidence } from "./evidence.ts";
+import { type Fault, type FaultKind, overlaps, type Period, periodOf, quorumOf } from "./fault.ts";
+
+import { counted, list, span } from "./words.ts";
+
+/** From when the former leader was last heard of, until the next one led. */
+export interface Election extends Period {
+  readonly former: string;
+  readonly leader: string;
+  readonly cause: string;
+  readonly leaderlessMs: number;
+  readonly timeoutMs: number;
+}
+
+export interface Incident extends Fault {
+  readonly elections: Election[];
+  /** Calls that failed or took long, and leases that ended. */
+  readonly harms: ShownEvent[];
+}
+
+/** Events are sampled once a second, and clocks differ. */
+const SLACK_MS = 1_500;
+/** A call fails by its timeout, some seconds after the fault. */
+const TIMEOUT_MS = 8_000;
+const LEADER_LOSSES: ReadonlySet<string> = new Set([
+  "leaderGone",
+  "leaderSilent",
+  "quorumLost",
+  "deposed",
+]);
+/** Members notice a silent peer after four or five seconds. */
+const NOTICE_MS = 6_000;
+/** The statuses for which a client is not to blame, unlike for a compacted revision or a missing permission. */
+const SERVER_STATUSES = [
+  "unavailable",
+  "deadlineExceeded",
+  "resourceExhausted",
+  "internal",
+  "dataLoss",
+];
+const SERVER_ERRORS: ReadonlySet<string> = new Set([
+  ...SERVER_STATUSES,
+  ...Object.entries(API_ERRORS).flatMap(([name, { code }]) =>
+    SERVER_STATUSES.includes(code) ? name : [],
+  ),
+  // etcd sends this one with the status Unknown.
+  "tooManyRequests",
+]);
+
+const ABSENT: readonly FaultKind[] = ["down", "crashed", "restarted", "paused", "partition"];
+const SLOW: readonly FaultKind[] = ["stuck", "slowDisk", "throttled", "memory", "heavyCaller"];
+/** What can cost a leader its office or make calls wait, the most likely first. */
+const SUSPECTS: readonly FaultKind[] = [
+  "noQuorum",
+  ...ABSENT,
+  ...SLOW,
+  "stalled",
+  "slowNetwork",
+  "unreachable",
+  "election",
+];
+/** Errors that only these faults cause. */
+const CAUSES_OF_ERRORS: ReadonlyMap<string, readonly FaultKind[]> = new Map([
+  ["noSpace", ["diskFull", "quota"]],
+  ["corrupt", ["frozen", "differs"]],
+]);
+
+export function correlate(evidence: Evidence, faults: readonly Fault[]): Incident[] {
+  const rankOf = ({ kind, severity }: Fault): number =>
+    SUSPECTS.indexOf(kind) + (severity === null && kind !== "restarted" ? SUSPECTS.length : 0);
+  const incidents = faults.toSorted((a, b) => rankOf(a) - rankOf(b)).map(incidentOf);
+  const add = (fault: Fault): Incident => {
+    const incident = incidentOf(fault);
+    incidents.push(incident);
+    return incident;
+  };
+  for (const election of electionsOf(evidence)) {
+    const lost = lostQuorum(election, incidents, evidence);
+    const found = lost === null ? incidents.find((one) => explains(one, election)) : undefined;
+    (found ?? add(lost ?? unexplained(election))).elections.push(election);
+  }
+  for (const event of evidence.events.filter(isHarm)) {
+    const period = periodOf(event, evidence);
+    const found =
+      incidents.find((one) => one.elections.length > 0 && harms(one, event, period)) ??
+      incidents.find((one) => harms(one, event, period));
+    if (found !== undefined) found.harms.push(event);
+    else if (event.kind !== "slowCalls") add(byItself(event, period)).harms.push(event);
+  }
+  return incidents;
+}
+
+function incidentOf(fault: Fault): Incident {
+  return { ...fault, elections: [], harms: [] };
+}
+
+function isHarm({ kind, cause }: ShownEvent): boolean {
+  if (kind === "leaseEnded") return isClusterFault(cause);
+  if (kind === "failedCalls") return SERVER_ERRORS.has(cause);
+  return kind === "slowCalls";
+}
+
+/** Those that nobody asked for. Each member records an election as it saw it, and the winner knows best. */
+function electionsOf({ events, members }: Evidence): Election[] {
+  const timeoutMs = Math.max(...members.map(({ vitals }) => vitals?.electionMs ?? 0));
+  const records = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
+  return [...Map.groupBy(records, ({ term }) => term).values()].flatMap((views) => {
+    const winner = views.find(({ member, peer }) => member === peer);
+    if (winner?.cause === "transfer") return [];
+    const losses = views.filter(({ cause }) => LEADER_LOSSES.has(cause));
+    const view =
+      losses.find((one) => one === winner) ?? losses.toSorted((a, b) => a.totalMs - b.totalMs)[0];
+    if (view === undefined) return [];
+    const { formerLeader: former, peer: leader, cause, unixMs, totalMs: leaderlessMs } = view;
+    // The former leader counts only from when it has stepped down.
+    const waitedMs = view.member === former ? 2 * timeoutMs : 0;
+    const period = { fromMs: unixMs - leaderlessMs - waitedMs, untilMs: unixMs, isOngoing: false };
+    return [{ ...period, former, leader, cause, leaderlessMs, timeoutMs }];
+  });
+}
+
+function explains(fault: Fault, election: Election): boolean {
+  if (!SUSPECTS.includes(fault.kind) || fault.kind === "noQuorum") return false;
+  const isNetwork = fault.kind === "partition" || fault.kind === "slowNetwork";
+  if (fault.member !== election.former && !(isNetwork && fault.member === null)) return false;
+  // A member that had not started yet has not led.
+  if (fault.fromMs === 0 || fault.kind === "election") return false;
+  const isEnd = fault.kind === "down" || fault.kind === "crashed" || fault.kind === "restarted";
+  if (election.cause === "leaderGone" && !isEnd) return false;
+  // On a busy machine, an episode of short waits is always open.
+  if (fault.severity === null && (fault.worstMs ?? Infinity) < election.timeoutMs / 2) return false;
+  const fromMs = fault.fromMs - (fault.isUndated === true ? NOTICE_MS : 0);
+  return overlaps({ ...fault, fromMs }, election, SLACK_MS);
+}
+
+/** The election has ended a time in which too many voters were away. */
+function lostQuorum(
+  election: Election,
+  faults: readonly Fault[],
+  evidence: Evidence,
+): Fault | null {
+  const { voters, needed } = quorumOf(evidence);
+  const middleMs = election.untilMs - election.leaderlessMs / 2;
+  const middle = { fromMs: middleMs, untilMs: middleMs, isOngoing: false };
+  const away = voters.filter((name) =>
+    faults.some(
+      (fault) =>
+        fault.member === name &&
+        ABSENT.includes(fault.kind) &&
+        (fault.severity !== null || fault.kind === "restarted") &&
+        overlaps(fault, middle, election.leaderlessMs / 4),
+    ),
+  );
+  if (away.length < 2 || voters.length - away.length >= needed) return null;
+  const { untilMs, leaderlessMs } = election;
+  const cause = `The cluster had no quorum: ${list(away)} were away at the same time.`;
+  const period = { fromMs: untilMs - leaderlessMs, untilMs, isOngoing: false };
+  const remedy =
+    "Take only one member away at a time, and put members in different failure domains.";
+  return { ...period, kind: "noQuorum", member: null, severity: "problem", cause, remedy };
+}
+
+function unexplained({ former, cause: loss, untilMs, leaderlessMs }: Election): Fault {
+  const how = loss === "leaderGone" ? "closed its connections" : "lost contact with its followers";
+  const cause = `The leader ${former} ${how}. No member has recorded why.`;
+  const period = { fromMs: untilMs - leaderlessMs, untilMs, isOngoing: false };
+  return { ...period, kind: "election", member: former, severity: "warning", cause };
+}
+
+function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
+  const { kind, member, severity, elections } = incident;
+  const only = event.kind === "failedCalls" ? CAUSES_OF_ERRORS.get(event.cause) : undefined;
+  if (only !== undefined) {
+    const isThere = kind !== "diskFull" || (member === event.member && severity === "problem");
+    return only.includes(kind) && isThere && overlaps(incident, period, SLACK_MS);
+  }
+  const fromMs =
+    event.kind === "leaseEnded" ? event.lastSeenUnixMs || period.fromMs : period.fromMs;
+  const waited = { ...period, fromMs: fromMs - (event.kind === "failedCalls" ? TIMEOUT_MS : 0) };
+  if (elections.some((election) => overlaps(election, waited, SLACK_MS))) return true;
+  if (!SUSPECTS.includes(kind) || !overlaps(incident, waited, SLACK_MS)) return false;
+  if (kind === "heavyCaller" && event.kind === "slowCalls")
+    // The other phases wait for disks and peers.
+    return member === event.member && event.cause !== "log" && event.cause !== "replicate";
+  if (severity === null && kind !== "heavyCaller" && kind !== "restarted") return false;
+  if (member === event.member) return true;
+  if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENT.includes(kind);
+  // A follower that is away harms only its own clients.
+  return (
+    severity !== null && kind !== "unreachable" && (kind === "paused" || !ABSENT.includes(kind))
+  );
+}
+
+function byItself(event: ShownEvent, period: Period): Fault {
+  const { member, cause: why, count, durationMs, method } = event;
+  if (event.kind === "leaseEnded") {
+    const slow = why === "serverSlow" ? "the cluster was too slow" : "their member was lost";
+    const reason = why === "leaderLost" ? "there was no leader" : slow;
+    const cause = `Leases could not be renewed in time, because ${reason}.`;
+    return {
+      ...period,
+      kind: "leasesEnded",
+      member: event.peer || null,
+      severity: "problem",
+      cause,
+    };
+  }
+  const first = method && `, first ${method}`;
+  const cause = `${member} failed ${counted(count, "call")} in ${span(durationMs)} with the error ${why}${first}.`;
+  return { ...period, kind: "failedCalls", member, severity: null, cause, weight: count };
+}

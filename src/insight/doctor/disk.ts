@@ -1,0 +1,143 @@
+/** Judges a disk before a member is installed on it, by writing to it as the WAL does. */
+import { randomBytes } from "node:crypto";
+import { constants } from "node:fs";
+import { type FileHandle, open, statfs, unlink } from "node:fs/promises";
+import { join } from "node:path";
+import { size } from "../../base/columns.ts";
+import { codeOf, QuorateError } from "../../base/errors.ts";
+import type { Finding } from "../doctor-report.ts";
+import { printable, type Report } from "../report.ts";
+import { inOrder } from "./judge.ts";
+import { counted, span } from "./words.ts";
+
+const MIB = 1024 * 1024;
+const BLOCK_BYTES = 4096;
+/** Each of the two measurements ends at its bound or after its time, whichever comes first. */
+const LARGE = { writes: 32, ms: 2_000 };
+const SMALL = { writes: 2_000, ms: 5_000 };
+/** etcd recommends a 99th percentile below 10 ms. At 100 ms a write takes a whole heartbeat interval. */
+const WRITE_WARNING_MS = 10;
+const WRITE_PROBLEM_MS = 100;
+const BYTES_PER_SECOND_MIN = 10 * MIB;
+/** For the default quota: see docs/disk-space.md. */
+const FREE_BYTES_MIN = 5 * 1024 * MIB;
+/** The types of statfs(2) on Linux. */
+const FILE_SYSTEMS: ReadonlyMap<number, DiskFigures["storage"]> = new Map([
+  [0x01021994, "memory"],
+  [0x858458f6, "memory"],
+  [0x6969, "network"],
+  [0xff534d42, "network"],
+  [0xfe534d42, "network"],
+]);
+
+export interface DiskFigures {
+  readonly storage: "memory" | "network" | "other";
+  readonly freeBytes: number;
+  /** Durable writes of 4 KiB, one after the other. */
+  readonly writes: number;
+  readonly medianMs: number;
+  readonly percentile99Ms: number;
+  readonly worstMs: number;
+  /** With durable writes of 1 MiB. */
+  readonly bytesPerSecond: number;
+}
+
+export interface DiskDiagnosis extends Report {
+  readonly disk: DiskFigures;
+  readonly findings: readonly Finding[];
+}
+
+/** Throws a "configuration" error if the directory cannot be written. */
+export async function diagnoseDisk(directory: string, signal: AbortSignal): Promise<DiskDiagnosis> {
+  try {
+    const disk = await measure(directory, signal);
+    return { disk, findings: judgeDisk(disk), gaps: [] };
+  } catch (error) {
+    const code = codeOf(error);
+    if (code === null || signal.aborted) throw error;
+    const message = `--disk=${printable(directory)} cannot be written (${code}): name a directory that exists and has space`;
+    throw new QuorateError("configuration", message, error);
+  }
+}
+
+async function measure(directory: string, signal: AbortSignal): Promise<DiskFigures> {
+  const { type, bavail, bsize } = await statfs(directory);
+  const { O_WRONLY, O_CREAT, O_EXCL, O_DSYNC } = constants;
+  const path = join(directory, `.quorate-doctor-${randomBytes(8).toString("hex")}`);
+  await using file = await open(path, O_WRONLY | O_CREAT | O_EXCL | O_DSYNC, 0o600);
+  // Without a name, the file goes away even if this process is killed.
+  await unlink(path);
+  // Random bytes, since a file system may compress or skip zeros.
+  const large = await timeWrites(file, randomBytes(MIB), LARGE, Number.POSITIVE_INFINITY, signal);
+  // The WAL also overwrites blocks that exist, which needs no commit of the file system's journal.
+  const small = await timeWrites(file, randomBytes(BLOCK_BYTES), SMALL, large.length * MIB, signal);
+  const sorted = small.toSorted((a, b) => a - b);
+  const quantile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? 0;
+  return {
+    storage: FILE_SYSTEMS.get(type) ?? "other",
+    freeBytes: bavail * bsize,
+    writes: small.length,
+    medianMs: quantile(0.5),
+    percentile99Ms: quantile(0.99),
+    worstMs: quantile(1),
+    bytesPerSecond: Math.round((1000 * large.length * MIB) / large.reduce((a, b) => a + b)),
+  };
+}
+
+async function timeWrites(
+  file: FileHandle,
+  bytes: Buffer,
+  bound: { readonly writes: number; readonly ms: number },
+  fileBytes: number,
+  signal: AbortSignal,
+): Promise<number[]> {
+  const times: number[] = [];
+  const endMs = performance.now() + bound.ms;
+  do {
+    signal.throwIfAborted();
+    const startedMs = performance.now();
+    await file.write(bytes, 0, bytes.length, (times.length * bytes.length) % fileBytes);
+    times.push(performance.now() - startedMs);
+  } while (times.length < bound.writes && performance.now() < endMs);
+  return times;
+}
+
+export function judgeDisk(disk: DiskFigures): Finding[] {
+  const { storage, freeBytes, writes, medianMs, percentile99Ms, worstMs, bytesPerSecond } = disk;
+  const findings: Finding[] = [];
+  const add = (found: Omit<Finding, "member" | "unixMs" | "isOngoing">): void =>
+    void findings.push({ ...found, member: null, unixMs: null, isOngoing: true });
+  const remedy = "Use a local SSD, or a volume with more IOPS, that nothing else writes to.";
+  if (storage === "memory") {
+    const cause = "The directory is in memory, not on a disk.";
+    const effect = "A reboot loses the member's data.";
+    add({ severity: "problem", kind: "volatileDisk", cause, effect, remedy });
+  }
+  const latency = `A durable write takes ${span(medianMs)}, and 99% take at most ${span(percentile99Ms)}; the slowest of ${counted(writes, "write")} took ${span(worstMs)}.`;
+  const isSlow = percentile99Ms > WRITE_WARNING_MS;
+  if (isSlow) {
+    const severity = percentile99Ms > WRITE_PROBLEM_MS ? "problem" : "warning";
+    const effect = `Every put waits for such a write, which should take at most ${WRITE_WARNING_MS} ms.`;
+    add({ severity, kind: "slowDisk", cause: latency, effect, remedy });
+  }
+  const rate = `Large writes reach ${size(bytesPerSecond)}/s.`;
+  if (bytesPerSecond < BYTES_PER_SECOND_MIN) {
+    const effect = "Bursts of writes, snapshots, and defragmentation take long.";
+    add({ severity: "warning", kind: "slowDisk", cause: rate, effect, remedy });
+  }
+  if (storage === "network") {
+    const cause = "The directory is on a network file system.";
+    const effect = "Writes hang whenever its server cannot be reached.";
+    add({ severity: "warning", kind: "slowDisk", cause, effect, remedy });
+  }
+  const free = `${size(freeBytes)} is free.`;
+  if (freeBytes < FREE_BYTES_MIN) {
+    const effect = `The default quota needs ${size(FREE_BYTES_MIN)}.`;
+    const more = "Use a larger disk, or lower --quota-backend-bytes (docs/disk-space.md).";
+    add({ severity: "warning", kind: "diskFull", cause: free, effect, remedy: more });
+  }
+  const fine = [latency, rate, free].filter((text) =>
+    findings.every(({ cause }) => cause !== text),
+  );
+  return fine.length === 0 ? findings : [...findings, inOrder(fine.join(" "))];
+}

@@ -1,0 +1,253 @@
+/** Faults that a member has recorded about itself. */
+import { size } from "../../base/columns.ts";
+import type { ShownEvent } from "../events-report.ts";
+import type { Evidence } from "./evidence.ts";
+import { type Fault, overlaps, joined, type Period, periodOf, runsOf } from "./fault.ts";
+import { counted, span } from "./words.ts";
+
+/** One wait of this length is noticed by clients, and at the default timeout it causes an election. */
+const LONG_WAIT_MS = 1_000;
+/** Shorter waits count if they add up to so much, and take this share of their episode. */
+const WAITS_MS = 3_000;
+const WAITS_SHARE = 0.4;
+/** Commits of the store run in the background. */
+const LONG_COMMIT_MS = 10_000;
+const THROTTLED_PERCENT = 50;
+const HEAVY_PERCENT = 50;
+const CLOCK_JUMP_MS = 5_000;
+const REJECTED_CONNECTIONS = 100;
+
+/** The period and the member are those of the event, unless it says otherwise. */
+type Found = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
+type Rule = (event: ShownEvent, evidence: Evidence) => Found | null;
+
+const RULES: ReadonlyMap<string, Rule> = new Map(
+  Object.entries({
+    start,
+    slowDisk,
+    stall,
+    cpuThrottled,
+    memoryPressure,
+    heavyCaller,
+    diskSpace,
+    clockJump,
+    dataReplaced,
+    alarmCleared,
+    rejectedConnections,
+  }),
+);
+
+export function eventFaults(evidence: Evidence): Fault[] {
+  return evidence.events.flatMap((event) => {
+    // A summary has only a count, and follows hundreds of complete events.
+    const found = event.isSummary ? null : (RULES.get(event.kind)?.(event, evidence) ?? null);
+    return found === null ? [] : [{ ...periodOf(event, evidence), member: event.member, ...found }];
+  });
+}
+
+/** The member's other events of this kind at that time. */
+function during(evidence: Evidence, member: string, kind: string, period: Period): ShownEvent[] {
+  return evidence.events.filter(
+    (other) =>
+      other.kind === kind &&
+      other.member === member &&
+      overlaps(periodOf(other, evidence), period, LONG_WAIT_MS),
+  );
+}
+
+function start(event: ShownEvent, evidence: Evidence): Found {
+  const { member, unixMs, lastSeenUnixMs, cause: ending } = event;
+  if (ending === "first")
+    return {
+      kind: "restarted",
+      severity: null,
+      fromMs: 0,
+      cause: `${member} had not started yet.`,
+    };
+  // Its peers notice the end at once. The member itself only notes now and then that it is alive.
+  const absences = evidence.events
+    .filter((other) => other.kind === "peerUnreachable" && other.peer === member)
+    .map((other) => periodOf(other, evidence));
+  const noticed = runsOf(absences, LONG_WAIT_MS)
+    .map(joined)
+    .find((absence) => absence.fromMs < unixMs && absence.untilMs >= unixMs - LONG_WAIT_MS);
+  const fromMs = Math.min(unixMs, Math.max(noticed?.fromMs ?? 0, lastSeenUnixMs) || unixMs);
+  const back = `and started again ${noticed === undefined ? "at most " : ""}${span(unixMs - fromMs)} later`;
+  const times = { fromMs, weight: unixMs - fromMs };
+  if (ending === "clean")
+    return {
+      ...times,
+      kind: "restarted",
+      severity: null,
+      cause: `${member} was shut down, ${back}.`,
+    };
+  const end = { fromMs: lastSeenUnixMs, untilMs: fromMs, isOngoing: false };
+  const full = during(evidence, member, "memoryPressure", end).find(
+    ({ cause }) => cause === "limit",
+  );
+  const cause = `${member} was killed or crashed, ${back}.`;
+  if (full === undefined) return { ...times, kind: "crashed", severity: "warning", cause };
+  return {
+    ...times,
+    kind: "crashed",
+    severity: "problem",
+    cause: `${cause} It probably ran out of memory: it had ${size(full.bytes)} of its limit of ${size(full.limitBytes)}.`,
+    remedy: "Raise its memory limit, or delete keys and compact (docs/disk-space.md).",
+  };
+}
+
+function severityOfWaits({ worstMs, totalMs, durationMs }: ShownEvent): Fault["severity"] {
+  const isFrequent = totalMs >= WAITS_MS && totalMs >= WAITS_SHARE * durationMs;
+  return worstMs >= LONG_WAIT_MS || isFrequent ? "warning" : null;
+}
+
+/** Such as "for 1.9 s", or "12 times in 30 s, for up to 1.9 s". */
+function howLong({ count, worstMs, durationMs }: ShownEvent): string {
+  if (count <= 1) return `for ${span(worstMs)}`;
+  return `${counted(count, "time")} in ${span(durationMs)}, for up to ${span(worstMs)}`;
+}
+
+function slowDisk(event: ShownEvent): Found {
+  const { member, worstMs, totalMs } = event;
+
+  if (event.cause === "store") {
+    const cause = `${member} waited for the disk of its store ${howLong(event)}.`;
+    return {
+      kind: "slowDisk",
+      severity: worstMs >= LONG_COMMIT_MS ? "warning" : null,
+      cause,
+      worstMs: 0,
+    };
+  }
+  const cause = `${member} waited for the disk of its WAL ${howLong(event)}.`;
+  return {
+    kind: "slowDisk",
+    severity: severityOfWaits(event),
+    cause,
+    worstMs,
+    weight: totalMs + worstMs,
+  };
+}
+
+function stall(event: ShownEvent, evidence: Evidence): Found {
+  const { member } = event;
+  const base = { severity: severityOfWaits(event), weight: event.totalMs, worstMs: event.worstMs };
+  const still = `${member} stood still ${howLong(event)}`;
+  switch (event.cause) {
+    case "disk":
+      return { ...base, kind: "slowDisk", cause: `${still}, waiting for its disk.` };
+    case "throttled":
+      return { ...base, kind: "throttled", cause: `${still}, throttled by its CPU limit.` };
+    case "starved":
+      return { ...base, kind: "stalled", cause: `${still}: other processes had the CPUs.` };
+    case "paused": {
+      const cause = `${member} was paused or blocked ${howLong(event)}.`;
+      return { ...base, kind: "paused", isOngoing: false, cause };
+    }
+    default: {
+      const callers = during(evidence, member, "heavyCaller", periodOf(event, evidence));
+      const caller = callers.find(({ percent }) => percent >= HEAVY_PERCENT);
+      const cause = `${still}, busy with its own work.`;
+      if (caller !== undefined)
+        return { ...base, kind: "heavyCaller", cause: `${callsOf(caller)} ${cause}` };
+      const remedy = "Look for very large transactions, deletions, and ranges in its log.";
+      return { ...base, kind: "stalled", cause, remedy };
+    }
+  }
+}
+
+function cpuThrottled(event: ShownEvent, { members }: Evidence): Found {
+  const { member, percent, totalMs, durationMs } = event;
+  const millis = members.find(({ name }) => name === member)?.vitals?.process.cpuLimitMillis ?? 0;
+  const limit = event.isOngoing && millis > 0 ? ` of ${millis / 1000} CPUs` : "";
+  return {
+    kind: "throttled",
+    severity: percent >= THROTTLED_PERCENT && totalMs >= WAITS_MS ? "warning" : null,
+    cause: `${member} was throttled by its CPU limit${limit} for ${span(durationMs)}, in up to ${percent}% of the scheduler's periods.`,
+    weight: totalMs + durationMs,
+    worstMs: 0,
+  };
+}
+
+function memoryPressure(event: ShownEvent): Found {
+  const { member, bytes, limitBytes, totalMs, durationMs } = event;
+  if (event.cause === "limit") {
+    const cause = `${member} used ${size(bytes)} of its memory limit of ${size(limitBytes)}.`;
+    return { kind: "memory", severity: "warning", cause };
+  }
+  const cause = `${member} waited for memory for ${span(totalMs)} of ${span(durationMs)}.`;
+  return { kind: "memory", severity: severityOfWaits(event), cause };
+}
+
+/** A busy client is what the cluster is for. It is reported only if calls suffer. */
+function heavyCaller(event: ShownEvent): Found | null {
+  if (event.percent < HEAVY_PERCENT) return null;
+  return {
+    kind: "heavyCaller",
+    severity: null,
+    cause: callsOf(event),
+    weight: event.count,
+    worstMs: 0,
+  };
+}
+
+function callsOf(event: ShownEvent): string {
+  const { member, address, user, method, count, bytes, durationMs, percent } = event;
+  const who = `${address === "" ? "A client" : `The client at ${address}`}${user && ` (user ${user})`}`;
+  const what = `${counted(count, "call")}${method && `, such as ${method},`} with ${size(bytes)}`;
+  return `${who} made ${what} in ${span(durationMs)}: up to ${percent}% of the load of ${member}.`;
+}
+
+function diskSpace(event: ShownEvent, evidence: Evidence): Found | null {
+  const { member, bytes, limitBytes, durationMs } = event;
+  const { isOngoing } = periodOf(event, evidence);
+  const free = `${size(bytes)} of ${size(limitBytes)} free`;
+  if (event.cause !== "full") {
+    const cause = `The disk of ${member} is nearly full, with ${free}.`;
+    return isOngoing ? { kind: "diskFull", severity: "warning", cause } : null;
+  }
+  const cause = `The disk of ${member} ${isOngoing ? "has been" : "was"} full for ${span(durationMs)}.`;
+  return { kind: "diskFull", severity: "problem", cause, weight: 1 + durationMs };
+}
+
+function clockJump({ member, cause: direction, worstMs }: ShownEvent): Found | null {
+  if (worstMs < CLOCK_JUMP_MS) return null;
+  const cause = `The clock of ${member} jumped ${direction} by ${span(worstMs)}.`;
+  return { kind: "clock", severity: "warning", cause };
+}
+
+function dataReplaced({ member, cause: why }: ShownEvent): Found | null {
+  if (why !== "damaged") return null;
+  const cause = `${member} found its data damaged, and was rebuilt from its peers.`;
+  return { kind: "damaged", severity: "problem", cause };
+}
+
+/** Each member records it, and `judge` merges the repetitions. An alarm that is still raised is in the members' status. */
+function alarmCleared(event: ShownEvent, { events }: Evidence): Found | null {
+  const { member, peer, cause: type, unixMs } = event;
+  if (type !== "nospace" && type !== "corrupt") return null;
+  const raised = events.findLast(
+    (other) =>
+      other.kind === "alarmRaised" &&
+      other.member === member &&
+      other.peer === peer &&
+      other.cause === type &&
+      other.unixMs <= unixMs,
+  );
+  const fromMs = raised?.unixMs ?? unixMs;
+  const lasted = raised === undefined ? "" : ` for ${span(unixMs - fromMs)}`;
+  const fault = { fromMs, member: peer || null, severity: "problem", weight: -1 } as const;
+  const cause = `The alarm ${type.toUpperCase()} was raised${lasted}, and has been disarmed.`;
+  return { ...fault, kind: type === "nospace" ? "quota" : "differs", cause };
+}
+
+function rejectedConnections({ member, cause: why, count, durationMs }: ShownEvent): Found | null {
+  // Port scanners and TCP health checks fail a few handshakes at every server.
+  if (why !== "limit" && count < Math.max(REJECTED_CONNECTIONS, durationMs / 1000)) return null;
+  const reason =
+    why === "limit"
+      ? "too many were open"
+      : `TLS failed on its port for ${why === "peerTls" ? "peers" : "clients"}`;
+  const cause = `${member} rejected ${counted(count, "connection")} in ${span(durationMs)}: ${reason}.`;
+  return { kind: "rejectedConnections", severity: "warning", cause, weight: count };
+}

@@ -1,0 +1,76 @@
+/** What the rules judge. It is plain JSON without keys and values, and all its times are by the caller's clock. */
+import type { ShownEvent, ShownVitals } from "../events-report.ts";
+
+export interface Evidence {
+  readonly unixMs: number;
+  readonly sinceUnixMs: number;
+  /** If no member tells who the members are, these are the given endpoints. */
+  readonly members: readonly MemberEvidence[];
+  readonly alarms: readonly Alarm[];
+  /** Of all members, oldest first. They begin a little before `sinceUnixMs`, since a cause precedes its effects. */
+  readonly events: readonly ShownEvent[];
+  /** Null if the members were not compared. */
+  readonly hashes: Hashes | null;
+}
+
+export interface MemberEvidence {
+  readonly name: string;
+  readonly isLearner: boolean;
+  /** Why it does not answer; null if it does. */
+  readonly silence: string | null;
+  readonly status: Status | null;
+  readonly readings: Readings | null;
+  /** Null for etcd and older releases. */
+  readonly vitals: ShownVitals | null;
+}
+
+export interface Status {
+  readonly version: string;
+  readonly hasLeader: boolean;
+  readonly isLeader: boolean;
+  readonly appliedIndex: number;
+  readonly storeBytes: number;
+  readonly usedBytes: number;
+  /** 0 if there is none, or the member does not tell. */
+  readonly quotaBytes: number;
+}
+
+/** What both the vitals and etcd's metrics tell. */
+export interface Readings {
+  /** How far its clock is ahead of the caller's, give or take `errorMs`. */
+  readonly clock: { readonly aheadMs: number; readonly errorMs: number } | null;
+  readonly links: readonly Link[];
+  readonly certificates: readonly { readonly use: string; readonly notAfterUnixMs: number }[];
+  readonly isDiskFull: boolean;
+  /** Only from metrics, which count since the process started and do not tell when something happened. */
+  readonly totals: Totals | null;
+}
+
+export interface Link {
+  readonly peer: string;
+  readonly isConnected: boolean;
+  /** For how long it has been connected, or not; null if that is not known. */
+  readonly stateMs: number | null;
+  /** A round trip takes at least so long, even while both members are idle; 0 if that is not known. */
+  readonly roundTripMs: number;
+}
+
+export interface Totals {
+  readonly startedUnixMs: number;
+  readonly leaderChanges: number;
+  /** One in a hundred durable writes of the WAL took longer. */
+  readonly walWriteMs: number;
+}
+
+export interface Alarm {
+  /** Null if the alarm names no member. */
+  readonly member: string | null;
+  /** A freeze is the alarm CORRUPT that a switch to another cluster raises. */
+  readonly type: "nospace" | "corrupt" | "freeze";
+}
+
+export interface Hashes {
+  readonly revision: number;
+  /** Only those with the same compact revision, which can be compared. */
+  readonly members: readonly { readonly name: string; readonly hash: number }[];
+}

@@ -1,0 +1,156 @@
+/**
+ * Faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So this leaves out the links that a
+ * fault at either end explains, and blames the member that all remaining ones have in common.
+ */
+import type { Evidence } from "./evidence.ts";
+import { type Fault, joined, now, overlaps, type Period, periodOf, runsOf } from "./fault.ts";
+import { list, span } from "./words.ts";
+
+/** Members connect again within a second, on a busy machine a little later. */
+const RECONNECT_MS = 5_000;
+const CUT_MS = 2_000;
+/** For the fastest of the recent round trips. Load does not raise that one. */
+const SLOW_TRIP_MS = 20;
+/** For the mean of an episode, which load does raise. */
+const SLOW_EPISODE = { meanMs: 150, trips: 5 };
+/** If all links are slow, the members are probably in distant sites on purpose. As for the alert. */
+const DISTANT_TRIP_MS = 150;
+
+/** A period in which `observer` had trouble with `peer`. */
+interface Spell extends Period {
+  readonly observer: string;
+  readonly peer: string;
+  readonly cause: string;
+  readonly tripMs: number;
+  readonly isUndated?: boolean;
+}
+
+/** `faults` are those of the members themselves. */
+export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[] {
+  const isMember = ({ peer }: Spell): boolean => evidence.members.some(({ name }) => name === peer);
+  const away = faults.filter(({ kind }) => AWAY.has(kind));
+  const busy = faults.filter(({ kind, severity }) => BUSY.has(kind) && severity !== null);
+  const cut = cutSpells(evidence).filter(
+    (spell) => isMember(spell) && !away.some((fault) => explainsCut(fault, spell)),
+  );
+  const slow = slowSpells(evidence).filter(
+    (spell) => isMember(spell) && !busy.some((fault) => explainsDelay(fault, spell)),
+  );
+  return [
+    ...runsOf(cut, 0).map((run) => partition(run, evidence)),
+    ...runsOf(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
+  ];
+}
+
+const BUSY: ReadonlySet<string> = new Set(["paused", "stalled", "throttled", "heavyCaller"]);
+const AWAY: ReadonlySet<string> = new Set([...BUSY, "slowDisk", "down", "crashed", "restarted"]);
+
+function explainsCut(fault: Fault, spell: Spell): boolean {
+  if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
+  if (fault.kind === "down") return spell.isOngoing || spell.untilMs > fault.fromMs;
+  const isRestart = fault.kind === "crashed" || fault.kind === "restarted";
+  if (!isRestart && (fault.worstMs ?? 0) < CUT_MS) return false;
+  // However long it took until the member had opened its port.
+  if (isRestart && spell.cause === "gone") return overlaps(fault, spell, CUT_MS);
+  return spell.fromMs >= fault.fromMs - CUT_MS && spell.untilMs <= fault.untilMs + RECONNECT_MS;
+}
+
+function explainsDelay(fault: Fault, spell: Spell): boolean {
+  if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
+  const sharedMs = Math.min(fault.untilMs, spell.untilMs) - Math.max(fault.fromMs, spell.fromMs);
+  return sharedMs + CUT_MS >= (spell.untilMs - spell.fromMs) / 2;
+}
+
+function recorded(evidence: Evidence, kind: string): (Spell & { readonly count: number })[] {
+  return evidence.events
+    .filter((event) => event.kind === kind)
+    .map((event) => {
+      const { member: observer, peer, cause, count, totalMs } = event;
+      const tripMs = totalMs / Math.max(1, count);
+      return { ...periodOf(event, evidence), observer, peer, cause, count, tripMs };
+    });
+}
+
+function cutSpells(evidence: Evidence): Spell[] {
+  // A member with vitals has also recorded it.
+  const present = evidence.members.flatMap(({ name: observer, readings, vitals }) =>
+    (vitals === null ? (readings?.links ?? []) : [])
+      .filter(({ isConnected }) => !isConnected)
+      .map(({ peer }) => ({ ...now(evidence), observer, peer, cause: "silent", tripMs: 0 })),
+  );
+  return [...recorded(evidence, "peerUnreachable"), ...present];
+}
+
+function slowSpells(evidence: Evidence): Spell[] {
+  const present = evidence.members.flatMap(({ name: observer, readings }) =>
+    (readings?.links ?? [])
+      .filter(({ isConnected, roundTripMs }) => isConnected && roundTripMs >= SLOW_TRIP_MS)
+      .map(({ peer, roundTripMs }) => {
+        return { ...now(evidence), observer, peer, cause: "", tripMs: roundTripMs };
+      }),
+  );
+  const episodes = recorded(evidence, "slowPeer").filter(
+    ({ count, tripMs }) => count >= SLOW_EPISODE.trips && tripMs >= SLOW_EPISODE.meanMs,
+  );
+  return [...episodes, ...present];
+}
+
+/** The members that every link of the run ends at: one, the two of a single link, or none. */
+function endsOf(run: readonly Spell[]): { common: string[]; others: string[] } {
+  const all = [...new Set(run.flatMap(({ observer, peer }) => [observer, peer]))];
+  const common = all.filter((name) =>
+    run.every((spell) => [spell.observer, spell.peer].includes(name)),
+  );
+  return { common, others: all.filter((name) => !common.includes(name)) };
+}
+
+function datedPeriod(run: readonly Spell[]): Period & { readonly isUndated: boolean } {
+  return { ...joined(run), isUndated: run.every(({ isUndated }) => isUndated) };
+}
+
+function partition(run: readonly Spell[], evidence: Evidence): Fault {
+  const period = datedPeriod(run);
+  const lastedMs = period.untilMs - period.fromMs;
+  const lasted = period.isUndated ? "" : ` for ${span(lastedMs)}`;
+  const { common, others } = endsOf(run);
+  const member = common.length === 1 ? (common[0] ?? null) : null;
+  const isBrief = !period.isUndated && lastedMs < CUT_MS;
+  const grave = period.isOngoing && common.length < 2 ? "problem" : "warning";
+  const fault = { ...period, kind: "partition", member, weight: lastedMs } as const;
+  const severity = isBrief ? null : grave;
+  const was = period.isOngoing ? "has been" : "was";
+  if (run.some(({ cause }) => cause === "rejecting")) {
+    const cause = `The link between ${list([...common, ...others])} ${was} rejected${lasted}.`;
+    const remedy = "Their logs say why, such as another cluster ID or a disk that is an old copy.";
+    return { ...fault, severity, cause, remedy };
+  }
+  if (member === null) {
+    const cause = `The network between ${list([...common, ...others])} ${was} cut${lasted}.`;
+    return { ...fault, severity, cause };
+  }
+  const hasRecord = evidence.members.some(({ name, vitals }) => name === member && vitals !== null);
+  if (hasRecord || period.isOngoing) {
+    const cause = `${member} ${was} cut off from ${list(others)}${lasted}, while its process was running.`;
+    return { ...fault, severity, cause };
+  }
+  const cause = `${list(others)} could not reach ${member}${lasted}. It does not tell why.`;
+  const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
+  return { ...fault, ...advice, kind: "down", severity, cause };
+}
+
+function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
+  const { common, others } = endsOf(run);
+  const tripMs = Math.max(...run.map((spell) => spell.tripMs));
+  const period = datedPeriod(run);
+  const fault = { ...period, kind: "slowNetwork", weight: tripMs } as const;
+  const takes = `${period.isOngoing ? "takes" : "took"} ${span(tripMs)}`;
+  const [member] = common;
+  if (member === undefined || common.length === 2) {
+    const isEveryLink = member === undefined || evidence.members.length === 2;
+    const severity = isEveryLink && tripMs < DISTANT_TRIP_MS ? null : "warning";
+    const cause = `A round trip between ${list([...common, ...others])} ${takes}.`;
+    return { ...fault, member: null, severity, cause };
+  }
+  const cause = `A round trip between ${member} and its peers ${takes}, while theirs among each other are fast: the network or the processor of ${member} is slow.`;
+  return { ...fault, member, severity: "warning", cause };
+}

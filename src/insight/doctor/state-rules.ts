@@ -1,0 +1,246 @@
+/** Faults that the members' present state shows. */
+import { size } from "../../base/columns.ts";
+import type { Evidence, MemberEvidence } from "./evidence.ts";
+import { type Fault, now, quorumOf } from "./fault.ts";
+import { counted, list, span } from "./words.ts";
+
+const QUOTA_SHARE = 0.8;
+const CLOCK_MS = 1_000;
+/** As for the alert. Certificates that live only a day are common, so it is a problem only in the last hour. */
+const CERTIFICATE_WARNING_MS = 7 * 86_400_000;
+const CERTIFICATE_PROBLEM_MS = 3_600_000;
+/** More than a busy cluster commits between the answers of two members. */
+const BEHIND_ENTRIES = 20_000;
+const SLOW_WRITE_MS = 100;
+const HANGING_WRITE_MS = 5_000;
+/** etcd counts leader changes without their times. So many in a day are not those of a rollout. */
+const LEADER_CHANGES_PER_DAY = 4;
+
+type Rule = (member: MemberEvidence, evidence: Evidence) => Fault[];
+
+/** `fill` is a sentence about what fills the store, or empty. */
+export function stateFaults(evidence: Evidence, fill: string): Fault[] {
+  const rules: readonly Rule[] = [absence, disk, certificates, stuck, behind];
+  return [
+    ...quorum(evidence),
+    ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
+    ...quota(evidence, fill),
+    ...differences(evidence),
+    ...clocks(evidence),
+    ...leaderChanges(evidence),
+  ];
+}
+
+function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidence): Fault[] {
+  if (silence === null) return [];
+  const links = evidence.members.flatMap(
+    ({ readings }) => readings?.links.filter(({ peer }) => peer === name) ?? [],
+  );
+  if (links.some(({ isConnected }) => isConnected)) {
+    const cause = `${name} does not answer this command, although its peers are connected to it: ${silence}.`;
+    return [{ ...now(evidence), kind: "unreachable", member: name, severity: "warning", cause }];
+  }
+  const known = links.flatMap(({ stateMs }) => stateMs ?? []);
+  const forMs = known.length === 0 ? null : Math.max(...known);
+  const seen = evidence.events.findLast(
+    ({ kind, peer, isOngoing }) => kind === "peerUnreachable" && peer === name && isOngoing,
+  );
+  const since = forMs === null ? "" : ` for ${span(forMs)}`;
+  const fault = { ...now(evidence, forMs), kind: "down", member: name } as const;
+  const grade = isLearner
+    ? ({ severity: "warning", effect: "It is a learner, so the quorum does not need it." } as const)
+    : ({ severity: "problem" } as const);
+  if (seen?.cause === "gone" || (seen === undefined && silence.includes("ECONNREFUSED")))
+    return [
+      {
+        ...fault,
+        ...grade,
+        cause: `${name} has been down${since || " for some time"}: nothing listens at its address.`,
+      },
+    ];
+  const whom = links.length === 0 ? "this command" : `its peers${since}, nor this command`;
+  const cause = `${name} has not answered ${whom}: ${silence}. Its process is paused or hangs, or its machine is off or cut off.`;
+  const remedy = "Check its machine and its network, and restart it if it hangs.";
+  return [{ ...fault, ...grade, cause, remedy }];
+}
+
+function quorum(evidence: Evidence): Fault[] {
+  const { members } = evidence;
+  const answering = members.filter(({ status }) => status !== null);
+  if (answering.length === 0 || answering.some(({ status }) => status?.hasLeader)) return [];
+  const { voters, needed } = quorumOf(evidence);
+  const missing = voters.filter((name) => answering.every((member) => member.name !== name));
+  const known = answering.flatMap(({ vitals }) => vitals?.leaderlessMs ?? []);
+  const forMs = known.length === 0 ? null : Math.max(...known);
+  const since = forMs === null ? "" : ` for ${span(forMs)}`;
+  const why =
+    voters.length - missing.length < needed
+      ? `: it needs ${needed} of ${counted(voters.length, "voter")}, and ${list(missing)} cannot be reached`
+      : "";
+  const cause = `The cluster has had no leader${since}${why}.`;
+  return [{ ...now(evidence, forMs), kind: "noQuorum", member: null, severity: "problem", cause }];
+}
+
+function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): Fault[] {
+  const faults: Fault[] = [];
+  const present = { ...now(evidence), member: name };
+  if (readings?.isDiskFull === true) {
+    const cause = `The disk of ${name} is full.`;
+    faults.push({ ...present, kind: "diskFull", severity: "problem", cause });
+  }
+  const hangingMs = vitals?.disk.hangingMs ?? 0;
+  if (hangingMs >= HANGING_WRITE_MS) {
+    const cause = `A write to the disk of ${name} has hung for ${span(hangingMs)}.`;
+    const fault = { ...now(evidence, hangingMs), member: name, weight: Number.MAX_VALUE, cause };
+    faults.push({ ...fault, kind: "slowDisk", severity: "problem" });
+  }
+  const writeMs = readings?.totals?.walWriteMs ?? 0;
+  if (writeMs >= SLOW_WRITE_MS) {
+    const cause = `Since ${name} started, more than 1% of the writes to its WAL have taken over ${span(writeMs)}.`;
+    faults.push({ ...present, kind: "slowDisk", severity: "warning", cause });
+  }
+  return faults;
+}
+
+function certificates({ name, readings }: MemberEvidence, evidence: Evidence): Fault[] {
+  const ending = (readings?.certificates ?? []).filter(
+    ({ notAfterUnixMs }) => notAfterUnixMs - evidence.unixMs < CERTIFICATE_WARNING_MS,
+  );
+  if (ending.length === 0) return [];
+  const leftMs = Math.min(...ending.map(({ notAfterUnixMs }) => notAfterUnixMs)) - evidence.unixMs;
+  const each = ending.map(({ use, notAfterUnixMs }) => {
+    const ms = notAfterUnixMs - evidence.unixMs;
+    const when = ms > 0 ? `expires in ${span(ms)}` : `expired ${span(-ms)} ago`;
+    return `The certificate in --${use} of ${name} ${when}.`;
+  });
+  const severity = leftMs < CERTIFICATE_PROBLEM_MS ? "problem" : "warning";
+  return [{ ...now(evidence), kind: "certificate", member: name, severity, cause: each.join(" ") }];
+}
+
+function stuck({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
+  if (vitals === null || vitals.stuck === "") return [];
+  const cause = `${name} is stuck: ${vitals.stuck}.`;
+  return [{ ...now(evidence), kind: "stuck", member: name, severity: "problem", cause }];
+}
+
+function behind({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
+  const newest = Math.max(...evidence.members.map((member) => member.status?.appliedIndex ?? 0));
+  // A member without a leader is behind for that reason.
+  if (status?.hasLeader !== true || newest - status.appliedIndex < BEHIND_ENTRIES) return [];
+  const entries = (newest - status.appliedIndex).toLocaleString("en-US");
+  const cause = `${name} is ${entries} entries behind the others.`;
+  return [{ ...now(evidence), kind: "behind", member: name, severity: "warning", cause }];
+}
+
+/** The members that have raised the alarm NOSPACE, or are about to. The fullest comes first. */
+export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[] {
+  const shareOf = ({ status }: MemberEvidence): number =>
+    status === null || status.quotaBytes === 0 ? 0 : status.storeBytes / status.quotaBytes;
+  const hasAlarm = ({ name }: MemberEvidence): boolean =>
+    alarms.some(({ type, member }) => type === "nospace" && member === name);
+  return members
+    .filter((member) => hasAlarm(member) || shareOf(member) >= QUOTA_SHARE)
+    .toSorted((a, b) => Number(hasAlarm(b)) - Number(hasAlarm(a)) || shareOf(b) - shareOf(a));
+}
+
+/** All members have the same data, so this is one finding. */
+function quota(evidence: Evidence, fill: string): Fault[] {
+  const alarm = evidence.alarms.find(({ type }) => type === "nospace");
+  const [fullest] = membersNearQuota(evidence);
+  if (alarm === undefined && fullest === undefined) return [];
+  const { storeBytes = 0, usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
+  const member = fullest?.name ?? alarm?.member ?? null;
+  const isFragmented = usedBytes < storeBytes / 2;
+  const sentences = [
+    alarm === undefined ? "" : "The alarm NOSPACE is raised.",
+    quotaBytes === 0
+      ? ""
+      : `The store of ${member} takes ${size(storeBytes)} of its quota of ${size(quotaBytes)}.`,
+    isFragmented ? `Defragmenting would free ${size(storeBytes - usedBytes)}.` : "",
+    fill,
+  ];
+  const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;
+  if (alarm === undefined) return [{ ...now(evidence), ...fault, severity: "warning" }];
+  const effect = "The cluster rejects puts and new leases until the alarm is disarmed.";
+  return [{ ...sinceRaised(evidence, "nospace"), ...fault, severity: "problem", effect }];
+}
+
+function sinceRaised(evidence: Evidence, type: string): ReturnType<typeof now> {
+  const raised = evidence.events.findLast(
+    ({ kind, cause }) => kind === "alarmRaised" && cause === type,
+  );
+  return now(evidence, raised === undefined ? null : evidence.unixMs - raised.unixMs);
+}
+
+function differences(evidence: Evidence): Fault[] {
+  const alarms = evidence.alarms.flatMap(({ type, member }): Fault[] => {
+    if (type === "nospace") return [];
+    const fault = { ...sinceRaised(evidence, "corrupt"), member, severity: "problem" } as const;
+    if (type === "freeze") {
+      const cause = "The cluster is frozen: another cluster has taken over, or is about to.";
+      return [{ ...fault, kind: "frozen", cause }];
+    }
+    const cause = `The alarm CORRUPT says that the data of ${member ?? "some members"} differs from that of the others.`;
+    const effect = "The cluster rejects writes until the alarm is disarmed.";
+    return [{ ...fault, kind: "differs", cause, effect, weight: 1 }];
+  });
+  const { revision, members = [] } = evidence.hashes ?? {};
+  const groups = [...Map.groupBy(members, ({ hash }) => hash).values()];
+  if (groups.length <= 1) return alarms;
+  const fault = { ...now(evidence), kind: "differs", severity: "problem" } as const;
+  const majority = groups.find(({ length }) => length >= quorumOf(evidence).needed);
+  if (majority === undefined) {
+    const cause = `The data of ${list(members.map(({ name }) => name))} differs at revision ${revision}, and no majority agrees.`;
+    return [...alarms, { ...fault, member: null, cause }];
+  }
+  const right = list(majority.map(({ name }) => name));
+  const wrong = members.filter((member) => !majority.includes(member));
+  return alarms.concat(
+    wrong.map(({ name }) => {
+      const cause = `The data of ${name} differs from that of ${right} at revision ${revision}.`;
+      return { ...fault, member: name, cause };
+    }),
+  );
+}
+
+/** The clock that most others agree with is right. The caller's has a vote too, and decides a tie. */
+function clocks(evidence: Evidence): Fault[] {
+  const all = [
+    { name: null, aheadMs: 0, errorMs: 0 },
+    ...evidence.members.flatMap(({ name, readings }) =>
+      readings?.clock ? [{ name, ...readings.clock }] : [],
+    ),
+  ];
+  type Clock = (typeof all)[number];
+  const agrees = (a: Clock) => (b: Clock) =>
+    Math.abs(a.aheadMs - b.aheadMs) <= CLOCK_MS + a.errorMs + b.errorMs;
+  const votes = (clock: Clock): number => all.filter(agrees(clock)).length;
+  // A slow answer agrees with every clock, and so must not be the measure.
+  const exact = all.filter(({ errorMs }) => errorMs <= CLOCK_MS);
+  const right = exact.reduce((best, clock) => (votes(clock) > votes(best) ? clock : best));
+  return all
+    .filter((clock) => !agrees(right)(clock))
+    .map(({ name, aheadMs }): Fault => {
+      const offMs = aheadMs - right.aheadMs;
+      const how = `${span(Math.abs(offMs))} ${offMs > 0 ? "ahead of" : "behind"}`;
+      const cause = `The clock of ${name ?? "the machine that runs this command"} is ${how} the others.`;
+      const fault = { ...now(evidence), kind: "clock", member: name, cause, weight: 1 } as const;
+      const own = name === null ? { effect: "The times shown here are off by as much." } : {};
+      return { ...fault, ...own, severity: "warning" };
+    });
+}
+
+/** Only if no member keeps a record of events, which would tell when and why. */
+function leaderChanges(evidence: Evidence): Fault[] {
+  if (evidence.members.some(({ vitals }) => vitals !== null)) return [];
+  const frequent = evidence.members.flatMap(({ name, readings }) => {
+    const { leaderChanges: changes = 0, startedUnixMs = 0 } = readings?.totals ?? {};
+    const upMs = evidence.unixMs - startedUnixMs;
+    const perDay = changes / Math.max(1, upMs / 86_400_000);
+    return perDay < LEADER_CHANGES_PER_DAY ? [] : [{ name, changes, upMs }];
+  });
+  const [most] = frequent.toSorted((a, b) => b.changes - a.changes);
+  if (most === undefined) return [];
+  const cause = `The leader has changed ${most.changes} times in the ${span(most.upMs)} since ${most.name} started.`;
+  return [{ ...now(evidence), kind: "election", member: null, severity: "warning", cause }];
+}

@@ -1,0 +1,80 @@
+/** `quorate ctl doctor` with one member, and with none. test/conformance/doctor.test.ts has the faults of a cluster. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import type { DiskDiagnosis } from "../../src/insight/doctor/disk.ts";
+import { refusingEndpoint } from "../support/cluster.ts";
+import { awaitFinding, doctor } from "../support/doctor.ts";
+import { until } from "../support/tools.ts";
+import { command } from "../unit/node/cli/command-io.ts";
+import { scratch } from "../unit/node/cli/offline/fixture.ts";
+import { withMembers } from "./support.ts";
+
+describe("quorate ctl doctor", () => {
+  it("names the prefix at the quota, but not to a user who may not read it, nor in the report", () =>
+    withMembers(1, ["--quota-backend-bytes=1000000", "--bcrypt-cost=4"], async (cluster) => {
+      using folder = scratch();
+      const anonymous = [`--endpoints=${cluster.endpoints}`];
+      const root = [...anonymous, "--user=root:pass-word"];
+      const ctl = (line: string) => command(["ctl", ...root, ...line.split(" ")]);
+      for (const line of ["user add root:pass-word", "user add guest:other", "auth enable"])
+        assert.equal((await ctl(line)).code, 0, line);
+      assert.match((await ctl("doctor")).stdout, /^OK {7}m0 leads, and 1 of 1 member answered\./m);
+
+      let count = 0;
+      await until("the quota is reached", 30_000, async () => {
+        const { stderr } = await ctl(`put payroll/${count++} ${"confidential".repeat(20_000)}`);
+        return stderr.includes("space exceeded");
+      });
+      const file = join(folder.path, "report.json");
+      const found = await awaitFinding([...root, `--report=${file}`], "quota", "m0", (one) =>
+        one.cause.includes("NOSPACE"),
+      );
+      assert.deepEqual([found.severity, found.verdict.code], ["problem", 1]);
+      assert.match(found.cause, /The largest part is payroll\//);
+
+      const report = readFileSync(file, "utf8");
+      assert.match(report, /NOSPACE[^]*"evidence"[^]*"noSpace"/);
+      for (const secret of ["payroll", "confidential", "pass-word"])
+        for (const form of [secret, btoa(secret.slice(0, 6))])
+          assert.ok(!report.includes(form), form);
+      assert.equal(statSync(file).mode & 0o077, 0);
+
+      const guest = await doctor([...anonymous, "--user=guest:other"]);
+      assert.match(JSON.stringify(guest.findings), /NOSPACE/);
+      assert.doesNotMatch(JSON.stringify(guest), /payroll/);
+      const nobody = await command(["ctl", "doctor", ...anonymous]);
+      assert.deepEqual(
+        [nobody.stdout, nobody.stderr],
+        ["", "Error: etcdserver: user name is empty\n"],
+      );
+    }));
+
+  it("finds a problem if no member answers, and says if it cannot write the report", async () => {
+    using folder = scratch();
+    using closed = await refusingEndpoint();
+    const flags = [`--endpoints=${closed.endpoint}`, "--command-timeout=200ms"];
+    const report = `--report=${folder.path}/no/file`;
+    const { code, stdout, stderr } = await command(["ctl", "doctor", ...flags, report]);
+    assert.equal(code, 1);
+    assert.match(
+      stdout,
+      /^PROBLEM {2}now: No member answers: .*\n {9}Effect: .*\n {9}Remedy: .*\n$/,
+    );
+    assert.match(stderr, /^Error: the report was not written: .*no such file/);
+  });
+
+  it("measures a disk without a cluster, and leaves nothing behind, even if it is interrupted", async () => {
+    using folder = scratch();
+    const words = ["ctl", "doctor", `--disk=${folder.path}`, "-w", "json"];
+    const { disk, findings } = JSON.parse((await command(words)).stdout) as DiskDiagnosis;
+    assert.ok(disk.writes > 0 && disk.medianMs > 0 && disk.medianMs <= disk.worstMs);
+    assert.match(findings.map(({ cause }) => cause).join(), /A durable write takes/);
+    await command(words, { signal: AbortSignal.timeout(20) });
+    await until("the file is gone", 5_000, () => readdirSync(folder.path).length === 0);
+    const { code, stderr } = await command(["ctl", "doctor", `--disk=${folder.path}/absent`]);
+    assert.equal(code, 1);
+    assert.match(stderr, /absent cannot be written \(ENOENT\)/);
+  });
+});
