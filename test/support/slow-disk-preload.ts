@@ -49,7 +49,8 @@ function slowWrites(file: string): void {
   const { writeSync } = fs;
   const cell = new Int32Array(new SharedArrayBuffer(4));
   const slow = (...args: Parameters<typeof writeSync>): number => {
-    if (fs.existsSync(file)) {
+    // Only the WAL is written at a position. Sockets and the log output are written by this function too.
+    if ((args as unknown[])[4] !== undefined && fs.existsSync(file)) {
       const order = readOrder(file);
       if (order === "EIO") throw Object.assign(new Error("the disk fails"), { errno: EIO });
       if (order !== "forever") Atomics.wait(cell, 0, 0, Number(order));
