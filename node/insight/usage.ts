@@ -1,5 +1,5 @@
 /**
- * Counts what fills the store. A request gets a count of its own, from the sizes in the index. Besides, the member counts all keys
+ * Counts what fills the store. A request gets a count of its own, from the sizes in the index. The member also counts all keys
  * from time to time: for the metrics, for the growth, and for requests whose own count would take long.
  */
 import {

@@ -50,6 +50,6 @@ export interface UsageSpace {
   readonly dbBytes: number;
   /** Null if there is no quota, or the member does not tell it. */
   readonly quotaBytes: number | null;
-  /** The time until the quota is reached at the growth since `sinceUnixMs`; null if the store does not grow, or that is unknown. */
+  /** The time until the quota is reached at the growth since `sinceUnixMs`; null if never, or if that is not known. */
   readonly fullInMs: number | null;
 }

@@ -33,7 +33,7 @@ export function bytesOf({ liveBytes, historyBytes }: UsageGroup): number {
   return liveBytes + historyBytes;
 }
 
-/** Where kube-apiserver keeps its objects. A prefix that has nothing to do with the usual place is taken for its `--etcd-prefix`. */
+/** Where kube-apiserver keeps its objects. A prefix outside the usual place is taken for its `--etcd-prefix`. */
 export function rootOf(prefix: Key): string {
   if (REGISTRY.startsWith(prefix) || prefix.startsWith(REGISTRY)) return REGISTRY;
   return prefix.endsWith("/") ? prefix : `${prefix}/`;
