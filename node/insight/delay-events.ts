@@ -40,6 +40,8 @@ export class DelayEvents {
   readonly #group: ControlGroup;
   #cpuMs = 0;
   #withheld = { throttledMs: 0, runQueueMs: 0 };
+  /** Only a heartbeat on time renews the counters: at any other moment, they may include a stall that is yet to be noticed. */
+  #isWithheldOld = false;
   #wasContinued = false;
   /** The process stood still for so long just before the last heartbeat. A write may end only after that heartbeat. */
   #excusedMs = 0;
@@ -76,6 +78,7 @@ export class DelayEvents {
     this.#second.delayMs = Math.max(this.#second.delayMs, lateMs);
     this.#lookForHanging();
     if (lateMs < STALL_MS_MIN) {
+      if (this.#isWithheldOld) this.#takeWithheld();
       this.#wasContinued = false;
       this.#judgeWrites(this.#context.stats.slowLogWrites.take(), 0);
       return;
@@ -87,8 +90,7 @@ export class DelayEvents {
 
   /** Called once a second. */
   tick(): void {
-    // After a stall this timer may run before the heartbeat's, which still needs the counters.
-    setImmediate(() => this.#takeWithheld());
+    this.#isWithheldOld = true;
     const { delayMs, writes, writesMs, worstMs } = this.#second;
     this.#second = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
     this.#delays.push(delayMs);
@@ -164,6 +166,7 @@ export class DelayEvents {
     const throttledMs = this.#group.cpuQuota()?.throttledMs ?? 0;
     const runQueueMs = this.#group.runQueueMs();
     this.#withheld = { throttledMs, runQueueMs };
+    this.#isWithheldOld = false;
     return {
       throttledMs: throttledMs - before.throttledMs,
       runQueueMs: runQueueMs - before.runQueueMs,

@@ -33,7 +33,7 @@ const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 const KEEPALIVE_PING = Buffer.from("keepaliv", "latin1");
 const DRAIN_PING = Buffer.from("goingawa", "latin1");
 
-/** What a connection has carried in a span of time. The path and the headers are those of its last request. */
+/** What a connection has carried in a span of time. The path and the headers are those of its usual call. */
 export interface ConnectionTraffic extends Pick<
   ServerCall,
   "path" | "header" | "remoteAddress" | "certificate"
@@ -105,12 +105,11 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     if (bytes === 0) return null;
     this.#takenCalls += calls;
     this.#takenBytes += bytes;
-    const head = this.#streams.lastHead;
+    const head = this.#streams.usualHead;
     return {
       calls,
       bytes,
-      // An unknown path is the client's own text.
-      path: head === null || head.method === null ? "" : head.path,
+      path: head?.path ?? "",
       header: (name) => head?.values[head.names.indexOf(name)],
       remoteAddress: this.remoteAddress,
       certificate: this.certificate,

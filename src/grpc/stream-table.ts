@@ -39,6 +39,8 @@ export interface StreamTableHost {
 }
 
 const HEAD_KEPT_BYTES_MAX = 16_384;
+/** So many calls of another method replace the usual one. */
+const USUAL_VOTES_MAX = 32;
 const HEADERS_TOO_LARGE = encodeFields([[":status", "431"]]);
 
 export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
@@ -54,6 +56,9 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   /** The highest stream id that the client has used. */
   lastStreamId = 0;
   opened = 0;
+  /** The newest headers for the method that most of the recent calls had, by Boyer and Moore's majority vote. */
+  usualHead: RequestHead | null = null;
+  #usualVotes = 0;
   readonly #host: StreamTableHost;
   readonly #writer: ConnectionWriter;
   readonly #abuse: AbuseMeter;
@@ -83,10 +88,6 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   get size(): number {
     return this.#streams.size;
-  }
-
-  get lastHead(): RequestHead | null {
-    return this.#head;
   }
 
   get remoteAddress(): string {
@@ -233,8 +234,16 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       return;
     }
     this.#open(stream);
+    if (head === this.#head && head.method !== null) this.#vote(head);
     const timeout = head.timeoutAt < 0 ? undefined : values[head.timeoutAt];
     this.#serve(stream, head, timeout);
+  }
+
+  #vote(head: RequestHead): void {
+    if (this.#usualVotes === 0 || head.method === this.usualHead?.method) {
+      this.usualHead = head;
+      if (this.#usualVotes < USUAL_VOTES_MAX) this.#usualVotes++;
+    } else this.#usualVotes--;
   }
 
   #serve(stream: Stream, head: RequestHead, timeout: string | undefined): void {

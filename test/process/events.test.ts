@@ -170,7 +170,9 @@ describe("the members' events", () => {
       const put = (): Promise<unknown> => rita.kv.put("secret/own", Buffer.alloc(1e6, "secret"));
       await put();
       const read = (): Promise<unknown> =>
-        Promise.all(Array.from({ length: 8 }, () => rita.kv.get("secret/own")));
+        Promise.all(Array.from({ length: 8 }, () => rita.kv.get("secret/own"))).then(() =>
+          rita.maintenance.status(),
+        );
       await awaitEvent(root, { kind: "heavyCaller", ...caller }, { meanwhile: read });
       const alarm = { kind: "alarmRaised", cause: "nospace", peer: "m0" };
       await awaitEvent(root, alarm, { meanwhile: () => put().catch(() => {}) });
