@@ -67,6 +67,11 @@ export const COMMANDS: readonly Listed[] = [
     load: () => import("../../src/backup/archive/commands.ts"),
   },
   {
+    words: "console",
+    help: "serves a read-only console for the browser; takes the flags of ctl",
+    load: () => import("./console.ts"),
+  },
+  {
     words: "version",
     help: "prints the versions of this program",
     load: () => import("./offline/version.ts"),

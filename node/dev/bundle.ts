@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { bundlePage } from "../console/bundle-page.ts";
 
 const OUTPUT = "dist/bin";
 const { dependencies } = JSON.parse(readFileSync("package.json", "utf8")) as {
@@ -36,7 +37,7 @@ const { metafile } = await build({
   platform: "node",
   format: "esm",
   // Other packages become part of the build: see "Dependencies" in docs/development.md.
-  external: Object.keys(dependencies),
+  external: [...Object.keys(dependencies), "*/bundle-page.js"],
   // Some of those are CommonJS, and call `require` for Node's own modules.
   banner: {
     js: 'const require = process.getBuiltinModule("module").createRequire(import.meta.url);',
@@ -45,7 +46,10 @@ const { metafile } = await build({
   metafile: true,
   logLevel: "warning",
 });
-const packages = Object.values(metafile.outputs)
+const page = await bundlePage("node/console");
+for (const [name, text] of page.files) writeFileSync(join(OUTPUT, name), text);
+const packages = [metafile, page.metafile]
+  .flatMap(({ outputs }) => Object.values(outputs))
   .flatMap(({ inputs }) => Object.keys(inputs))
   .flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
 writeFileSync(join(OUTPUT, "LICENSES.txt"), licenses(new Set(packages)));

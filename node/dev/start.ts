@@ -39,19 +39,20 @@ function plan(count: number, port: number, scheme: "http" | "https"): MemberPlan
   }));
 }
 
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
+
 function startMember(
   member: MemberPlan,
   members: readonly MemberPlan[],
   directory: string,
   flags: readonly string[],
 ): ChildProcess {
-  const main = fileURLToPath(new URL("../main.ts", import.meta.url));
   const log = openSync(join(directory, `${member.name}.log`), "a");
   return spawn(
     process.execPath,
     [
       ...process.execArgv,
-      main,
+      MAIN,
       `--name=${member.name}`,
       `--data-dir=${join(directory, member.name)}`,
       `--listen-client-urls=${member.client}`,
@@ -64,6 +65,26 @@ function startMember(
     ],
     { stdio: ["ignore", log, log], detached: true },
   );
+}
+
+/** `printed` is the line with its address, or with the reason why it has none. */
+function startConsole(
+  members: readonly MemberPlan[],
+  flags: readonly string[],
+): { readonly child: ChildProcess; readonly printed: Promise<string> } {
+  const endpoints = `--endpoints=${members.map(({ client }) => client).join(",")}`;
+  const child = spawn(
+    process.execPath,
+    [...process.execArgv, MAIN, "console", endpoints, ...flags],
+    {
+      stdio: ["ignore", "pipe", "inherit"],
+    },
+  );
+  const printed = new Promise<string>((resolve) => {
+    child.stdout.setEncoding("utf8").once("data", resolve);
+    child.once("close", () => resolve("The console has not started.\n"));
+  });
+  return { child, printed };
 }
 
 async function isHealthy(member: MemberPlan, pki: DevPki | null): Promise<boolean> {
@@ -159,12 +180,13 @@ async function main(): Promise<void> {
   const children = members.map((member) =>
     startMember(member, members, directory, pki?.memberFlags ?? []),
   );
+  const browser = startConsole(members, pki?.clientFlags ?? []);
   let stopping = false;
   const stop = (code: number): void => {
     if (stopping) return;
     stopping = true;
     process.stdout.write(`\nStopping ${object}\n`);
-    void stopAll(children).then(() => process.exit(code));
+    void stopAll([...children, browser.child]).then(() => process.exit(code));
   };
   onEndSignal(() => stop(0));
   const ended = await waitForAll(members, children, pki);
@@ -189,7 +211,8 @@ async function main(): Promise<void> {
     dataDir: directory,
     stop: `Ctrl-C stops ${object}, and the data stays.`,
   });
-  process.stdout.write(`\n${greeting}`);
+  const address = await browser.printed;
+  if (!stopping) process.stdout.write(`\n${address}${greeting}`);
 }
 
 await main();

@@ -35,6 +35,7 @@ export async function surveyMembers(client: Client): Promise<Survey> {
   const probes = new Map<string, Promise<Probe>>();
   const probe = (endpoint: string): Promise<Probe> =>
     probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint));
+  for (const endpoint of client.endpoints) void probe(endpoint);
   const listed = await listMembers(client);
   const reached: ReachedMember[] = [];
   const unreached: Survey["unreached"][number][] = [];

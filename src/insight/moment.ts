@@ -1,4 +1,5 @@
 /** The times that people give to look back: `--since=90m`, `--at=10:14:58`. */
+import { QuorateError } from "../base/errors.ts";
 import { parseTime } from "../base/time-text.ts";
 import { parseDuration } from "../process/duration.ts";
 
@@ -15,7 +16,11 @@ export function parseMoment(name: string, text: string, nowMs: number): number {
   const agoMs = days === undefined ? parseDuration(text) : Number(days) * DAY_MS;
   if (agoMs !== null) return Math.max(0, Math.floor(nowMs - Math.abs(agoMs)));
   const [, hours, minutes, seconds = "0"] = TIME_OF_DAY.exec(text) ?? [];
-  if (hours === undefined) return parseTime(name, text);
+  if (/^\d{4}-/.test(text)) return parseTime(name, text);
+  if (hours === undefined) {
+    const examples = "write it as 90m, 7d, 03:12, or 2026-12-19T10:14:59Z";
+    throw new QuorateError("configuration", `${name}=${text} is not a time: ${examples}`);
+  }
   const day = new Date(nowMs);
   const thatDay = (): number => day.setHours(Number(hours), Number(minutes), Number(seconds), 0);
   if (thatDay() > nowMs) day.setDate(day.getDate() - 1);

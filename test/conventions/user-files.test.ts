@@ -8,6 +8,7 @@ const OWN_FILES: readonly string[] = [
   "node/boot/boot-disk.ts",
   "node/cli/offline/archived-log.ts",
   "node/collectors/",
+  "node/console/assets.ts",
   "node/dev/",
   "node/discovery/srv.ts",
   "node/etcd-database/wal.ts",

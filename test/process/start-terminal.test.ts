@@ -103,10 +103,12 @@ describe("a member on a terminal", () => {
 });
 
 describe("npm start", () => {
-  it("shows an example command that works as it is printed", async () => {
+  it("shows an example command and a console that work as they are printed", async () => {
     const port = await freePair();
     const shown = startOne(port);
     const [npx = "", ...words] = (await exampleCommand(shown)).split(" ");
+    const page = await fetch(await shown.shows(/http:\S+token=\w+/));
+    assert.match(await page.text(), /<title>Quorate/);
     // It must work without a network and with an empty npm cache.
     const environment = { npm_config_cache: join(folder, "npm"), npm_config_offline: "true" };
     const put = new Terminal(`cd "${ROOT}" && ${[npx, ...words].join(" ")}`, environment);

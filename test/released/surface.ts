@@ -262,6 +262,7 @@ function operatorWords(): Names {
   const code = readTree(["operator", "src/backup"], /\.ts$/).filter(
     ({ path }) => !path.startsWith("operator/api/"),
   );
+  code.push(...readTree(["src/base"], /^columns\.ts$/));
   const words = code.flatMap(({ text }) => [...text.matchAll(WORD)].map(([, word = ""]) => word));
   const observable = [...new Set(words)].filter((word) => !word.endsWith("Error"));
   return sorted(observable.map((word) => [word, ""]));

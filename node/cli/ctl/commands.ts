@@ -10,6 +10,7 @@ import {
 import { hint, meantBy, similar } from "../base/hints.ts";
 import { AUTH_COMMANDS } from "./auth.ts";
 import { COMPLETION_COMMAND } from "./completion.ts";
+import { CONSOLE_COMMAND } from "./console.ts";
 import type { CtlCommand } from "./context.ts";
 import { DOCTOR_COMMAND } from "./doctor.ts";
 import { ENDPOINT_COMMANDS } from "./endpoint.ts";
@@ -33,27 +34,33 @@ import { TXN_COMMAND } from "./txn.ts";
 import { USAGE_COMMAND } from "./usage.ts";
 import { WATCH_COMMAND } from "./watch.ts";
 
-/** In the order of --help. */
-export const CTL_COMMANDS: readonly CtlCommand[] = [
+/** A prefix of their names selects these. Scripts may rely on that, so a new command does not go here. */
+const ABBREVIATED: readonly CtlCommand[] = [
   ...KV_COMMANDS,
   TXN_COMMAND,
   WATCH_COMMAND,
-  HISTORY_COMMAND,
   LOAD_COMMAND,
   ...LOCK_COMMANDS,
   ...LEASE_COMMANDS,
-  ...HOLDERS_COMMANDS,
   ...MEMBER_COMMANDS,
   ...ENDPOINT_COMMANDS,
-  DOCTOR_COMMAND,
   SNAPSHOT_COMMAND,
   ...MAINTENANCE_COMMANDS,
-  USAGE_COMMAND,
   ...AUTH_COMMANDS,
   ...ROLE_COMMANDS,
   ...FOLLOW_COMMANDS,
-  EVENTS_COMMAND,
   COMPLETION_COMMAND,
+];
+
+/** In the order of --help. */
+export const CTL_COMMANDS: readonly CtlCommand[] = [
+  ...ABBREVIATED,
+  USAGE_COMMAND,
+  DOCTOR_COMMAND,
+  EVENTS_COMMAND,
+  ...HOLDERS_COMMANDS,
+  HISTORY_COMMAND,
+  CONSOLE_COMMAND,
 ];
 
 export interface Found {
@@ -85,7 +92,8 @@ ${flagLines(GLOBAL_FLAGS)}`;
 /** `word` follows the words of `group`. It may be an unambiguous prefix. */
 function descend(group: string, word: string, args: readonly string[]): Found | string {
   const names = nextWords(CTL_COMMANDS, group);
-  const [name, other] = names.includes(word) ? [word] : names.filter((one) => one.startsWith(word));
+  const abbreviated = nextWords(ABBREVIATED, group).filter((one) => one.startsWith(word));
+  const [name, other] = names.includes(word) ? [word] : abbreviated;
   if (name === undefined || other !== undefined) {
     // In a group, etcdctl prints the help and exits with 0, which a script takes for a success.
     const parent = `quorate ctl ${group}`.trim();

@@ -46,6 +46,19 @@ describe("a natural first try", () => {
       assert.deepEqual(await command(line.split(" ")), await command(same.split(" ")), line);
   });
 
+  it("abbreviations of released commands stay unambiguous", async () => {
+    for (const [short, name] of Object.entries({
+      us: "user",
+      do: "downgrade",
+      loc: "lock",
+      w: "watch",
+    }))
+      assert.deepEqual(
+        await command(["ctl", short, "--help"]),
+        await command(["ctl", name, "--help"]),
+      );
+  });
+
   it("--help separates each flag from its explanation", () => {
     const flags = helpText().match(/^ {2}--.*/gm) ?? [];
     assert.ok(flags.length > 50);

@@ -1,0 +1,37 @@
+/** The files of the console's page. A build has them beside this module; a checkout bundles them when the console starts. */
+import { readFile } from "node:fs/promises";
+
+export interface Asset {
+  readonly type: string;
+  readonly body: string;
+}
+
+const SHELL = `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>Quorate</title>
+<link rel="icon" href="data:,">
+<link rel="stylesheet" href="/console.css">
+<script type="module" src="/console.js"></script>
+<div id="app"></div>
+<noscript>The console needs JavaScript.</noscript>
+</html>
+`;
+
+/** By their path in a URL. */
+export async function loadAssets(): Promise<ReadonlyMap<string, Asset>> {
+  const files = import.meta.url.endsWith(".ts")
+    ? (await (await import("./bundle-page.ts")).bundlePage(import.meta.dirname)).files
+    : null;
+  const asset = async (name: string, type: string): Promise<[string, Asset]> => {
+    const body = files?.get(name) ?? (await readFile(new URL(name, import.meta.url), "utf8"));
+    return [`/${name}`, { type, body }];
+  };
+  return new Map([
+    ["/", { type: "text/html", body: SHELL }],
+    await asset("console.js", "text/javascript"),
+    await asset("console.css", "text/css"),
+  ]);
+}

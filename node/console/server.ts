@@ -1,0 +1,130 @@
+/**
+ * The console's HTTP server. It reads with the credentials of whoever started it, so it listens only on loopback, and its token keeps
+ * out the machine's other users and other sites in the browser. It is no cookie, which a browser would send to every port.
+ */
+import { randomBytes, timingSafeEqual } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { QuorateError } from "../../src/base/errors.ts";
+import { toClientError } from "../../src/client/error.ts";
+import { fromPrintable, printable } from "../../src/insight/report.ts";
+import { answer, isRoute, type Viewer } from "./answers.ts";
+import type { Failure } from "./api.ts";
+import { type Asset, loadAssets } from "./assets.ts";
+import { sendChanges } from "./changes.ts";
+
+const API = "/api/";
+const WATCHES_MAX = 16;
+/** With any port, since that of a tunnel may differ. Other names could be resolved to this machine by a foreign site. */
+const LOCAL_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
+const HEADERS = {
+  "content-security-policy":
+    "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  "x-content-type-options": "nosniff",
+  "referrer-policy": "no-referrer",
+  "cache-control": "no-store",
+};
+
+export class ConsoleServer implements AsyncDisposable {
+  readonly #viewer: Viewer;
+  readonly #assets: ReadonlyMap<string, Asset>;
+  readonly #token: string = randomBytes(16).toString("hex");
+  readonly #server: Server = createServer(
+    (request, response) => void this.#serve(request, response),
+  );
+  #watches = 0;
+
+  /** A `port` of 0 is any free one. Rejects with the system's error if it cannot listen. */
+  static async start(viewer: Viewer, port: number): Promise<ConsoleServer> {
+    const started = new ConsoleServer(viewer, await loadAssets());
+    await once(started.#server.listen(port, "127.0.0.1"), "listening");
+    return started;
+  }
+
+  private constructor(viewer: Viewer, assets: ReadonlyMap<string, Asset>) {
+    this.#viewer = viewer;
+    this.#assets = assets;
+  }
+
+  /** With the token. */
+  get url(): string {
+    const { port } = this.#server.address() as AddressInfo;
+    return `http://127.0.0.1:${port}/?token=${this.#token}`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const closed = once(this.#server.close(), "close");
+    this.#server.closeAllConnections();
+    await closed;
+  }
+
+  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    response.setHeaders(new Map(Object.entries(HEADERS)));
+    const { host = "", origin = `http://${host}`, authorization = "" } = request.headers;
+    const url = URL.parse(request.url ?? "", "http://localhost");
+    if (!LOCAL_HOST.test(host) || origin !== `http://${host}`)
+      return fail(response, 403, "the console serves only its own pages, at 127.0.0.1");
+    if (request.method !== "GET") return fail(response, 405, "the console only reads");
+    const asset = this.#assets.get(url?.pathname ?? "");
+    if (asset !== undefined) return send(response, 200, asset);
+    if (url?.pathname.startsWith(API) !== true) return fail(response, 404, "no such page");
+    if (!this.#isAuthorized(authorization))
+      return fail(response, 401, "open the address that the console printed when it started");
+    const left = new AbortController();
+    response.once("close", () => left.abort());
+    try {
+      await this.#answer(url.pathname.slice(API.length), url.searchParams, response, left.signal);
+    } catch (thrown) {
+      fail(response, statusOf(thrown), printable(toClientError(thrown).message));
+    }
+  }
+
+  async #answer(
+    name: string,
+    query: URLSearchParams,
+    response: ServerResponse,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (isRoute(name))
+      return sendJson(response, 200, await answer(name, this.#viewer, query, signal));
+    if (name !== "changes") return fail(response, 404, "no such route");
+    if (this.#watches >= WATCHES_MAX)
+      return fail(response, 429, `${WATCHES_MAX} pages show live changes already: close one`);
+    const prefix = fromPrintable(query.get("prefix") ?? "");
+    await using watch = this.#viewer.client.watch({ prefix }, { signal });
+    this.#watches++;
+    try {
+      await watch.started;
+      response.writeHead(200, { "content-type": "application/x-ndjson" });
+      await sendChanges(watch, response, signal);
+      response.end();
+    } finally {
+      this.#watches--;
+    }
+  }
+
+  #isAuthorized(header: string): boolean {
+    const [given, known] = [Buffer.from(header), Buffer.from(`Bearer ${this.#token}`)];
+    return given.length === known.length && timingSafeEqual(given, known);
+  }
+}
+
+function statusOf(thrown: unknown): number {
+  if (thrown instanceof QuorateError && thrown.code === "configuration") return 400;
+  return toClientError(thrown).is("permissionDenied") ? 403 : 502;
+}
+
+function fail(response: ServerResponse, status: number, error: string): void {
+  const failure: Failure = { error };
+  if (response.headersSent) response.end(`${JSON.stringify(failure)}\n`);
+  else sendJson(response, status, failure);
+}
+
+function sendJson(response: ServerResponse, status: number, value: unknown): void {
+  send(response, status, { type: "application/json", body: JSON.stringify(value) });
+}
+
+function send(response: ServerResponse, status: number, { type, body }: Asset): void {
+  response.writeHead(status, { "content-type": `${type}; charset=utf-8` }).end(body);
+}

@@ -1,0 +1,171 @@
+/** The console's server on a real member. Its pages are tested in test/conformance. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import { createInterface } from "node:readline";
+import { after, before, describe, it } from "node:test";
+import { Client, op } from "../../src/client/client.ts";
+import type { TreeLevel } from "../../src/insight/key-tree.ts";
+import { Cluster, commandOf } from "../support/cluster.ts";
+import { run, Running, until } from "../support/tools.ts";
+
+let cluster: Cluster;
+let client: Client;
+let page: URL;
+const consoles: Running[] = [];
+
+async function startConsole(...flags: readonly string[]): Promise<URL> {
+  const command = [
+    ...commandOf("quorate"),
+    "console",
+    `--endpoints=${cluster.endpoints}`,
+    ...flags,
+  ];
+  const running = new Running(command, { timeoutMs: 300_000 });
+  consoles.push(running);
+  await until("the console's address", 60_000, () => running.stdout.endsWith("\n"));
+  return new URL(/http:\S+/.exec(running.stdout)?.[0] ?? "");
+}
+
+async function open(at: URL, path: string, headers: object = {}): Promise<IncomingMessage> {
+  const authorization = `Bearer ${at.searchParams.get("token")}`;
+  const request = get(new URL(path, at), { headers: { authorization, ...headers }, agent: false });
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  return response;
+}
+
+async function statusOf(at: URL, path: string, headers: object = {}): Promise<number | undefined> {
+  return (await open(at, path, headers)).destroy().statusCode;
+}
+
+async function ask<Answer>(at: URL, route: string, query: Record<string, string>): Promise<Answer> {
+  const response = await open(at, `/api/${route}?${new URLSearchParams(query).toString()}`);
+  const body = Buffer.concat(await response.toArray()).toString();
+  assert.equal(response.statusCode, 200, body);
+  return JSON.parse(body) as Answer;
+}
+
+/** All pages of a level: each folder with its number of keys. */
+async function level(at: URL, prefix: string): Promise<string[]> {
+  const names: string[] = [];
+  for (let from: string | undefined = prefix; from !== undefined;) {
+    const { entries, next }: TreeLevel = await ask<TreeLevel>(at, "keys", { prefix, from });
+    assert.ok(entries.length <= 500);
+    names.push(
+      ...entries.map((one) => (one.kind === "key" ? one.text : `${one.text} ${one.keys}`)),
+    );
+    from = next?.text;
+  }
+  return names;
+}
+
+const numbered = (prefix: string, count: number) =>
+  Array.from({ length: count }, (_, at) => `${prefix}${String(at).padStart(4, "0")}`);
+
+before(async () => {
+  cluster = await Cluster.start({ product: "quorate", members: 1 });
+  client = new Client({ endpoints: [cluster.endpoints] });
+  const keys = [
+    ...["a", "a/", "a/b/c", "a/b/d", "a/c", "a0", "secret/x"],
+    ...numbered("a/many/", 1200),
+    Buffer.from([0xff, 0x2f, 0x00]),
+    Buffer.from([0xff, 0xff]),
+  ];
+  for (let at = 0; at < keys.length; at += 100) {
+    const puts = keys.slice(at, at + 100).map((key) => op.put(key, "v"));
+    await client.kv
+      .txn()
+      .do(...puts)
+      .commit();
+  }
+  page = await startConsole();
+});
+
+after(async () => {
+  for (const running of consoles) running.child.kill("SIGINT");
+  const ended = await Promise.all(consoles.map(async ({ finished }) => finished));
+  client.close();
+  await cluster.stop();
+  for (const { code, stderr } of ended) assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+});
+
+describe("the console", () => {
+  it("serves its page under a policy that allows nothing from elsewhere", async () => {
+    for (const path of ["/", "/console.js", "/console.css"]) {
+      const { statusCode, headers } = (await open(page, path, { authorization: "" })).destroy();
+      assert.equal(statusCode, 200);
+      assert.match(String(headers["content-security-policy"]), /^default-src 'self';/);
+    }
+  });
+
+  it("answers only with its token, to its own pages, and only reads", async () => {
+    assert.equal(await statusOf(page, "/api/overview"), 200);
+    assert.equal(await statusOf(page, "/api/overview", { authorization: "Bearer 0" }), 401);
+    assert.equal(await statusOf(page, "/api/overview", { host: "site.example" }), 403);
+    assert.equal(await statusOf(page, "/api/overview", { origin: "http://site.example" }), 403);
+    assert.equal(await statusOf(page, "/api/constructor"), 404);
+    assert.equal(await statusOf(page, "/api/events?since=yesterday"), 400);
+    assert.equal((await fetch(page, { method: "POST" })).status, 405);
+  });
+
+  it("lists each level of the tree completely, with any bytes in the keys", async () => {
+    const top = ["a", "a/ 1204", "a0", "secret/ 1", String.raw`\xff/ 1`, String.raw`\xff\xff`];
+    assert.deepEqual(await level(page, ""), top);
+    assert.deepEqual(await level(page, "a/"), ["a/", "a/b/ 2", "a/c", "a/many/ 1200"]);
+    assert.deepEqual(await level(page, "a/many/"), numbered("a/many/", 1200));
+    assert.deepEqual(await level(page, "a/many/000"), numbered("a/many/", 10));
+    assert.deepEqual(await level(page, String.raw`\xff/`), [String.raw`\xff/\x00`]);
+    assert.deepEqual(await level(page, "none/"), []);
+  });
+
+  it("streams changes to 16 pages, and to another when one has left", async () => {
+    const path = "/api/changes?prefix=live/";
+    const streams = await Promise.all(Array.from({ length: 16 }, async () => open(page, path)));
+    assert.equal(await statusOf(page, path), 429);
+    await client.kv.put("live/one", "abc");
+    for await (const line of createInterface(streams[0]!)) {
+      if (!line.includes("live/one")) continue;
+      assert.match(line, /"kind":"created","revision":\d+,"bytes":3/);
+      break;
+    }
+    for (const stream of streams) stream.destroy();
+    await until("a free watch", 10_000, async () => (await statusOf(page, path)) === 200);
+  });
+
+  it("says that its port is taken", async () => {
+    const { code, stderr } = await run([...commandOf("quorate"), "console", `--port=${page.port}`]);
+    assert.equal(code, 1);
+    assert.match(stderr, /cannot serve the console: .*address already in use/);
+  });
+
+  it("shows a user only the keys that it may read", async () => {
+    const { auth } = client;
+    for (const name of ["root", "reader"]) {
+      await auth.addUser(name, "password");
+      await auth.addRole(name);
+      await auth.grantRole(name, name);
+    }
+    await auth.grantPermission("reader", "read", { prefix: "a/many/00" });
+    await auth.grantPermission("reader", "read", { from: "a/many/0050", end: "a/many/0150" });
+    await auth.grantPermission("reader", "readwrite", "a/c");
+    await auth.grantPermission("reader", "write", { prefix: "secret/" });
+    await auth.enable();
+    const limited = await startConsole("--user=reader:password");
+    assert.deepEqual(await level(limited, ""), ["a/ 151"]);
+    assert.deepEqual(await level(limited, "a/"), ["a/c", "a/many/ 150"]);
+    for (const route of ["value?key=secret/x", "history?key=secret/x", "changes?prefix=secret/"])
+      assert.equal(await statusOf(limited, `/api/${route}`), 403, route);
+    for (const route of [
+      "usage",
+      "findings",
+      "events",
+      "leases",
+      "endedLeases",
+      "locks",
+      "watchers",
+    ]) {
+      const response = await open(limited, `/api/${route}`);
+      assert.doesNotMatch(Buffer.concat(await response.toArray()).toString(), /secret\//, route);
+    }
+  });
+});
