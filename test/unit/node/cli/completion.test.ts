@@ -16,7 +16,7 @@ async function next(line: string): Promise<string[]> {
 describe("quorate completion", () => {
   it("knows commands, their parts, and their flags with the values of --write-out", async () => {
     assert.deepEqual(await next("sn"), ["snapshot"]);
-    assert.deepEqual(await next("snapshot "), ["save", "status", "restore", "extract"]);
+    assert.deepEqual(await next("snapshot "), ["save", "status", "usage", "restore", "extract"]);
     assert.deepEqual(await next("snapshot restore kv.db --data"), ["--data-dir="]);
     assert.deepEqual(await next("completion "), ["bash", "zsh", "fish"]);
     assert.deepEqual(await next("--advertise-cl"), ["--advertise-client-urls="]);

@@ -45,6 +45,10 @@ it("a usage error of an offline command leaves all files as they were", async ()
     ...each([save], [`--cacert=${absent}`, `--cert=${file}`, "--endpoints=a:1,b:1"]),
     `snapshot restore ${absent} --data-dir=${absent}`,
     `snapshot restore ${file} --data-dir=${folder.path}`,
+    ...each(
+      [`snapshot usage ${file}`],
+      ["--depth=0", "--by=resource --depth=2", "a b", "-w table"],
+    ),
     `hashkv ${file} --rev=soon`,
     `hashkv ${absent}`,
     `wal verify ${absent}`,
