@@ -1,13 +1,14 @@
 /** The command line of `kubectl quorate`: a command, its operands and flags. */
 import { fitsUsage, flagLines, synopsis } from "../../src/process/command.ts";
-import { type Dialect, parseFlags, PLAIN } from "../../src/process/flag-parser.ts";
-import type { FlagTable, FlagValues } from "../../src/process/flag.ts";
+import { type Dialect, parseFlags, PLAIN, takesNext } from "../../src/process/flag-parser.ts";
+import type { Flag, FlagTable, FlagValues } from "../../src/process/flag.ts";
 import { ARCHIVE_COMMAND } from "./archive.ts";
 import { ASK_COMMANDS } from "./ask.ts";
 import { GLOBAL_FLAGS, type Globals, type PluginCommand } from "./command.ts";
-import { CTL_COMMAND } from "./ctl.ts";
+import { CTL_COMMAND, programOutput } from "./ctl.ts";
 import { DEMOTE_COMMAND } from "./demote.ts";
 import { FENCE_COMMANDS } from "./fence.ts";
+import { INSIGHT_COMMANDS } from "./insight.ts";
 import { LOGS_COMMAND } from "./logs.ts";
 import { REPORT_COMMAND } from "./report.ts";
 import { usageError } from "./session.ts";
@@ -18,6 +19,7 @@ import { TAKE_OVER_COMMANDS } from "./take-over.ts";
 export const COMMANDS: readonly PluginCommand[] = [
   ...SHOW_COMMANDS,
   ARCHIVE_COMMAND,
+  ...INSIGHT_COMMANDS,
   ...ASK_COMMANDS,
   ...TAKE_OVER_COMMANDS,
   DEMOTE_COMMAND,
@@ -35,7 +37,7 @@ export const ALL_FLAGS = COMMANDS.reduce<FlagTable & typeof GLOBAL_FLAGS>(
 export const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesOneDash: false };
 
 /** What users try here, although it belongs to `quorate ctl`. */
-const CTL_WORDS = ["get", "put", "del", "watch", "txn", "lease", "endpoint", "alarm"];
+const CTL_WORDS = ["get", "put", "del", "watch", "txn", "endpoint", "alarm"];
 
 export interface Arguments {
   readonly command: PluginCommand;
@@ -50,8 +52,57 @@ export function helpText(): string {
   return `Manages Quorate clusters.\n\n${lines.join("")}\nFlags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
 }
 
+export interface Split {
+  readonly command: PluginCommand;
+  /** The flags of all commands of the plugin. */
+  readonly own: readonly string[];
+  /** The cluster, and what is passed on. */
+  readonly rest: readonly string[];
+}
+
+/** Null unless the line has a command that is passed to `quorate ctl`. */
+export function splitPassed(args: readonly string[]): Split | null {
+  const own: string[] = [];
+  const rest: string[] = [];
+  const isOwn = (word: string): boolean =>
+    Object.entries<Flag>(GLOBAL_FLAGS).some(
+      ([name, { short }]) =>
+        word.split("=")[0] === `--${name}` || (short !== undefined && word.startsWith(`-${short}`)),
+    );
+  const words = [...args];
+  for (let word = words.shift(); word !== undefined; word = words.shift()) {
+    if (word === "--") rest.push(word, ...words.splice(0));
+    else if (isOwn(word)) own.push(word, ...words.splice(0, takesNext(GLOBAL_FLAGS, word) ? 1 : 0));
+    else rest.push(word);
+  }
+  const command = COMMANDS.find((each) => each.words === rest[0]);
+  return command?.isPassed === true ? { command, own, rest: rest.slice(1) } : null;
+}
+
+function readPassed({ command, own, rest: [cluster = "-", ...rest] }: Split): Arguments {
+  // Only `quorate ctl` knows whether the word after one of its flags is a value.
+  if (cluster.startsWith("-"))
+    throw usageError(`usage: kubectl quorate ${synopsis(command)} [FLAGS]`);
+  const flags = parseFlags(GLOBAL_FLAGS, own, DIALECT).values;
+  const format = flags.output === null ? [] : [`--write-out=${flags.output}`];
+  return { command, flags, operands: [cluster, ...format, ...rest], ignored: [] };
+}
+
+/** The help of a command that is passed on, from that of `quorate ctl`. */
+export async function passedHelp({ command: { words }, rest }: Split): Promise<string> {
+  const ask = (...more: string[]): Promise<string> => programOutput(["ctl", words, ...more, "-h"]);
+  // In `lease kv history`, a word after the cluster continues the command's name.
+  const text = await ask(...rest.slice(1, 2)).catch(() => ask());
+  const own = text
+    .replace(`quorate ctl ${words}`, `kubectl quorate ${words} CLUSTER`)
+    .replace(/\nFlags of all commands: .*\n/, "");
+  return `${own}\nFlags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
+}
+
 /** Throws a `QuorateError` ("configuration") with a message for the user. */
 export function readArguments(args: readonly string[]): Arguments {
+  const split = splitPassed(args);
+  if (split !== null) return readPassed(split);
   const line = parseFlags(ALL_FLAGS, args, DIALECT);
   const [word = "", ...operands] = line.operands;
   const command = COMMANDS.find(({ words }) => words === word);

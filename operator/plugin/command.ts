@@ -19,7 +19,7 @@ export const GLOBAL_FLAGS = {
   "all-namespaces": flag.boolean(false, "status shows the clusters of all namespaces", {
     short: "A",
   }),
-  output: flag.text(null, "json for status, members and archive; the file of report", {
+  output: flag.text(null, "json for the commands that show something; the file of report", {
     short: "o",
   }),
   "no-wait": flag.boolean(false, "return before the operator has finished"),
@@ -55,6 +55,8 @@ interface Declaration<Own extends flag.FlagTable, Usage extends string> extends 
 > {
   /** Flags of other commands are ignored with a warning. These are errors: the command would not act on what they name. */
   readonly rejects?: readonly (keyof typeof NAMING_FLAGS)[];
+  /** The command of `quorate ctl` with this name gets, and checks, what follows the cluster. That is in the operands. */
+  readonly isPassed?: true;
   /** If the usage has `--`, the words after it follow the operands. */
   readonly run: (
     session: Session,

@@ -2,11 +2,12 @@
  * `ctl`: runs `quorate ctl` on this machine, connected to the members through the API server. So files, pipes, prompts, Ctrl-C
  * and exit codes are those of a local command, and a member spends no memory on it.
  */
-import { spawn } from "node:child_process";
+import { type StdioOptions, execFile, spawn } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { textOf } from "../cluster/model/certificates.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
@@ -18,10 +19,29 @@ import { MemberProxy } from "./member-proxy.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 
 /** The launcher of `quorate`. This module is two folders below the root, as a source and in dist/bin. */
-export const PROGRAM: string = fileURLToPath(new URL("../../node/bin/quorate.js", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("../../node/bin/quorate.js", import.meta.url));
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Flags and variables for a command. */
+export interface Addition {
+  readonly args: readonly string[];
+  readonly env: Environment;
+}
+
+export interface CtlOptions {
+  /** `folder` is for files with credentials. Only this user can read it, and it lasts as long as the command. */
+  readonly prepare?: (
+    session: Session,
+    cluster: QuorateCluster,
+    passed: readonly string[],
+    folder: string,
+  ) => Promise<Addition>;
+  readonly stdio?: StdioOptions;
+  /** Logs in as root with the operator's certificate if the user may read it. A password needs a quorum, and that does not. */
+  readonly needsNoQuorum?: boolean;
+}
 
 export const CTL_COMMAND = command({
   words: "ctl",
@@ -31,24 +51,38 @@ export const CTL_COMMAND = command({
   run: (session, _flags, [name, ...passed]) => runCtl(session, name, passed),
 });
 
+/** What `quorate` prints for a command that needs no cluster. */
+export async function programOutput(args: readonly string[]): Promise<string> {
+  return (await promisify(execFile)(process.execPath, [PROGRAM, ...args])).stdout;
+}
+
+/** Passes the command's end to `session.endAs`. */
 export async function runCtl(
   session: Session,
   name: string,
   passed: readonly string[],
+  { prepare, stdio = "inherit", needsNoQuorum = false }: CtlOptions = {},
 ): Promise<void> {
   const cluster = await clusterOf(session, name);
   const endpoint = cluster.status?.endpoint;
   if (endpoint === undefined) throw usageError(`${name} has not started yet`);
-  const logins = await rootLogins(session, cluster, passed);
+  const isTls = endpoint.startsWith("https:");
+  const isRoot = needsNoQuorum && isTls && (await mayUseRootCertificate(session, cluster, passed));
+  const logins = isRoot ? [] : await rootLogins(session, cluster, passed);
+  const { clientTls, operatorTls } = clusterNames(name);
   const folder = await mkdtemp(join(tmpdir(), "kubectl-quorate-"));
   const proxy = new MemberProxy(session, name);
   let ended: number | NodeJS.Signals;
   try {
-    const isTls = endpoint.startsWith("https:");
-    const certificates = isTls ? await writeCertificates(session, name, folder) : {};
+    const secret = isRoot ? operatorTls : clientTls;
+    const certificates = isTls ? await writeCertificates(session, secret, folder) : {};
+    const added = await prepare?.(session, cluster, passed, folder);
     await proxy.start();
-    ended = await runLoggedIn(passed, logins, {
+    // Of a repeated flag the last one counts, so the user's come last.
+    const args = passed.toSpliced(1, 0, ...(added?.args ?? []));
+    ended = await runLoggedIn(args, logins, stdio, {
       ...withoutConnection(process.env),
+      ...added?.env,
       // grpc-js would print each failed connection.
       GRPC_VERBOSITY: "NONE",
       grpc_proxy: proxy.url,
@@ -71,13 +105,23 @@ function withoutConnection(environment: Environment): Environment {
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !names.test(name)));
 }
 
-/** Writes the certificate for clients into files that only this user can read. Returns the variables that name them. */
+async function mayUseRootCertificate(
+  session: Session,
+  { metadata, spec }: QuorateCluster,
+  passed: readonly string[],
+): Promise<boolean> {
+  if (spec.auth === undefined || spec.tls?.client?.mode === "Server") return false;
+  if (namesUser(passed, process.env)) return false;
+  const ref = refOf(session, clusterNames(metadata.name).operatorTls);
+  return (await session.api.get<Secret>(SECRET, ref).catch(() => null)) !== null;
+}
+
+/** Writes the certificate in a Secret into files that only this user can read. Returns the variables that name them. */
 async function writeCertificates(
   session: Session,
-  cluster: string,
+  name: string,
   folder: string,
 ): Promise<Environment> {
-  const name = clusterNames(cluster).clientTls;
   const secret = await session.api.get<Secret>(SECRET, refOf(session, name));
   const files = { CACERT: "ca.crt", CERT: "tls.crt", KEY: "tls.key" };
   const variables: Record<string, string> = {};
@@ -111,14 +155,15 @@ async function rootLogins(
 async function runLoggedIn(
   passed: readonly string[],
   logins: readonly Environment[],
+  stdio: StdioOptions,
   env: Environment,
 ): Promise<number | NodeJS.Signals> {
   for (const login of logins.length > 1 ? logins : []) {
     const tried = await runProgram(["auth", "status"], { ...env, ...login }, "ignore");
-    if (tried === 0) return await runProgram(passed, { ...env, ...login }, "inherit");
+    if (tried === 0) return await runProgram(passed, { ...env, ...login }, stdio);
     if (typeof tried === "string") return tried;
   }
-  return await runProgram(passed, { ...env, ...logins[0] }, "inherit");
+  return await runProgram(passed, { ...env, ...logins[0] }, stdio);
 }
 
 function namesUser(passed: readonly string[], environment: Environment): boolean {
@@ -137,7 +182,7 @@ function namesUser(passed: readonly string[], environment: Environment): boolean
 async function runProgram(
   args: readonly string[],
   env: Environment,
-  stdio: "inherit" | "ignore",
+  stdio: StdioOptions,
 ): Promise<number | NodeJS.Signals> {
   const child = spawn(process.execPath, [PROGRAM, "ctl", ...args], { stdio, env });
   const forward = (signal: NodeJS.Signals): void => void child.kill(signal);

@@ -6,7 +6,7 @@ import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { systemTime } from "../../src/process/time.ts";
-import { helpText, readArguments } from "./arguments.ts";
+import { helpText, passedHelp, readArguments, splitPassed } from "./arguments.ts";
 import { type ApiConnection, connectApi } from "./connect.ts";
 import { run } from "./run.ts";
 
@@ -17,9 +17,11 @@ const words = process.argv.slice(2);
 const end = words.indexOf("--");
 /** Without the arguments that `ctl` passes on. */
 const own = end < 0 ? words : words.slice(0, end);
-if (words.length === 0 || words[0] === "help" || own.includes("--help") || own.includes("-h"))
-  process.stdout.write(fitText(helpText(), columnsOf(process.stdout)));
-else if (own.includes("--version")) process.stdout.write(`kubectl-quorate ${QUORATE_VERSION}\n`);
+if (words.length === 0 || words[0] === "help" || own.includes("--help") || own.includes("-h")) {
+  const passed = splitPassed(words.slice(words[0] === "help" ? 1 : 0));
+  const text = passed === null ? helpText() : await passedHelp(passed);
+  process.stdout.write(fitText(text, columnsOf(process.stdout)));
+} else if (own.includes("--version")) process.stdout.write(`kubectl-quorate ${QUORATE_VERSION}\n`);
 else await main();
 
 async function main(): Promise<void> {

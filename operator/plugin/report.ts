@@ -1,4 +1,7 @@
-/** `report`: collects objects and logs for diagnosis in one archive. Secrets are not read. */
+/** `report`: collects objects, logs and the report of `doctor` in one archive. Secrets are read only to connect. */
+import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { stringify } from "yaml";
@@ -8,12 +11,14 @@ import * as resources from "../kube/resources.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import type { KubeObject, Resource } from "../kube/api.ts";
 import { command } from "./command.ts";
+import { runCtl } from "./ctl.ts";
 import { logLines, podsOf } from "./logs.ts";
 import { redactObject, redactText } from "./redact.ts";
 import { type Session, clusterOf } from "./session.ts";
 import { type TarEntry, tar } from "./tar.ts";
 
 const LOG_LINES = 5000;
+const DOCTOR_FILE = "doctor.json";
 /** Kinds of which the report has the objects with the cluster's label. */
 const OF_CLUSTER: readonly Resource[] = [
   resources.STATEFUL_SET,
@@ -39,7 +44,7 @@ const OPERATOR_SELECTOR = "app.kubernetes.io/name=quorate-operator";
 export const REPORT_COMMAND = command({
   words: "report",
   usage: "CLUSTER [--output FILE]",
-  help: "collects objects and logs for diagnosis in one archive, without Secrets",
+  help: "collects objects, logs and the findings of doctor in one archive, without Secrets",
   async run(session, flags, [name]) {
     const cluster = await clusterOf(session, name);
     const report = new Report(session);
@@ -52,6 +57,7 @@ export const REPORT_COMMAND = command({
     for (const pod of await podsOf(session, name)) await report.addLogs(session, pod);
     await report.addArchive(name);
     await report.addOperator();
+    await report.addDoctor(name);
     const path = flags.output ?? `quorate-report-${name}.tar.gz`;
     await session.writeFile(path, await report.archive());
     session.out(`${path}\n`);
@@ -133,6 +139,24 @@ class Report {
       const session = { ...this.#session, namespace: metadata.namespace ?? "" };
       await this.addLogs(session, metadata.name, "operator");
     }
+  }
+
+  async addDoctor(cluster: string): Promise<void> {
+    const folder = await mkdtemp(join(tmpdir(), "kubectl-quorate-"));
+    await this.#try("doctor", async () => {
+      const file = join(folder, DOCTOR_FILE);
+      let ended: number | NodeJS.Signals = 0;
+      const session = { ...this.#session, endAs: (how: typeof ended) => void (ended = how) };
+      await runCtl(session, cluster, ["doctor", "--quick", `--report=${file}`], {
+        stdio: ["ignore", "ignore", "inherit"],
+        needsNoQuorum: true,
+      });
+      // A problem that it has found is no failure here.
+      const text = await readFile(file, "utf8").catch(() => null);
+      if (text === null) throw new Error(`it ended with ${ended}, and wrote no report`);
+      this.#add(DOCTOR_FILE, text);
+    });
+    await rm(folder, { recursive: true, force: true });
   }
 
   async archive(): Promise<Uint8Array> {

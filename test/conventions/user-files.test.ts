@@ -20,6 +20,7 @@ const OWN_FILES: readonly string[] = [
   "src/backup/claim.ts",
   "src/backup/transfer/restore.ts",
   "operator/deploy/",
+  "operator/plugin/report.ts",
   "operator/process.ts",
   "src/api/generate/",
   "src/backend/",

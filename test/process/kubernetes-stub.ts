@@ -38,6 +38,14 @@ const PROTOCOL = "v4.channel.k8s.io";
 const DATA = 0;
 const FAILURE = 1;
 
+export function secret(entries: Readonly<Record<string, string>>): object {
+  const data = Object.entries(entries).map(([key, text]) => [
+    key,
+    Buffer.from(text).toString("base64"),
+  ]);
+  return { kind: "Secret", metadata: {}, data: Object.fromEntries(data) };
+}
+
 export class KubernetesStub {
   readonly #pki: Pki;
   readonly #server: Server;
@@ -94,8 +102,13 @@ export class KubernetesStub {
     return this.#pki.path("kubeconfig");
   }
 
-  close(): void {
+  /** As a load balancer does with idle connections. */
+  cutConnections(): void {
     for (const client of this.#sockets.clients) client.terminate();
+  }
+
+  close(): void {
+    this.cutConnections();
     this.#server.close();
     this.#server.closeAllConnections();
   }

@@ -15,26 +15,19 @@ import { Pki, issue } from "../support/tls.ts";
 import { type Finished, run, until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { Terminal } from "../support/terminal.ts";
-import { KubernetesStub } from "./kubernetes-stub.ts";
+import { KubernetesStub, secret } from "./kubernetes-stub.ts";
 
 const HOME = mkdtempSync(join(tmpdir(), "plugin-package-"));
 const PLUGIN = join(HOME, "node_modules/.bin/kubectl-quorate");
 const WAIT_MS_MAX = 120_000;
 const HOST = "kv-peers.data.svc.cluster.local";
+const ROOT = "--user=root:pass:word\r\n";
 const PATHS = {
   cluster: "/apis/quorate.io/v1alpha1/namespaces/data/quorateclusters/kv",
   pods: "/api/v1/namespaces/data/pods",
   certificate: "/api/v1/namespaces/data/secrets/kv-client-tls",
   root: "/api/v1/namespaces/data/secrets/root",
 };
-
-function secret(entries: Readonly<Record<string, string>>): object {
-  const data = Object.entries(entries).map(([key, text]) => [
-    key,
-    Buffer.from(text).toString("base64"),
-  ]);
-  return { kind: "Secret", metadata: {}, data: Object.fromEntries(data) };
-}
 
 describe("kubectl quorate ctl", () => {
   const folder = mkdtempSync(join(tmpdir(), "plugin-ctl-"));
@@ -57,6 +50,8 @@ describe("kubectl quorate ctl", () => {
     "--",
     ...args,
   ];
+  const plugin = async (...args: readonly string[]): Promise<Finished> =>
+    await run([process.execPath, PLUGIN, ...args], { env: environment, timeoutMs: WAIT_MS_MAX });
   const ctl = async (args: readonly string[], stdin = ""): Promise<Finished> =>
     await run(pluginCtl(...args), { env: environment, stdin, timeoutMs: WAIT_MS_MAX });
 
@@ -196,6 +191,29 @@ describe("kubectl quorate ctl", () => {
     assert.equal(code, 0);
   });
 
+  it("passes usage on with its flags, and shows its help", async () => {
+    const { stdout, stderr } = await plugin("usage", "kv", "--depth", "1", "-o", "json");
+    assert.match(stdout, /^\{.*"name":"greeting"/, stderr);
+    const help = await plugin("usage", "--help");
+    assert.match(help.stdout, /^usage: kubectl quorate usage CLUSTER[^]*--depth[^]*--namespace/);
+  });
+
+  it("serves the console until Ctrl-C, also after its connections were cut", async () => {
+    const terminal = new Terminal(`${process.execPath} ${PLUGIN} console kv`, environment);
+    await terminal.shows("\n");
+    const url = new URL(/http:[!-~]+/.exec(terminal.output)?.[0] ?? "");
+    const headers = { authorization: `Bearer ${url.searchParams.get("token")}` };
+    for (let round = 0; round < 3; round++) {
+      await until("the console shows a value", WAIT_MS_MAX, async () => {
+        const answer = await fetch(new URL("/api/value?key=greeting", url), { headers });
+        return (await answer.text()).includes("hello");
+      });
+      stub.cutConnections();
+    }
+    terminal.type("\u0003");
+    assert.equal((await terminal.end()).code, 0);
+  });
+
   it("says which right is missing", async () => {
     stub.mayForward = false;
     const { code, stderr } = await ctl(["get", "greeting"]);
@@ -231,5 +249,20 @@ describe("kubectl quorate ctl", () => {
     await client.auth.changePassword("root", "pass:word\r\n", { timeoutMs: WAIT_MS_MAX });
     const verbatim = await ctl(["user", "list"]);
     assert.deepEqual([verbatim.stdout, verbatim.stderr], ["ann\nroot\n", ""]);
+  });
+
+  it("reports what doctor finds without a quorum, although a password would need one", async () => {
+    const { certificate, key } = issue(pki.authority, { commonName: "root", uses: ["client"] });
+    const files = { "ca.crt": pki.trusted, "tls.crt": certificate, "tls.key": key };
+    stub.objects.set(PATHS.certificate.replace("client", "operator"), secret(files));
+    setCluster({ auth: { rootSecretRef: { name: "root" } } });
+    await prepare("member", "add", "kv-1", `--peer-urls=https://${refusing.endpoint}`, ROOT);
+    setPods(["kv-1", false], ["kv-0", false]);
+    const { code, stdout, stderr } = await plugin("doctor", "kv", "--quick");
+    assert.match(stdout, /^PROBLEM .*(quorum|leader)/m, stderr);
+    assert.deepEqual([code, /password/.test(stdout + stderr)], [1, false]);
+    const file = join(folder, "report.tar.gz");
+    assert.equal((await plugin("report", "kv", "-o", file)).code, 0);
+    assert.match((await run(["tar", "-xzOf", file, "doctor.json"])).stdout, /"problem"/);
   });
 });

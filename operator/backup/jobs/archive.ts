@@ -68,8 +68,17 @@ export function attachMoment({ place, archive }: ArchivedState): readonly Attach
   const moment = Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}=${value}`],
   );
-  const args = [...placeArguments(path, cluster), ...moment];
-  return [attachStorage(place, true), attachKeys(keys), { ...NOTHING, args }];
+  return [attachStorage(place, true), ...attachArchive(path, cluster, keys, moment)];
+}
+
+/** What it takes to read an archive, beside its store. */
+export function attachArchive(
+  path: string,
+  cluster: string,
+  keys: string | null,
+  flags: readonly string[] = [],
+): readonly Attached[] {
+  return [attachKeys(keys), { ...NOTHING, args: [...placeArguments(path, cluster), ...flags] }];
 }
 
 function attachKeys(secretName: string | null): Attached {

@@ -1,12 +1,24 @@
 /** What Jobs mount and pass on, in pieces that are put together. Pure. */
 import type { Mount, Volume } from "../objects.ts";
 
+interface Variable {
+  readonly name: string;
+  readonly valueFrom?: {
+    readonly secretKeyRef?: {
+      readonly name: string;
+      readonly key: string;
+      readonly optional?: boolean;
+    };
+  };
+  readonly [other: string]: unknown;
+}
+
 /** Something that a transfer needs in its pod, with the flags that refer to it. */
 export interface Attached {
   readonly args: readonly string[];
   readonly volumes: readonly Volume[];
   readonly mounts: readonly Mount[];
-  readonly env: readonly { readonly name: string }[];
+  readonly env: readonly Variable[];
   /** ServiceAccount of the pod; null: the default one, without a token. */
   readonly serviceAccountName: string | null;
   /** Of the pod. */

@@ -1,7 +1,5 @@
 /** What can follow behind `kubectl quorate`: commands and flags, and the names of objects in the namespace. */
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
-import { completeCommand } from "../../../src/base/command-completion.ts";
+import { type Candidate, completeCommand } from "../../../src/base/command-completion.ts";
 import { commandWords, operandsOf } from "../../../src/process/command.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi, Resource } from "../../kube/api.ts";
@@ -12,9 +10,9 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../../kube/resources.ts";
-import { ALL_FLAGS, COMMANDS } from "../arguments.ts";
+import { ALL_FLAGS, COMMANDS, splitPassed } from "../arguments.ts";
 import { GLOBAL_FLAGS } from "../command.ts";
-import { PROGRAM } from "../ctl.ts";
+import { programOutput } from "../ctl.ts";
 
 /** The objects that a flag names, by its placeholder. */
 const NAMED: Readonly<Record<string, Resource>> = {
@@ -47,15 +45,17 @@ export async function completePlugin(
       .filter((name) => name.startsWith(typed))
       .map((name) => `${name}\n`)
       .join("") + NO_FILES;
+  const passed = splitPassed(words.slice(0, -1));
+  const isOwnValue = found.kind === "value" && found.flag in GLOBAL_FLAGS;
+  if (passed !== null && passed.rest.length > 0 && !isOwnValue) {
+    const theirs = await completeCtl([passed.command.words, ...passed.rest.slice(1), typed]);
+    return (found.kind === "words" ? linesOf(found.candidates) : "") + theirs + FILES;
+  }
   switch (found.kind) {
     case "words":
-      // kubectl would add a blank after the equals sign.
-      return (
-        found.candidates.map(({ word, help }) => `${word.replace(/=$/, "")}\t${help}\n`).join("") +
-        NO_FILES
-      );
+      return linesOf(found.candidates) + NO_FILES;
     case "passed":
-      return found.command === "ctl" ? await completeCtl(found.words) : NO_FILES;
+      return found.command === "ctl" ? (await completeCtl(found.words)) + FILES : NO_FILES;
     case "operand": {
       const [cluster] = found.before;
       if (cluster === undefined) return offer(await objectNames(connect(), QUORATE_CLUSTER));
@@ -76,6 +76,11 @@ export async function completePlugin(
   }
 }
 
+/** kubectl would add a blank after an equals sign. */
+function linesOf(candidates: readonly Candidate[]): string {
+  return candidates.map(({ word, help }) => `${word.replace(/=$/, "")}\t${help}\n`).join("");
+}
+
 async function objectNames({ api, namespace }: Cluster, resource: Resource): Promise<string[]> {
   const { items } = await api.list(resource, {
     namespace: resource.namespaced ? namespace : null,
@@ -89,7 +94,6 @@ async function memberNames({ api, namespace }: Cluster, name: string): Promise<s
 }
 
 async function completeCtl(words: readonly string[]): Promise<string> {
-  const args = [PROGRAM, "completion", "next", "ctl", ...words];
-  const { stdout } = await promisify(execFile)(process.execPath, args);
-  return stdout.replaceAll("=\t", "\t") + FILES;
+  const lines = await programOutput(["completion", "next", "ctl", ...words]);
+  return lines.replaceAll("=\t", "\t");
 }

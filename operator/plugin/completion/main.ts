@@ -3,7 +3,7 @@
  * so far; the last one is being typed. A failure completes nothing, since its message would end up in the command line.
  */
 import { readFlags, scanFlags } from "../../../src/process/flag-parser.ts";
-import { ALL_FLAGS, DIALECT } from "../arguments.ts";
+import { ALL_FLAGS, DIALECT, splitPassed } from "../arguments.ts";
 import { CONNECTION_FLAGS } from "../command.ts";
 import { type ApiConnection, connectApi } from "../connect.ts";
 import { completePlugin } from "./complete.ts";
@@ -11,8 +11,9 @@ import { completePlugin } from "./complete.ts";
 const words = process.argv.slice(2);
 
 try {
+  const own = splitPassed(words)?.own ?? words;
   const connect = (): ApiConnection =>
-    connectApi(readFlags(CONNECTION_FLAGS, scanFlags(ALL_FLAGS, words, DIALECT).given).values);
+    connectApi(readFlags(CONNECTION_FLAGS, scanFlags(ALL_FLAGS, own, DIALECT).given).values);
   process.stdout.write(await completePlugin(words, connect));
 } catch {
   process.exitCode = 1;

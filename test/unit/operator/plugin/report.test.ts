@@ -83,9 +83,11 @@ describe("kubectl quorate report", () => {
     assert.doesNotMatch(all, /swordfish|c3dvcmRmaXNo|MHcCAQ/);
     const asked = stage.fake.faults.calls.filter(({ manager }) => manager === "kubectl-quorate");
     assert.ok(asked.length > 10);
-    assert.equal(
-      asked.some(({ resource }) => /secret/i.test(resource)),
-      false,
+    // Only the certificate with which doctor connects.
+    const secrets = asked.filter(({ resource }) => /secret/i.test(resource));
+    assert.deepEqual(
+      secrets.map(({ verb, name }) => `${verb} ${name}`),
+      ["get kv-client-tls"],
     );
   });
 
@@ -97,5 +99,6 @@ describe("kubectl quorate report", () => {
     await stage.run("report", "kv");
     const about = tarOf(["-xzOf", "-", "about.txt"]);
     assert.match(about, /^nodes: nodes is forbidden$/m);
+    assert.match(about, /^doctor: the Secret kv-client-tls has no ca.crt yet$/m);
   });
 });

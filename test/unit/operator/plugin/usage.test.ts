@@ -82,6 +82,15 @@ describe("usage errors of kubectl quorate", () => {
       assert.equal(readArguments(["pause", "kv", "--timeout", text]).flags.timeout, 90_000);
   });
 
+  it("a command of quorate ctl gets all but the cluster and the plugin's flags", () => {
+    const line = "-n data history kv --at 10:14 -ojson --context=x --revision=0 -- -n";
+    const { flags, operands } = readArguments(line.split(" "));
+    assert.deepEqual([flags.namespace, flags.context], ["data", "x"]);
+    assert.equal(operands.join(" "), "kv --write-out=json --at 10:14 --revision=0 -- -n");
+    for (const words of [["usage"], ["usage", "--by", "resource", "kv"]])
+      assert.throws(() => readArguments(words), /usage: kubectl quorate usage CLUSTER/);
+  });
+
   it("a command of etcdctl gets the hint to use ctl", async () => {
     await assert.rejects(stage.run("put", "a", "b"), /kubectl quorate ctl CLUSTER -- put/);
   });

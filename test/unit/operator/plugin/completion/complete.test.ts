@@ -36,5 +36,7 @@ describe("the completion of kubectl quorate", () => {
 
   it("leaves what follows ctl to quorate ctl", async () => {
     assert.deepEqual(await complete("ctl kv -- lease gr"), ["grant", ":0"]);
+    assert.deepEqual(await complete("doctor -n data kv --sin"), ["--since", ":0"]);
+    assert.deepEqual(await complete("history k"), ["kv", ":4"]);
   });
 });

@@ -1,0 +1,83 @@
+/** Gives a command on this machine what a Job gets to read a cluster's archive: flags, and Secrets as files and variables. */
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";
+import { archivePath, attachArchive } from "../backup/jobs/archive.ts";
+import type { Attached } from "../backup/jobs/attached.ts";
+import { attachStorage } from "../backup/jobs/storage.ts";
+import { bucketOf } from "../backup/observed-backup.ts";
+import type { Secret } from "../cluster/model/kube-types.ts";
+import { QUORATE_BACKUP_STORE, SECRET } from "../kube/resources.ts";
+import type { Addition } from "./ctl.ts";
+import { type Session, refOf, usageError } from "./session.ts";
+
+const NONE: Addition = { args: [], env: {} };
+/** The SDK would prefer this machine's profile to the Secret's keys. */
+const WITHOUT_PROFILE = { AWS_PROFILE: undefined };
+
+/** Never rejects: without the archive, the command still shows what the members have. The user's own flags take precedence. */
+export async function archiveAccess(
+  session: Session,
+  { metadata, spec: { archive } }: QuorateCluster,
+  passed: readonly string[],
+  folder: string,
+): Promise<Addition> {
+  const isGiven = (flag: RegExp): boolean => passed.some((word) => flag.test(word));
+  if (archive === undefined || isGiven(/^--cluster(=|$)/)) return NONE;
+  const path = archivePath(archive.path, session.namespace);
+  const keys = archive.encryptionKeySecretRef?.name ?? null;
+  try {
+    const namesStore = isGiven(/^--(store|store-dir|\w+-bucket|azure-container)(=|$)/);
+    const store = namesStore ? [] : [await attachStore(session, archive.storeRef?.name)];
+    const attached = [...store, ...attachArchive(path, metadata.name, keys)];
+    const parts = await Promise.all(attached.map(async (each) => localize(session, each, folder)));
+    return {
+      args: parts.flatMap(({ args }) => args),
+      env: parts.reduce((all, { env }) => ({ ...all, ...env }), namesStore ? {} : WITHOUT_PROFILE),
+    };
+  } catch (thrown) {
+    const why = thrown instanceof Error ? thrown.message : String(thrown);
+    session.note(`Warning: the archive is not read: ${why}`);
+    return NONE;
+  }
+}
+
+/** This machine's own credentials never go to an address that only an object in the cluster names. */
+async function attachStore(session: Session, name: string | undefined): Promise<Attached> {
+  if (name === undefined) throw usageError("it is on a volume; name a copy of it with --store-dir");
+  const ref = refOf(session, name);
+  const store = await session.api.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, ref);
+  if (store === null) throw usageError(`there is no QuorateBackupStore ${name}`);
+  const attached = attachStorage(bucketOf(store), true);
+  const { s3, gcs, azure } = store.spec;
+  if ((s3 ?? gcs ?? azure)?.credentialsSecretRef !== undefined) return attached;
+  const flags = attached.args.filter((arg) => !/^--[\w-]+-(file|provider)=/.test(arg)).join(" ");
+  throw usageError(`its store has no Secret; to use this machine's credentials, add ${flags}`);
+}
+
+async function localize(session: Session, attached: Attached, folder: string): Promise<Addition> {
+  const dataOf = async (name: string): Promise<Readonly<Record<string, string>>> => {
+    const secret = await session.api.get<Secret>(SECRET, refOf(session, name));
+    if (secret === null) throw usageError(`there is no Secret ${name}`);
+    return secret.data ?? {};
+  };
+  let { args } = attached;
+  for (const { name, secret } of attached.volumes) {
+    const mount = attached.mounts.find((each) => each.name === name);
+    if (secret === undefined || mount === undefined) continue;
+    const local = join(folder, name);
+    await mkdir(local);
+    for (const [key, encoded] of Object.entries(await dataOf(secret.secretName)))
+      await writeFile(join(local, key), Buffer.from(encoded, "base64"), { mode: 0o600 });
+    args = args.map((arg) => arg.replace(`=${mount.mountPath}/`, () => `=${local}/`));
+  }
+  const env: Record<string, string | undefined> = {};
+  for (const { name, valueFrom } of attached.env) {
+    const { name: secret, key, optional = false } = valueFrom?.secretKeyRef ?? {};
+    if (secret === undefined || key === undefined) continue;
+    const encoded = (await dataOf(secret))[key];
+    if (encoded === undefined && !optional) throw usageError(`the Secret ${secret} has no ${key}`);
+    env[name] = encoded && Buffer.from(encoded, "base64").toString();
+  }
+  return { args, env };
+}
