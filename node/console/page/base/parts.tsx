@@ -1,6 +1,6 @@
 /** What all pages are made of. */
 import type { ComponentChildren, VNode } from "preact";
-import { useId } from "preact/hooks";
+
 import { moment } from "./format.ts";
 import { linkWith } from "./route.ts";
 import "./parts.css";
@@ -29,11 +29,10 @@ export function PageHead({ title, note, children }: Titled): VNode {
 }
 
 export function Card(props: Titled & { readonly tools?: ComponentChildren }): VNode {
-  const id = useId();
   return (
-    <section class="card" aria-labelledby={id}>
+    <section class="card" aria-label={props.title}>
       <header>
-        <h2 id={id}>{props.title}</h2>
+        <h2>{props.title}</h2>
         <span class="muted">{props.note}</span>
         {props.tools}
       </header>

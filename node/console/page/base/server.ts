@@ -34,6 +34,8 @@ export interface Polled<Data> {
 export interface PollOptions {
   /** Without it, only a failed request is repeated. */
   readonly everyMs?: number;
+  /** A slow answer is no reason to ask less often: it comes from waiting for a member that is down. */
+  readonly isCheap?: boolean;
   /** Becomes the parameter `since` at the time of each request. */
   readonly backMs?: number;
   /** When it changes, asks again, and keeps the old answer until then. */
@@ -51,7 +53,7 @@ export function adoptToken(): void {
 export function useAnswer<Name extends keyof Routes>(
   name: Name,
   query: QueryOf<Name>,
-  { everyMs, backMs, version }: PollOptions,
+  { everyMs, isCheap = false, backMs, version }: PollOptions,
 ): Polled<Answer<Name>> {
   const id = JSON.stringify([name, query, backMs]);
   const waiting = { id, data: undefined, error: null };
@@ -69,15 +71,15 @@ export function useAnswer<Name extends keyof Routes>(
       return RETRY_MS;
     }
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (performance.now() - startedMs));
-    return everyMs === undefined ? undefined : Math.max(everyMs, restMs);
+    return everyMs === undefined || isCheap ? everyMs : Math.max(everyMs, restMs);
   };
   useRepeated(ask, [id, everyMs, version]);
   return state.id === id ? state : waiting;
 }
 
 /**
- * Runs `step`, waits for the milliseconds that it returns, and runs it again, until it returns none. Hiding the tab aborts it, and
- * showing the tab starts it again.
+ * Runs `step`, waits for the milliseconds that it returns, and runs it again, until it returns none. Hiding the tab aborts it,
+ * and showing the tab starts it again.
  */
 export function useRepeated(
   step: (signal: AbortSignal) => Promise<number | undefined>,

@@ -32,14 +32,15 @@ export function Table<Row>(props: {
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
   readonly idOf: (row: Row) => string;
+  /** What is wrong with a row, for a line below it. */
+  readonly problemOf?: (row: Row) => string;
 }): VNode {
   const [sortedBy, setSortedBy] = useState<string | null>(null);
   const columns = props.columns.filter(({ cell }) => props.rows.some((row) => cell(row) !== null));
   const number = columns.find(({ title }) => title === sortedBy)?.number;
   const rank = (row: Row): number => number?.(row) ?? -Number.MAX_VALUE;
   const rows = props.rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, ROWS_MAX);
-  const classOf = (column: Column<Row>): string =>
-    column.number === undefined ? (column.isWide === true ? "wide" : "") : "number";
+
   return (
     <div class="table">
       <table>
@@ -66,13 +67,12 @@ export function Table<Row>(props: {
         </thead>
         <tbody>
           {rows.map((row) => (
-            <tr key={props.idOf(row)}>
-              {columns.map((column) => (
-                <td key={column.title} class={classOf(column)} data-title={column.title}>
-                  {column.cell(row) ?? <span class="muted">{NONE}</span>}
-                </td>
-              ))}
-            </tr>
+            <Cells
+              key={props.idOf(row)}
+              row={row}
+              columns={columns}
+              problem={props.problemOf?.(row) ?? ""}
+            />
           ))}
         </tbody>
       </table>
@@ -83,4 +83,32 @@ export function Table<Row>(props: {
       )}
     </div>
   );
+}
+
+function Cells<Row>(props: {
+  readonly row: Row;
+  readonly columns: readonly Column<Row>[];
+  readonly problem: string;
+}): VNode {
+  const { row, columns, problem } = props;
+  return (
+    <>
+      <tr>
+        {columns.map((column) => (
+          <td key={column.title} class={classOf(column)} data-title={column.title}>
+            {column.cell(row) ?? <span class="muted unknown">{NONE}</span>}
+          </td>
+        ))}
+      </tr>
+      {problem !== "" && (
+        <tr class="remark problem">
+          <td colSpan={columns.length}>{problem}</td>
+        </tr>
+      )}
+    </>
+  );
+}
+
+function classOf<Row>({ number, isWide = false }: Column<Row>): string {
+  return number === undefined ? (isWide ? "wide" : "") : "number";
 }

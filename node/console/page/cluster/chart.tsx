@@ -6,7 +6,7 @@ import "uplot/dist/uPlot.min.css";
 import { clock, NONE } from "../base/format.ts";
 import { useSize } from "../base/size.ts";
 
-const SPAN_MS_MIN = 60_000;
+const SPAN_MS_MIN = 30_000;
 
 export interface Line {
   readonly name: string;
@@ -116,12 +116,18 @@ function optionsOf(
     ],
     series: [
       {},
-      ...lines.map(({ color }) => ({
+      ...lines.map(({ color }, at) => ({
         stroke: color,
         width: 1.75,
-        fill: `${color}0d`,
-        points: { show: false },
+        ...(at === 0 && { fill: `${color}18` }),
+        points: { show: false, size: 4, fill: color, filter: lonePoints },
       })),
     ],
   };
+}
+
+/** A value between two holes has no line to show it. */
+function lonePoints({ data }: Plot, series: number): number[] {
+  const isKnown = Array.from(data[series] ?? [], (value) => typeof value === "number");
+  return isKnown.flatMap((is, at) => (is && !isKnown[at - 1] && !isKnown[at + 1] ? at : []));
 }

@@ -61,7 +61,12 @@ export function ClusterPage({
       <Card title="Members">
         <Loaded from={pulse.overview}>
           {({ members }) => (
-            <Table columns={columnsOf(members, pulse)} rows={members} idOf={({ id }) => id} />
+            <Table
+              columns={columnsOf(members, pulse)}
+              rows={members}
+              idOf={({ id }) => id}
+              problemOf={problemOf}
+            />
           )}
         </Loaded>
       </Card>
@@ -128,7 +133,7 @@ function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
       cell: (member) => <Name member={member} color={colorAt(members.indexOf(member))} />,
     },
     { title: "Role", cell: ({ role }) => <Badge tone={ROLE_TONES[role]}>{role}</Badge> },
-    { title: "Version", cell: ({ status }) => status?.version ?? null },
+    { title: "Protocol", cell: ({ status }) => status?.version ?? null },
     numberColumn("Uptime", upMs, duration),
     numberColumn("Connections", (member) => vitalsOf(member)?.traffic.connections ?? null, count),
     numberColumn("Lag", ({ status }) => status?.lag ?? null, count),
@@ -151,17 +156,16 @@ function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
 }
 
 function Name({ member, color }: { readonly member: Member; readonly color: string }): VNode {
-  const { id, name, clientUrls, status, reason } = member;
+  const { id, name, clientUrls } = member;
   return (
     <div class="member">
       <span class="dot" style={{ color }} />
       <strong title={`ID ${id}`}>{name}</strong>
       <span class="muted key">{clientUrls.join(" ")}</span>
-      {(status?.errors ?? [reason ?? "it does not answer"]).map((error) => (
-        <p key={error} class="problem">
-          {sentence(error)}
-        </p>
-      ))}
     </div>
   );
+}
+
+function problemOf({ status, reason }: Member): string {
+  return (status?.errors ?? [reason ?? "it does not answer"]).map(sentence).join(" ");
 }

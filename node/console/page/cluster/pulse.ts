@@ -1,4 +1,4 @@
-/** The members' figures of the last minutes. They are collected on every page, so that the charts have no hole after a visit to another. */
+/** The members' figures of the last minutes. Every page collects them, so that the charts have no holes. */
 import { useMemo, useRef } from "preact/hooks";
 import type { Tone } from "../base/parts.tsx";
 import { type Answer, type Polled, useAnswer } from "../base/server.ts";
@@ -29,8 +29,8 @@ export interface Health {
 }
 
 export function usePulse(): Pulse {
-  const overview = useAnswer("overview", {}, { everyMs: EVERY_MS });
-  const vitals = useAnswer("vitals", {}, { everyMs: EVERY_MS });
+  const overview = useAnswer("overview", {}, { everyMs: EVERY_MS, isCheap: true });
+  const vitals = useAnswer("vitals", {}, { everyMs: EVERY_MS, isCheap: true });
   return { overview, overviews: useSamples(overview.data), vitals: useSamples(vitals.data) };
 }
 

@@ -30,8 +30,8 @@ export function Value({ value }: { readonly value: ShownValue }): VNode {
   const { text, format, isCut, isHidden, gaps } = value;
   const content = useMemo(() => {
     const lines = text.split("\n", COLORED_LINES_MAX + 1);
-    if (lines.length > COLORED_LINES_MAX || format === "binary")
-      return <div class="plain">{text}</div>;
+    if (format === "binary") return <div class="dump">{text}</div>;
+    if (lines.length > COLORED_LINES_MAX) return <div>{text}</div>;
     const hasFields = format === "json" || format.startsWith("kubernetes");
     return lines.map((line, at) => (
       <div key={at} class="line">

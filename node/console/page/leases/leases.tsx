@@ -56,7 +56,7 @@ export function LeasesPage({ query }: ViewProps): VNode {
     <>
       <PageHead
         title="Leases, locks, and watchers"
-        note="Who holds what, who waits, and why a lease has ended"
+        note="Who holds what, and why a lease has ended"
       >
         <Choices choice={VIEW} value={view} />
       </PageHead>
@@ -248,10 +248,15 @@ const WATCHER_COLUMNS: readonly Column<ShownWatcher>[] = [
   {
     title: "Client",
     cell: ({ client }) => client.address && <span class="key">{client.address}</span>,
+    isWide: true,
   },
   { title: "User", cell: ({ client }) => client.user },
   { title: "Member", cell: ({ member }) => member },
-  numberColumn("Lag in revisions", ({ lagRevisions }) => lagRevisions, count),
+  numberColumn(
+    "Lag",
+    ({ lagRevisions }) => lagRevisions,
+    (lag) => counted(lag, "revision"),
+  ),
   numberColumn("Queued", ({ queuedBytes }) => queuedBytes, bytes),
 ];
 
