@@ -4,6 +4,8 @@
  * lost is not repeated: the next renewal tells it again.
  */
 import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
+import { encodePeerMessages } from "../../src/api/gen/peer.ts";
+import { copyBytes } from "../../src/base/bytes.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
@@ -18,7 +20,8 @@ const ENDS_MAX = 200;
 const OUTAGES_MAX = 8;
 /** More than a member accepts. The oldest are forgotten, whose closing was missed. */
 const CONNECTIONS_MAX = 50_000;
-const NEVER = -1;
+/** Takes no bytes, and most ages are of what has never happened. */
+const NEVER = 0;
 
 type NewsContext = Pick<MemberContext, "config" | "leader" | "links" | "machine">;
 
@@ -34,7 +37,9 @@ export class LeaseNewsExchange {
   #round = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
   #leader: MemberId = NO_MEMBER;
-  /** The leases that a new leader has yet to be told about: it may have been down when they were last renewed. */
+  /** A new leader has yet to be told about all leases: it may have been down when they were last renewed. */
+  #owesRecap = false;
+  /** Kept only while it advances: a Map's iterator holds on to each table that the Map has had since its last step. */
   #recap: Iterator<LeaseView, undefined> | null = null;
 
   constructor(context: NewsContext, outages: LeaseOutages) {
@@ -71,8 +76,9 @@ export class LeaseNewsExchange {
     if (count === 0 && !hasClients && !isRecapping) return;
     const active = links.all().filter(({ isActive }) => isActive);
     if (active.length > 0) {
-      const news = this.#build(nowMs);
-      for (const link of active) link.sendNews(news);
+      const leaseNews = this.#build(nowMs);
+      const bytes = copyBytes(encodePeerMessages({ handshake: null, messages: [], leaseNews }));
+      for (const link of active) link.sendNews(bytes);
     }
     this.#changed = [];
     this.#closed = [];
@@ -139,14 +145,17 @@ export class LeaseNewsExchange {
   #continueRecap(): boolean {
     const { links, machine } = this.#context;
     const leader = this.#context.leader();
-    if (leader !== this.#leader)
-      this.#recap = machine.lessor.size === 0 ? null : machine.lessor.all();
+    const isConnected = links.activeSinceMs(leader) !== null;
+    if (leader !== this.#leader) this.#owesRecap = machine.lessor.size > 0;
+    if (leader !== this.#leader || !isConnected) this.#recap = null;
     this.#leader = leader;
-    if (this.#recap === null || links.activeSinceMs(leader) === null) return false;
+    if (!this.#owesRecap || !isConnected) return false;
+    this.#recap ??= machine.lessor.all();
     for (let left = LEASES_MAX - this.#changed.length; left > 0; left--) {
       const { done, value } = this.#recap.next();
       if (done === true) {
         this.#recap = null;
+        this.#owesRecap = false;
         break;
       }
       this.tell(value);
@@ -156,7 +165,7 @@ export class LeaseNewsExchange {
 
   #build(nowMs: number): LeaseNews {
     const ageOf = (atMs: number | null): number =>
-      atMs === null ? NEVER : Math.max(0, Math.round(nowMs - atMs));
+      atMs === null ? NEVER : Math.max(1, Math.round(nowMs - atMs));
     const groups = new Map<ClientConnection, HolderNews[]>(
       this.#closed.map((closed) => [closed, []]),
     );
@@ -197,5 +206,5 @@ export function setBounded(
 }
 
 function timeOf(ageMs: number, nowMs: number): number | null {
-  return ageMs < 0 ? null : nowMs - ageMs;
+  return ageMs === NEVER ? null : nowMs - ageMs;
 }

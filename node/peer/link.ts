@@ -2,7 +2,6 @@
  * Sends Raft messages to one peer, over one long stream. All messages of a `Ready` share one gRPC message. Messages
  * that cannot be sent are dropped and reported, since Raft repeats what still matters.
  */
-import type { LeaseNews } from "../../src/api/gen/holders.ts";
 import { encodePeerMessages, decodePeerMessages } from "../../src/api/gen/peer.ts";
 import type { Handshake, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
@@ -171,10 +170,10 @@ export class Link {
     stream.flush();
   }
 
-  sendNews(leaseNews: LeaseNews): void {
+  /** `bytes` are PeerMessages, encoded once for all links. */
+  sendNews(bytes: Uint8Array): void {
     const stream = this.#stream;
     if (stream === null || stream.queuedBytes > NEWS_QUEUED_BYTES_MAX) return;
-    const bytes = encodePeerMessages({ handshake: null, messages: [], leaseNews });
     this.bytesSent += bytes.length;
     stream.send(bytes);
     stream.flush();

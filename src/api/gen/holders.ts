@@ -877,7 +877,7 @@ export function decodeWatcherInfo(buffer: Uint8Array, start = 0, end: number = b
 
 /**
  * What a member tells its peers a few times a second while clients use leases through it. Any of these may be lost. Ages are
- * milliseconds before it was sent, so that clocks need not agree; -1 stands for never.
+ * milliseconds before it was sent, so that clocks need not agree; 0 stands for never.
  */
 export interface LeaseNews {
   /** Changes when the sender restarts. */
