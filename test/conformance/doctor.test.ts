@@ -73,6 +73,8 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
   let leader: Machine;
   let follower: Machine;
   let third: Machine;
+  /** Its episode of slow writes may still be open. */
+  let slowed: Machine | null = null;
 
   const flags = (): string[] => [
     `--endpoints=${endpoints.join()}`,
@@ -196,6 +198,7 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
   });
 
   it("a leader that loses its office to a slow disk", async () => {
+    slowed = leader;
     leader.harmDisk(3_000);
     try {
       await until("another member leads", 30_000, async () => {
@@ -223,15 +226,16 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
   });
 
   it("a follower whose disk is slow at every write", async () => {
-    follower.harmDisk(150);
+    const fresh = follower === slowed ? third : follower;
+    fresh.harmDisk(150);
     try {
       await expect(
         "slowDisk",
-        follower,
+        fresh,
         ({ isOngoing, cause }) => isOngoing && /WAL \d+ times/.test(cause),
       );
     } finally {
-      follower.harmDisk(null);
+      fresh.harmDisk(null);
     }
   });
 

@@ -3,8 +3,17 @@ import { API_ERRORS } from "../../api/api-errors.ts";
 import { isClusterFault } from "../../api/lease-ends.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, type FaultKind, overlaps, type Period, periodOf, quorumOf } from "./fault.ts";
+import {
+  type Fault,
+  type FaultKind,
+  joined,
+  overlaps,
+  type Period,
+  periodOf,
+  quorumOf,
+} from "./fault.ts";
 
+import { indexByTime } from "./time-index.ts";
 import { counted, list, span } from "./words.ts";
 
 /** From when the former leader was last heard of, until the next one led. */
@@ -78,16 +87,23 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
     incidents.push(incident);
     return incident;
   };
+
+  const near = indexByTime([...incidents], (incident) => incident);
   for (const election of electionsOf(evidence)) {
-    const lost = lostQuorum(election, incidents, evidence);
-    const found = lost === null ? incidents.find((one) => explains(one, election)) : undefined;
+    const lost = lostQuorum(election, near(election), evidence);
+    const found = lost === null ? near(election).find((one) => explains(one, election)) : undefined;
     (found ?? add(lost ?? unexplained(election))).elections.push(election);
   }
+  // What has caused an election comes first.
+  const suspects = incidents
+    .filter(mayHarm)
+    .toSorted((a, b) => Math.sign(b.elections.length) - Math.sign(a.elections.length));
+  const suspectsNear = indexByTime(suspects, (one) => joined([one, ...one.elections]));
   for (const event of evidence.events.filter(isHarm)) {
     const period = periodOf(event, evidence);
-    const found =
-      incidents.find((one) => one.elections.length > 0 && harms(one, event, period)) ??
-      incidents.find((one) => harms(one, event, period));
+    // A lease has waited since its last renewal.
+    const waited = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
+    const found = suspectsNear(waited).find((one) => harms(one, event, waited));
     if (found !== undefined) found.harms.push(event);
     else if (event.kind !== "slowCalls") add(byItself(event, period)).harms.push(event);
   }
@@ -96,6 +112,12 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
 
 function incidentOf(fault: Fault): Incident {
   return { ...fault, elections: [], harms: [] };
+}
+
+function mayHarm({ kind, severity, elections }: Incident): boolean {
+  return (
+    severity !== null || elections.length > 0 || kind === "heavyCaller" || kind === "restarted"
+  );
 }
 
 function isHarm({ kind, cause }: ShownEvent): boolean {
@@ -178,9 +200,11 @@ function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
     const isThere = kind !== "diskFull" || (member === event.member && severity === "problem");
     return only.includes(kind) && isThere && overlaps(incident, period, SLACK_MS);
   }
-  const fromMs =
-    event.kind === "leaseEnded" ? event.lastSeenUnixMs || period.fromMs : period.fromMs;
-  const waited = { ...period, fromMs: fromMs - (event.kind === "failedCalls" ? TIMEOUT_MS : 0) };
+
+  const waited = {
+    ...period,
+    fromMs: period.fromMs - (event.kind === "failedCalls" ? TIMEOUT_MS : 0),
+  };
   if (elections.some((election) => overlaps(election, waited, SLACK_MS))) return true;
   if (!SUSPECTS.includes(kind) || !overlaps(incident, waited, SLACK_MS)) return false;
   if (kind === "heavyCaller" && event.kind === "slowCalls")

@@ -3,6 +3,7 @@ import { size } from "../../base/columns.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, overlaps, joined, type Period, periodOf, runsOf } from "./fault.ts";
+import { indexByTime, type Near } from "./time-index.ts";
 import { counted, span } from "./words.ts";
 
 /** One wait of this length is noticed by clients, and at the default timeout it causes an election. */
@@ -19,7 +20,8 @@ const REJECTED_CONNECTIONS = 100;
 
 /** The period and the member are those of the event, unless it says otherwise. */
 type Found = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
-type Rule = (event: ShownEvent, evidence: Evidence) => Found | null;
+type Indexed = Evidence & { readonly near: Near<ShownEvent> };
+type Rule = (event: ShownEvent, evidence: Indexed) => Found | null;
 
 const RULES: ReadonlyMap<string, Rule> = new Map(
   Object.entries({
@@ -38,24 +40,30 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
 );
 
 export function eventFaults(evidence: Evidence): Fault[] {
+  const indexed = {
+    ...evidence,
+    near: indexByTime(evidence.events, (event) => periodOf(event, evidence)),
+  };
   return evidence.events.flatMap((event) => {
     // A summary has only a count, and follows hundreds of complete events.
-    const found = event.isSummary ? null : (RULES.get(event.kind)?.(event, evidence) ?? null);
+    const found = event.isSummary ? null : (RULES.get(event.kind)?.(event, indexed) ?? null);
     return found === null ? [] : [{ ...periodOf(event, evidence), member: event.member, ...found }];
   });
 }
 
 /** The member's other events of this kind at that time. */
-function during(evidence: Evidence, member: string, kind: string, period: Period): ShownEvent[] {
-  return evidence.events.filter(
-    (other) =>
-      other.kind === kind &&
-      other.member === member &&
-      overlaps(periodOf(other, evidence), period, LONG_WAIT_MS),
-  );
+function during(evidence: Indexed, member: string, kind: string, period: Period): ShownEvent[] {
+  return evidence
+    .near(period)
+    .filter(
+      (other) =>
+        other.kind === kind &&
+        other.member === member &&
+        overlaps(periodOf(other, evidence), period, LONG_WAIT_MS),
+    );
 }
 
-function start(event: ShownEvent, evidence: Evidence): Found {
+function start(event: ShownEvent, evidence: Indexed): Found {
   const { member, unixMs, lastSeenUnixMs, cause: ending } = event;
   if (ending === "first")
     return {
@@ -65,7 +73,8 @@ function start(event: ShownEvent, evidence: Evidence): Found {
       cause: `${member} had not started yet.`,
     };
   // Its peers notice the end at once. The member itself only notes now and then that it is alive.
-  const absences = evidence.events
+  const absences = evidence
+    .near({ fromMs: lastSeenUnixMs, untilMs: unixMs, isOngoing: false })
     .filter((other) => other.kind === "peerUnreachable" && other.peer === member)
     .map((other) => periodOf(other, evidence));
   const noticed = runsOf(absences, LONG_WAIT_MS)
@@ -129,7 +138,7 @@ function slowDisk(event: ShownEvent): Found {
   };
 }
 
-function stall(event: ShownEvent, evidence: Evidence): Found {
+function stall(event: ShownEvent, evidence: Indexed): Found {
   const { member } = event;
   const base = { severity: severityOfWaits(event), weight: event.totalMs, worstMs: event.worstMs };
   const still = `${member} stood still ${howLong(event)}`;

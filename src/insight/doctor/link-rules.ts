@@ -4,6 +4,7 @@
  */
 import type { Evidence } from "./evidence.ts";
 import { type Fault, joined, now, overlaps, type Period, periodOf, runsOf } from "./fault.ts";
+import { indexByTime } from "./time-index.ts";
 import { list, span } from "./words.ts";
 
 /** Members connect again within a second, on a busy machine a little later. */
@@ -28,13 +29,13 @@ interface Spell extends Period {
 /** `faults` are those of the members themselves. */
 export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[] {
   const isMember = ({ peer }: Spell): boolean => evidence.members.some(({ name }) => name === peer);
-  const away = faults.filter(({ kind }) => AWAY.has(kind));
-  const busy = faults.filter(({ kind, severity }) => BUSY.has(kind) && severity !== null);
+  const near = indexByTime(faults, (fault) => fault);
+
   const cut = cutSpells(evidence).filter(
-    (spell) => isMember(spell) && !away.some((fault) => explainsCut(fault, spell)),
+    (spell) => isMember(spell) && !near(spell).some((fault) => explainsCut(fault, spell)),
   );
   const slow = slowSpells(evidence).filter(
-    (spell) => isMember(spell) && !busy.some((fault) => explainsDelay(fault, spell)),
+    (spell) => isMember(spell) && !near(spell).some((fault) => explainsDelay(fault, spell)),
   );
   return [
     ...runsOf(cut, 0).map((run) => partition(run, evidence)),
@@ -43,20 +44,21 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
 }
 
 const BUSY: ReadonlySet<string> = new Set(["paused", "stalled", "throttled", "heavyCaller"]);
-const AWAY: ReadonlySet<string> = new Set([...BUSY, "slowDisk", "down", "crashed", "restarted"]);
+const ENDED: ReadonlySet<string> = new Set(["down", "crashed", "restarted"]);
 
 function explainsCut(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
+  if (!ENDED.has(fault.kind) && (fault.worstMs ?? 0) < CUT_MS) return false;
   if (fault.kind === "down") return spell.isOngoing || spell.untilMs > fault.fromMs;
-  const isRestart = fault.kind === "crashed" || fault.kind === "restarted";
-  if (!isRestart && (fault.worstMs ?? 0) < CUT_MS) return false;
+
   // However long it took until the member had opened its port.
-  if (isRestart && spell.cause === "gone") return overlaps(fault, spell, CUT_MS);
+  if (ENDED.has(fault.kind) && spell.cause === "gone") return overlaps(fault, spell, CUT_MS);
   return spell.fromMs >= fault.fromMs - CUT_MS && spell.untilMs <= fault.untilMs + RECONNECT_MS;
 }
 
 function explainsDelay(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
+  if (!BUSY.has(fault.kind) || fault.severity === null) return false;
   const sharedMs = Math.min(fault.untilMs, spell.untilMs) - Math.max(fault.fromMs, spell.fromMs);
   return sharedMs + CUT_MS >= (spell.untilMs - spell.fromMs) / 2;
 }

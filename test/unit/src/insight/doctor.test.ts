@@ -190,6 +190,12 @@ describe("the network", () => {
     assert.deepEqual(found([throttled, ...seen]), ["warning throttled b"]);
   });
 
+  it("is not to blame for a member that was down for hours", () => {
+    const pieces = Array.from({ length: 30 }, (_, at) => cut("b", "c", at * 600, 600, "gone"));
+    const start = event("c", 18_000, "start unclean", { lastSeenUnixMs: THEN - 60_000 });
+    assert.deepEqual(found([...pieces, start]), ["warning crashed c"]);
+  });
+
   it("is to blame for a long cut, although a member paused briefly within it", () => {
     const cuts = [cut("a", "c", 0, 300), cut("b", "c", 0, 300), cut("c", "a", 0, 300)];
     const paused = event("c", 100, "stall paused", wait(2_000));
