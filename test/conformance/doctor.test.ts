@@ -99,8 +99,7 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
     );
     assert.deepEqual(others, []);
     assert.equal(code, problems.length > 0 ? 1 : 0);
-    if (process.env["SHOW_FINDINGS"])
-      console.log((await command(["ctl", "doctor", ...flags()])).stdout);
+
     return found;
   }
 
@@ -154,7 +153,9 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
       // Clients' own mistakes are not the cluster's.
       if (++calls % 50 === 0) await client.leases.revoke(1n);
     });
-    await sleep(8_000);
+    // The members' vitals span ten seconds.
+    const isEnough = (): boolean => calls >= 5_000 && Date.now() - sinceMs >= 10_000;
+    await until("enough calls were made", 120_000, isEnough);
     const verdict = await doctor([`--endpoints=${endpoints.join()}`]);
     assert.deepEqual(
       [verdict.findings.length, verdict.gaps, verdict.code],
@@ -162,7 +163,6 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
       JSON.stringify(verdict),
     );
     assert.match(verdict.findings[0]?.cause ?? "", /m0, m1, and m2 have the same data/);
-    assert.ok(calls > 2_000, `only ${calls} calls`);
   });
 
   it("a killed leader, while it is down and afterward, and the lease that was renewed through it", async () => {

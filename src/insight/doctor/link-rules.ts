@@ -126,18 +126,26 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
     const remedy = "Their logs say why, such as another cluster ID or a disk that is an old copy.";
     return { ...fault, severity, cause, remedy };
   }
+  const peer = unrecordedPeer(run, evidence);
+  if (peer !== null && !period.isOngoing) {
+    const cause = `${list(run.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It does not tell why.`;
+    const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
+    return { ...fault, ...advice, kind: "down", member: peer, severity, cause };
+  }
   if (member === null) {
     const cause = `The network between ${list([...common, ...others])} ${was} cut${lasted}.`;
     return { ...fault, severity, cause };
   }
-  const hasRecord = evidence.members.some(({ name, vitals }) => name === member && vitals !== null);
-  if (hasRecord || period.isOngoing) {
-    const cause = `${member} ${was} cut off from ${list(others)}${lasted}, while its process was running.`;
-    return { ...fault, severity, cause };
-  }
-  const cause = `${list(others)} could not reach ${member}${lasted}. It does not tell why.`;
-  const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
-  return { ...fault, ...advice, kind: "down", severity, cause };
+  const cause = `${member} ${was} cut off from ${list(others)}${lasted}, while its process was running.`;
+  return { ...fault, severity, cause };
+}
+
+/** The one peer of the run, if it has no record that would tell a restart from a cut. */
+function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | null {
+  const found = members.find(
+    ({ name, vitals }) => vitals === null && run.every(({ peer }) => peer === name),
+  );
+  return found?.name ?? null;
 }
 
 function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {

@@ -12,8 +12,9 @@ const TIMEOUT_MS = 3_000;
 /** With `--metrics=extensive`, etcd's are below 1 MiB. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
 const DEFAULT_PORT = 2379;
-/** With fewer, the 99th percentile would be the one slow write at the start. */
+/** With fewer, a quantile would be one of the slow ones at the start. */
 const WRITES_MIN = 200;
+const TRIPS_MIN = 30;
 
 export interface Scrape {
   readonly text: string;
@@ -121,7 +122,7 @@ export function readingsOf(scraped: Scrape, names: ReadonlyMap<string, string>):
   const links = peers.map(([id, peer]): Link => {
     const own = trips.filter(({ labels }) => labels["To"] === id);
     const isConnected = active.some(({ labels, value }) => labels["Remote"] === id && value > 0);
-    return { peer, isConnected, stateMs: null, roundTripMs: quantileMs(own, 0.5, 3) };
+    return { peer, isConnected, stateMs: null, roundTripMs: quantileMs(own, 0.5, TRIPS_MIN) };
   });
   const writes = samplesOf(text, "etcd_disk_wal_fsync_duration_seconds_bucket");
   return {

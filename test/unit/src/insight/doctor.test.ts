@@ -196,6 +196,14 @@ describe("the network", () => {
     assert.deepEqual(found([...pieces, start]), ["warning crashed c"]);
   });
 
+  it("is not to blame for the restart of an older release, which records none", () => {
+    const members = [
+      healthy("a"),
+      ...["b", "c"].map((name) => ({ ...healthy(name), vitals: null })),
+    ];
+    assert.deepEqual(found([cut("a", "c", 0, 18, "gone")], { members }), ["warning down c"]);
+  });
+
   it("is to blame for a long cut, although a member paused briefly within it", () => {
     const cuts = [cut("a", "c", 0, 300), cut("b", "c", 0, 300), cut("c", "a", 0, 300)];
     const paused = event("c", 100, "stall paused", wait(2_000));
@@ -342,7 +350,7 @@ describe("etcd's metrics", () => {
       "etcd_server_leader_changes_seen_total 7",
       `process_start_time_seconds ${(THEN / 1000).toExponential()}`,
       ...buckets("etcd_disk_wal_fsync_duration_seconds", "", [900, 950, 1000, 1000]),
-      ...buckets("etcd_network_peer_round_trip_time_seconds", 'To="2",', [0, 10, 10, 10]),
+      ...buckets("etcd_network_peer_round_trip_time_seconds", 'To="2",', [0, 50, 50, 50]),
     ].join("\n");
     const names = new Map(NAMES.map((name, at) => [`${at + 1}`, name]));
     const readings = readingsOf({ text, clock: null, notAfterUnixMs: null }, names);
