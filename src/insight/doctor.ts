@@ -1,4 +1,4 @@
-/** What is wrong with a cluster, and what has happened to it. `doctor/gather.ts` gathers evidence, and `doctor/judge.ts` judges it. */
+/** What is wrong with a cluster, and what has happened to it. `gather` collects the evidence, and `judge` weighs it. */
 import { size } from "../base/columns.ts";
 import type { Client } from "../client/client.ts";
 import type { Diagnosis } from "./doctor-report.ts";

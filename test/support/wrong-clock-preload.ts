@@ -1,4 +1,4 @@
-/** Preloaded into a member with `node --import`. Its wall clock is ahead by the milliseconds in the file that CLOCK_FILE names. */
+/** Preloaded into a member with `node --import`. Its wall clock is ahead by the milliseconds in the file CLOCK_FILE. */
 import { existsSync, readFileSync } from "node:fs";
 
 const file = process.env["CLOCK_FILE"] ?? "";

@@ -148,7 +148,7 @@ function clockOf(vitals: ShownVitals): NonNullable<Readings["clock"]> {
   return { aheadMs: vitals.unixMs - vitals.askedUnixMs - errorMs, errorMs };
 }
 
-/** Undoes each member's present offset, less the jumps of its clock since the event. Otherwise causes and effects would not meet. */
+/** Undoes each member's present offset, less the jumps of its clock since the event. Causes and effects then meet. */
 export function byCallersClock(
   events: readonly ShownEvent[],
   vitals: readonly ShownVitals[],

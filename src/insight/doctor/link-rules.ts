@@ -1,6 +1,6 @@
 /**
- * Faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So this leaves out the links that a
- * fault at either end explains, and blames the member that all remaining ones have in common.
+ * Faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So this leaves out the
+ * links that a fault at either end explains, and blames the member that all remaining ones have in common.
  */
 import type { Evidence } from "./evidence.ts";
 import { type Fault, joined, now, overlaps, type Period, periodOf, runsOf } from "./fault.ts";
