@@ -16,7 +16,7 @@ import {
   lockNameOf,
   toEndReason,
 } from "../../src/api/lease-ends.ts";
-import { copyBytes, equalBytes, fromKey, toKey } from "../../src/base/bytes.ts";
+import { equalBytes, fromKey, toKey } from "../../src/base/bytes.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { EventRecord } from "./event-record.ts";
 
@@ -82,11 +82,7 @@ export class EndedLeases {
   copy(end: LeaseEnd): void {
     const { lease } = end;
     if (lease === null) return;
-    this.#keep({
-      ...end,
-      reason: toEndReason(end.reason),
-      lease: { ...lease, keys: lease.keys.map(copyBytes) },
-    });
+    this.#keep({ ...end, reason: toEndReason(end.reason), lease });
   }
 
   tick(nowMs: number): void {
@@ -122,7 +118,10 @@ export class EndedLeases {
   #keep(end: ExplainedEnd): void {
     const ring = this.#rings.get(end.reason) ?? { ends: [], droppedUnixMs: 0 };
     if (ring.ends.length === 0) this.#rings.set(end.reason, ring);
-    if (ring.ends.push(end) > KEPT_PER_REASON) ring.droppedUnixMs = ring.ends.shift()?.unixMs ?? 0;
+    // Copies, since each key would keep a whole pool of buffers, or a peer's message, in memory.
+    const lease = { ...end.lease, keys: end.lease.keys.map((key) => new Uint8Array(key)) };
+    if (ring.ends.push({ ...end, lease }) > KEPT_PER_REASON)
+      ring.droppedUnixMs = ring.ends.shift()?.unixMs ?? 0;
   }
 
   #store(end: ExplainedEnd): void {

@@ -32,7 +32,8 @@ export class LeaseHolders {
   readonly #news: LeaseNewsExchange;
   /** The open connections to this member that have used a lease, by address. */
   readonly #connections = new Map<string, ClientConnection>();
-  readonly #revokers = new Map<bigint, ClientConnection>();
+  /** By lease and user, so that nobody is shown the address of another user that has asked at the same time. */
+  readonly #revokers = new Map<string, ClientConnection>();
 
   constructor(context: MemberContext) {
     this.#context = context;
@@ -102,17 +103,18 @@ export class LeaseHolders {
     this.#news.tell(lease);
   }
 
-  onRevokeRequested(id: bigint, connection: ClientConnection): void {
+  onRevokeRequested(id: bigint, connection: ClientConnection, user: string): void {
     if (this.#revokers.size >= REVOKERS_MAX) this.#revokers.clear();
-    this.#revokers.set(id, connection);
+    this.#revokers.set(`${id} ${user}`, connection);
   }
 
   /** Called before an entry revokes the lease, if it exists. */
   onRevoking(id: bigint, origin: Origin, request: RequestId): void {
     const { machine, requestIds } = this.#context;
     if (!requestIds.hasIssued(request) || machine.following.isActive) return;
-    const revoker = this.#revokers.get(id);
-    this.#revokers.delete(id);
+    const asked = `${id} ${origin.user}`;
+    const revoker = this.#revokers.get(asked);
+    this.#revokers.delete(asked);
     const lease = machine.lessor.find(id);
     if (lease === undefined) return;
     const info = leaseInfoOf(lease, -1);

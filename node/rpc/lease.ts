@@ -79,7 +79,7 @@ function answerGrant(context: MemberContext, call: UnaryCall, reply: Reply): voi
 
 export const revoke: Unary = (context, call, message, principal) => {
   const { id } = decodeLeaseRevokeRequest(message);
-  context.holders.onRevokeRequested(id, context.holders.connectionOf(call));
+  context.holders.onRevokeRequested(id, context.holders.connectionOf(call), principal?.user ?? "");
   proposeCall(context, call, CommandField.leaseRevoke, message, answerRevoke, principal);
 };
 
