@@ -17,6 +17,8 @@ const HEAVY_CALLS = 500;
 const HEAVY_BYTES = 5 * 1024 * 1024;
 /** Of several heavy callers, so many are recorded. */
 const HEAVIEST = 3;
+/** Of one host. A signature takes up to a millisecond to check, and a host may have thousands of connections. */
+const NAMED_CONNECTIONS_MAX = 32;
 
 /** A status text may contain a key, so only its name is recorded. */
 const ERROR_NAMES = new Map(Object.entries(API_ERRORS).map(([name, { text }]) => [text, name]));
@@ -170,14 +172,16 @@ export class CallEvents {
     }
   }
 
-  /** The load of each user at one address. */
+  /** The load of each user at one address. The less busy connections count for the user of all others, or else for none. */
   #loadsOf(
     address: string,
     connections: readonly ConnectionTraffic[],
     weightOf: (traffic: ConnectionTraffic) => number,
   ): Load[] {
     const busiestFirst = connections.toSorted((a, b) => weightOf(b) - weightOf(a));
-    return [...Map.groupBy(busiestFirst, this.#listeners.userOf)].map(([user, own]) => {
+    const named = busiestFirst.slice(0, NAMED_CONNECTIONS_MAX).map(this.#listeners.userOf);
+    const usual = new Set(named).size === 1 ? (named[0] ?? "") : "";
+    return [...Map.groupBy(busiestFirst, (_, at) => named[at] ?? usual)].map(([user, own]) => {
       return { address, user, ...sums(own), method: methodOf(own[0]?.path ?? "") };
     });
   }

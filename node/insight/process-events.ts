@@ -1,7 +1,7 @@
 /** Records CPU throttling, memory pressure, and jumps of the wall clock. */
 import type { ProcessVitals } from "../../src/api/gen/events.ts";
 import type { ControlGroup, CpuQuota } from "../runtime/control-group.ts";
-import { memoryLimitBytes } from "../runtime/process-limits.ts";
+import { fromProc, memoryLimitBytes } from "../runtime/process-limits.ts";
 import type { EventRecord } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
@@ -48,7 +48,7 @@ export class ProcessEvents {
       cpuMicros: user + system,
       cpuLimitMillis: Math.round((this.#quota?.cpus ?? 0) * 1000),
       throttledPercent: percentOf(this.#throttledPeriods.sum, this.#periods.sum),
-      residentBytes: process.memoryUsage.rss(),
+      residentBytes: residentBytes(),
       memoryLimitBytes: this.#memoryLimitBytes,
     };
   }
@@ -72,7 +72,7 @@ export class ProcessEvents {
   #lookAtMemory(elapsedMs: number): void {
     const limitBytes = memoryLimitBytes() ?? 0;
     this.#memoryLimitBytes = limitBytes;
-    const bytes = limitBytes === 0 ? 0 : process.memoryUsage.rss();
+    const bytes = limitBytes === 0 ? 0 : residentBytes();
     if (bytes > limitBytes * MEMORY_SHARE_MIN) {
       const episode = this.#record.episode({ kind: "memoryPressure", cause: "limit", limitBytes });
       episode.bytes = Math.max(episode.bytes, bytes);
@@ -87,6 +87,11 @@ export class ProcessEvents {
     this.#record.tally(episode, 1, waitedMs, 0);
     episode.percent = Math.max(episode.percent, percent);
   }
+}
+
+/** 0 while the process has no free file descriptor. */
+function residentBytes(): number {
+  return fromProc(() => process.memoryUsage.rss());
 }
 
 export function percentOf(part: number, whole: number): number {

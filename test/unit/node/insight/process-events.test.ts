@@ -115,3 +115,13 @@ describe("the cause of a stall of one second", () => {
     });
   }
 });
+
+describe("a process without a free file descriptor", () => {
+  it("goes on, although it cannot read its resident memory", (t) => {
+    const { watch, second } = machine(t, { "proc/self/cgroup": "0::/" });
+    t.mock.method(process, "constrainedMemory", () => 1024 ** 2);
+    t.mock.method(process.memoryUsage, "rss", () => assert.fail("EMFILE"));
+    second();
+    assert.equal(watch.vitals().residentBytes, 0);
+  });
+});
