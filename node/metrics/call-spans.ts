@@ -65,7 +65,7 @@ export class CallSpans {
   }
 
   /** An observer that traces the calls, and passes them on to `next`. */
-  around(next: CallObserver): CallObserver {
+  around(next: Required<CallObserver>): Required<CallObserver> {
     return {
       onStart: (method: Method, path: string, call?: ServerCall): void => {
         next.onStart(method, path, call);
@@ -73,6 +73,7 @@ export class CallSpans {
         const parent = this.#sample(call);
         if (parent !== null) this.#sampled.set(call, { parent, startMs: performance.now() });
       },
+      onFailed: (...failure): void => next.onFailed(...failure),
       onEnd: (method, path, status, elapsedMs, call): void => {
         next.onEnd(method, path, status, elapsedMs, call);
         if (call === undefined) return;

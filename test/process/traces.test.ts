@@ -7,6 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { Client } from "../../src/client/client.ts";
+import { readEvents } from "../../src/insight/events.ts";
 import { MemberClient } from "../support/client.ts";
 import { Cluster, freePorts, type Member, refusingEndpoint } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
@@ -49,12 +51,16 @@ async function addUsers(client: MemberClient, ...others: readonly string[]): Pro
 }
 
 describe("a member whose collector", () => {
-  it("is down serves, and warns once", async () => {
+  it("is down serves, still records its failed calls, and warns once", async () => {
     using collector = await refusingEndpoint();
     await withMember(tracingTo(collector.endpoint), async (member) => {
       await withClient(member, (client) => putMany(client, "k", 400));
       await until("the warning", 20_000, () => logOf(member).includes("spans were dropped"));
       assert.equal(await statusOf(`${member.clientUrl}/debug/pprof/heap`), 404);
+      await using client = new Client({ endpoints: [member.endpoint] });
+      await assert.rejects(client.kv.put("k", "v", { lease: 1n }), /lease not found/);
+      const { vitals } = await readEvents(client, { vitalsOnly: true });
+      assert.ok((vitals[0]?.traffic.failedCalls ?? 0) > 0);
       await member.stop("SIGTERM");
       assert.equal(logOf(member).match(/spans were dropped/g)?.length, 1);
       assert.match(logOf(member), /ECONNREFUSED/);
