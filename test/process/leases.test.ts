@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { Holders } from "../../src/api/gen/methods.ts";
 import type { Client } from "../../src/client/client.ts";
+import { readEvents } from "../../src/insight/events.ts";
 import { readEndedLeases, readLeases, leaseIdText } from "../../src/insight/leases.ts";
 import { readLocks } from "../../src/insight/locks.ts";
 import { readWatchers } from "../../src/insight/watchers.ts";
@@ -274,6 +275,14 @@ describe("leases", { concurrency: true }, () => {
       await users.admin.kv.put("root/added", "", { lease: id });
       await assert.rejects(bob.leases.renew(id), /permission denied/);
       assert.equal((await users.endOf(id)).reason, "rejected");
+    });
+
+    it("shows a negative ID in the events as `lease list` does", async () => {
+      const { id } = await users.admin.leases.grant(60, { id: -1n });
+      await users.admin.kv.put("root/negative", "", { lease: id });
+      await users.admin.leases.revoke(id);
+      const { events } = await readEvents(users.admin, { kinds: ["leaseEnded"] });
+      assert.ok(events.some(({ leaseId }) => leaseId === "-000000000000001"));
     });
 
     it("finds an end by its key after a restart, although it has stored no key", async () => {
