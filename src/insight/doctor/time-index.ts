@@ -1,0 +1,41 @@
+/** Finds what happened at about the same time. */
+import type { Period } from "./fault.ts";
+
+/** Returns the items whose periods may come within `NEAR_MS` of a period, in their order, and perhaps some more. */
+export type Near<Item> = (period: Period) => readonly Item[];
+
+/** More than any rule allows between a cause and its effect. */
+const NEAR_MS = 30_000;
+const SLOT_MS = 60_000;
+const SLOTS_MAX = 30;
+
+/** Three full records have 30,000 events, which are too many to compare each with each. */
+export function indexByTime<Item>(
+  items: readonly Item[],
+  periodOfItem: (item: Item) => Period,
+): Near<Item> {
+  const slots = new Map<number, number[]>();
+  const long: number[] = [];
+  for (const [at, item] of items.entries()) {
+    const own = slotsOf(periodOfItem(item), 0);
+    if (own === null) long.push(at);
+    for (const slot of own ?? []) {
+      if (!slots.has(slot)) slots.set(slot, []);
+      slots.get(slot)?.push(at);
+    }
+  }
+  return (period) => {
+    const found = slotsOf(period, NEAR_MS)?.flatMap((slot) => slots.get(slot) ?? []);
+    if (found === undefined) return items;
+    return [...new Set([...long, ...found])]
+      .toSorted((a, b) => a - b)
+      .flatMap((at) => items[at] ?? []);
+  };
+}
+
+/** Null if they are too many. */
+function slotsOf({ fromMs, untilMs }: Period, marginMs: number): number[] | null {
+  const first = Math.floor((fromMs - marginMs) / SLOT_MS);
+  const length = Math.floor((untilMs + marginMs) / SLOT_MS) - first + 1;
+  return length > SLOTS_MAX ? null : Array.from({ length }, (_, at) => first + at);
+}
