@@ -17,6 +17,8 @@ import type { Leaf } from "./tree-node.ts";
 
 /** One or two milliseconds of work. */
 const SLICE_KEYS = 2_048;
+/** A key has one for each time that it was created since the last compaction. */
+const SLICE_GENERATIONS = 16_384;
 /** Bytes of keys, or of records that are read, in one slice. */
 const SLICE_BYTES = 512 * 1024;
 /** Without value files, LevelDB has records of any size. This allows 16 of them in a slice. */
@@ -70,9 +72,15 @@ export function measureSlice(
   const stop = { next: null as Key | null, isUnsized: false };
   let keys = 0;
   let keyBytes = 0;
+  let generations = 0;
   index.visit(from, end, (leaf, first, last) => {
     for (let slot = first; slot < last; slot++) {
       const key = leaf.keyAt(slot);
+      if (generations >= SLICE_GENERATIONS) {
+        stop.next = key;
+        return false;
+      }
+      generations += generationsAt(leaf, slot);
       // The empty key only marks a raised revision.
       if (key === "") continue;
       const bytes = totalBytes(leaf, slot);
@@ -91,6 +99,12 @@ export function measureSlice(
     return false;
   });
   return stop;
+}
+
+function generationsAt(leaf: Leaf, slot: number): number {
+  let count = 0;
+  for (let each = leaf.historyAt(slot); each !== null; each = each.older) count++;
+  return count;
 }
 
 /** The size of all records of the key; -1 if one is not known. */
@@ -126,8 +140,11 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
   const histories: (readonly [Key, Generation])[] = [];
   let keys = 0;
   let keyBytes = 0;
+  let generations = 0;
   index.visit(from, end, (leaf, first, last) => {
     for (let slot = first; slot < last; slot++) {
+      if (generations >= SLICE_GENERATIONS) return false;
+      generations += generationsAt(leaf, slot);
       const history = leaf.historyAt(slot);
       if (history !== null) histories.push([leaf.keyAt(slot), history]);
       if (leaf.sizes[slot] !== 0 || !leaf.isLive(slot)) continue;

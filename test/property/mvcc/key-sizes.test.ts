@@ -135,4 +135,21 @@ describe("the sizes of keys", () => {
     assert.ok((await slices()) > 3);
     assert.equal(await slices(), 1);
   });
+
+  it("that were often deleted and created again are told in slices, although the keys are few", async () => {
+    const fixture = await Fixture.open();
+    for (let round = 0; round < 400; round++) {
+      fixture.write((txn) => {
+        for (let at = 0; at < 100; at++) txn.put(k(keyOf(at)), bytes(""), 0n);
+      });
+      fixture.write((txn) => void txn.deleteRange(k("k"), OPEN_END, 100));
+    }
+    let slices = 0;
+    const sizes = await measured(fixture, 0, async () => void slices++);
+    assert.deepEqual(
+      Object.values(sizes).map(([, , writes]) => writes),
+      Array.from({ length: 100 }, () => 800),
+    );
+    assert.ok(slices > 1);
+  });
 });
