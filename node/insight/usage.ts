@@ -64,8 +64,9 @@ export class Usage {
   #saving: Promise<void> = Promise.resolve();
   #isUnsaved = false;
   #isStopped = false;
-  /** Counts in progress for clients. */
-  requests = 0;
+  /** Clients' calls that need a count of their own, and those of them whose count has begun. */
+  calls = 0;
+  counts = 0;
 
   constructor(context: MemberContext) {
     this.#context = context;

@@ -30,6 +30,9 @@ import type { Unary } from "./row.ts";
 const COUNT_MS = 1_200;
 /** Each count in progress takes a slice of every turn of the event loop. */
 const COUNTS_MAX = 4;
+/** Calls beyond COUNTS_MAX wait, and look for a free place at this interval. */
+const CALLS_MAX = 64;
+const WAIT_MS = 10;
 const DAY_MS = 86_400_000;
 
 function checkUsage({ prefix, by, depth, limit }: UsageRequest): ApiError | null {
@@ -128,9 +131,9 @@ async function countOrRecall(
 ): Promise<UsageCount> {
   if (last !== null && Math.abs(Date.now() - last.unixMs) < maxAgeMs) return last;
   const fallback = wait ? null : last;
-  if (usage.requests >= COUNTS_MAX) {
+  if (usage.calls >= CALLS_MAX) {
     if (fallback !== null) return fallback;
-    const text = `quorate: the member is already counting keys for ${COUNTS_MAX} calls: try again later`;
+    const text = `quorate: the member is already counting keys for ${CALLS_MAX} calls: try again later`;
     throw new QuorateError("resourceExhausted", text);
   }
   const deadlineMs = fallback === null ? Infinity : performance.now() + COUNT_MS;
@@ -140,15 +143,17 @@ async function countOrRecall(
     signal.throwIfAborted();
     if (performance.now() > deadlineMs) throw tooLong;
   };
-  usage.requests++;
+  usage.calls++;
   try {
-    return await usage.count([rows], ranges, pause);
+    while (usage.counts >= COUNTS_MAX) await systemScheduler.sleep(WAIT_MS).then(pause);
+    usage.counts++;
+    return await usage.count([rows], ranges, pause).finally(() => usage.counts--);
   } catch (error) {
     if (error !== tooLong || fallback === null) throw error;
     usage.hurry();
     return fallback;
   } finally {
-    usage.requests--;
+    usage.calls--;
   }
 }
 

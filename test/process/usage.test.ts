@@ -92,6 +92,9 @@ describe("usage", { concurrency: true }, () => {
       // So many records get a checkpoint, which has no sizes.
       await put(client, "/many/", 25_000, 0);
       const before = await check(1);
+      const atOnce = Array.from({ length: 20 }, async () => readUsage(client, { wait: true }));
+      for (const report of await Promise.all(atOnce))
+        assert.deepEqual(figuresOf(report), figuresOf(before));
       assert.equal(before.largest[0]?.bytes, before.rows[0]?.largestBytes);
 
       await until(
