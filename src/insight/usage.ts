@@ -12,6 +12,7 @@ import {
   type UsageResponse,
 } from "../api/gen/usage.ts";
 import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
+import { keyAfter, toWireRange } from "../client/bytes.ts";
 import type { Client } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
 import { printable, shownKey } from "./report.ts";
@@ -151,10 +152,22 @@ async function scan(
   const beganMs = performance.now();
   const tally = tallyFor(query);
   const options = { pageSize: PAGE_ROWS, serializable: true, signal };
+  const { key, rangeEnd: end } = toWireRange({ prefix: fromKey(query.prefix) });
   let revision = 0;
-  for await (const page of client.kv.pages({ prefix: fromKey(query.prefix) }, options)) {
-    revision = page.revision;
-    for (const row of page.rows) tally.add(toKey(row.key), encodeKeyValue(row).length, 0, 0);
+  for (let from: Uint8Array | null = key; from !== null;) {
+    const first: Uint8Array = from;
+    try {
+      for await (const page of client.kv.pages({ from: first, end }, options)) {
+        revision = page.revision;
+        for (const row of page.rows) tally.add(toKey(row.key), encodeKeyValue(row).length, 0, 0);
+        const last = page.rows.at(-1);
+        if (last !== undefined) from = keyAfter(last.key);
+      }
+      from = null;
+    } catch (thrown) {
+      // kube-apiserver compacts every five minutes, and a large scan takes longer. It goes on at the newest revision.
+      if (from === first || !toClientError(thrown).is("compacted")) throw thrown;
+    }
   }
   const count = { ...tally.finish(), revision };
   return {

@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Client, op } from "../../src/client/client.ts";
+import { diagnose } from "../../src/insight/doctor.ts";
 import type { UsageReport } from "../../src/insight/usage-report.ts";
+import { readUsage } from "../../src/insight/usage.ts";
 import { Cluster, type Product } from "../support/cluster.ts";
 import { succeed, tool } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
@@ -61,5 +63,36 @@ describe("usage of etcd", () => {
     assert.equal(saved.total.historyBytes, counted.total.historyBytes);
     assert.equal(scanned.total.historyBytes, null);
     assert.match(scanned.gaps.join(), /does not tell history/);
+  });
+
+  it("goes on if a compaction removes the revision of the scan", async (t) => {
+    const cluster = await Cluster.start({ product: "etcd", members: 1 });
+    t.after(async () => cluster.stop());
+    await using client = new Client({ endpoints: [cluster.endpoints] });
+    for (let round = 0; round < 12; round++) {
+      const puts = Array.from({ length: 100 }, (_, at) => op.put(`/a/${round}/${at}`, "v"));
+      await client.kv
+        .txn()
+        .do(...puts)
+        .commit();
+    }
+    const range = client.kv.range.bind(client.kv);
+    t.mock.method(client.kv, "range", async (...args: Parameters<typeof range>) => {
+      const page = await range(...args);
+      await client.kv.compact((await client.kv.put("/b", "v")).revision);
+      return page;
+    });
+    assert.equal((await readUsage(client, { prefix: Buffer.from("/a/") })).total.keys, 1_200);
+  });
+
+  it("is near the quota for doctor, also if only the metrics tell that, as before etcd 3.6", async (t) => {
+    const flags = ["--quota-backend-bytes=20000"];
+    const cluster = await Cluster.start({ product: "etcd", members: 1, flags });
+    t.after(async () => cluster.stop());
+    await using client = new Client({ endpoints: [cluster.endpoints] });
+    const status = { ...(await client.maintenance.status()), dbSizeQuota: 0 };
+    t.mock.method(client.maintenance, "status", async () => status);
+    const { findings } = await diagnose(client, { sinceUnixMs: 0 });
+    assert.match(findings.find(({ kind }) => kind === "quota")?.cause ?? "", /quota of 19\.5 KiB/);
   });
 });

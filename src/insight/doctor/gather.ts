@@ -54,8 +54,12 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
     const known = { name, isLearner, silence: null, status: statusFrom(member), vitals };
     if (vitals !== null) return { ...known, readings: readingsFrom(vitals) };
     const scraped = await tryScrape(member.endpoint, options);
-    if (typeof scraped !== "string" && memberIdOf(scraped) === idText(member.id))
-      return { ...known, readings: readingsOf(scraped, names) };
+    if (typeof scraped !== "string" && memberIdOf(scraped) === idText(member.id)) {
+      // Before 3.6, etcd has its quota only in the metrics.
+      const quotaBytes = known.status.quotaBytes || statusOf(scraped).quotaBytes;
+      const status = { ...known.status, quotaBytes };
+      return { ...known, status, readings: readingsOf(scraped, names) };
+    }
     const why = typeof scraped === "string" ? scraped : "another member answers at its address";
     gaps.push(`${name} does not tell its metrics: ${why}.`);
     return { ...known, readings: null };

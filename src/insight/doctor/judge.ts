@@ -159,7 +159,7 @@ function checked({ members, hashes }: Evidence, findings: readonly Finding[]): F
     ["network", isRead && members.length > 1, "slowNetwork", "partition"],
     ["CPU", hasVitals, "throttled", "stalled", "paused"],
     ["memory", hasVitals, "memory"],
-    ["quota", true, "quota"],
+    ["quota", isRead || answering.every(({ status }) => status?.quotaBytes), "quota"],
     ["clocks", hasClocks, "clock"],
     ["certificates", hasTls, "certificate"],
   ];
