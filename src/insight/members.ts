@@ -6,6 +6,8 @@ import { idText, printable, type Report } from "./report.ts";
 
 /** A member that takes longer to tell its status counts as down. */
 const STATUS_TIMEOUT_MS = 2_000;
+/** The `reason` of a member without client URLs. */
+export const NEVER_STARTED = "it has never started";
 
 export interface ListedMember extends Member {
   /** Its name, or its ID if it has never started. Printable. */
@@ -123,7 +125,7 @@ async function firstOf(
 }
 
 async function reasonOf([first]: readonly Promise<Probe>[]): Promise<string> {
-  const probe = (await first) ?? "it has never started";
+  const probe = (await first) ?? NEVER_STARTED;
   return typeof probe === "string"
     ? probe
     : `another member answers at ${printable(probe.endpoint)}`;

@@ -51,6 +51,17 @@ describe("quorate ctl doctor", () => {
       );
     }));
 
+  it("says that a member has never started, and not that it hangs", () =>
+    withMembers(1, [], async (cluster) => {
+      using closed = await refusingEndpoint();
+      const endpoints = `--endpoints=${cluster.endpoints}`;
+      const peerUrls = `--peer-urls=http://${closed.endpoint}`;
+      await command(["ctl", "member", "add", "new", "--learner", peerUrls, endpoints]);
+      const { findings } = await doctor([endpoints]);
+      const found = findings.find(({ kind }) => kind === "down");
+      assert.match(found?.cause ?? "", /^\w+ was added, but has never started\.$/);
+    }));
+
   it("finds a problem if no member answers, and says if it cannot write the report", async () => {
     using folder = scratch();
     using closed = await refusingEndpoint();

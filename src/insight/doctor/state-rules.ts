@@ -1,5 +1,6 @@
 /** Faults that the members' present state shows. */
 import { size } from "../../base/columns.ts";
+import { NEVER_STARTED } from "../members.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, quorumOf } from "./fault.ts";
 import { counted, list, span } from "./words.ts";
@@ -50,6 +51,11 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
   const grade = isLearner
     ? ({ severity: "warning", effect: "It is a learner, so the quorum does not need it." } as const)
     : ({ severity: "problem" } as const);
+  if (silence === NEVER_STARTED) {
+    const cause = `${name} was added, but has never started.`;
+    const remedy = "Start it with the settings that `member add` has printed, or remove it.";
+    return [{ ...fault, ...grade, cause, remedy }];
+  }
   if (seen?.cause === "gone" || (seen === undefined && silence.includes("ECONNREFUSED")))
     return [
       {
