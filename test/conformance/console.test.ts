@@ -265,7 +265,11 @@ describe("the console", { concurrency: 2 }, () => {
     });
 
     it("shows a restricted user its own keys, and says that the others are denied", async (context) => {
-      const cluster = await Cluster.start({ product: "quorate", members: 1 });
+      const cluster = await Cluster.start({
+        product: "quorate",
+        members: 1,
+        flags: ["--bcrypt-cost=4"],
+      });
       context.after(async () => cluster.stop());
       await using client = new Client({ endpoints: [cluster.endpoints] });
       await client.kv.put("app/name", "web");
