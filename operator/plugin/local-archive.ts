@@ -23,7 +23,7 @@ export async function archiveAccess(
   folder: string,
 ): Promise<Addition> {
   const isGiven = (flag: RegExp): boolean => passed.some((word) => flag.test(word));
-  if (archive === undefined || isGiven(/^--cluster(=|$)/)) return NONE;
+  if (archive === undefined || isGiven(/^--(cluster(=|$)|no-archive$)/)) return NONE;
   const path = archivePath(archive.path, session.namespace);
   const keys = archive.encryptionKeySecretRef?.name ?? null;
   try {

@@ -1,10 +1,18 @@
 /** Who changed a key when and how, through its deletions and earlier lives. */
 import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
 import type { Client } from "../client/client.ts";
-import { type KeyArchive, withArchived } from "./archived-changes.ts";
+import { isForeign, type KeyArchive, withArchived } from "./archived-changes.ts";
 import type { HistoryReport, KeyVersion, ValueDiff } from "./history-report.ts";
-import { type Change, FIRST_WRITE, isTimed, readStored } from "./key-changes.ts";
-import { printable, shownKey } from "./report.ts";
+import {
+  type Change,
+  type ChangeQuery,
+  type Changes,
+  FIRST_WRITE,
+  isTimed,
+  readStored,
+  type StoredChanges,
+} from "./key-changes.ts";
+import { printable, type Report, shownKey } from "./report.ts";
 import type { ShownValue, ValueOptions } from "./shown-value.ts";
 import { diffTexts } from "./value-diff.ts";
 import { showValue } from "./value.ts";
@@ -35,7 +43,7 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
   // One more, with which the last one is compared.
   const query = { key, before, count: limit + 1, signal };
   const stored = await readStored(client, query);
-  const archived = archive && (await withArchived(stored, archive, query));
+  const archived = archive && (await withArchivedIfReadable(stored, archive, query));
   const { changes, completeFrom } = archived ?? stored;
   const versions = (await describeChanges(changes, options)).slice(0, limit);
   const hasMore = changes.length > limit;
@@ -55,6 +63,22 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
     nextBeforeRevision: hasMore ? (versions.at(-1)?.revision ?? null) : null,
     gaps: [...new Set([...gaps, ...versions.flatMap(({ value }) => value?.gaps ?? [])])],
   };
+}
+
+/** An archive that is out of reach, or has no snapshot yet, must not hide what the store has. */
+async function withArchivedIfReadable(
+  stored: StoredChanges,
+  archive: KeyArchive,
+  query: ChangeQuery,
+): Promise<Changes & Report> {
+  try {
+    return await withArchived(stored, archive, query);
+  } catch (thrown) {
+    if (query.signal?.aborted || stored.changes.length === 0 || isForeign(archive, stored))
+      throw thrown;
+    const why = printable(thrown instanceof Error ? thrown.message : String(thrown));
+    return { ...stored, gaps: [`The archive cannot be read: ${why}.`] };
+  }
 }
 
 /** `changes`: of one key, the newest first. */

@@ -3,20 +3,24 @@ import { QuorateError } from "../base/errors.ts";
 import type { KeyRange } from "../client/bytes.ts";
 import type { Client } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
+import { MESSAGES } from "./gen/kubernetes-types.ts";
 import { readStored } from "./key-changes.ts";
 import { printable } from "./report.ts";
 import { resourcePrefix } from "./resource-key.ts";
 
-/** The name of a built-in group may have no dot, and is then left out of the key. */
-const OBJECT_NAME = /^(?:([a-z][\da-z-]*)(?:\.[a-z]+)?|([a-z][\da-z.-]*))\/([^/]+(?:\/[^/]+)?)$/;
+const OBJECT_NAME = /^([a-z][\da-z-]*)(?:\.([\da-z.-]+))?\/([^/]+(?:\/[^/]+)?)$/;
+/** The built-in resources that are stored under their group, like custom ones. */
+const GROUPS: ReadonlyMap<string, string> = new Map([
+  ["customresourcedefinitions", "apiextensions.k8s.io"],
+  ["apiservices", "apiregistration.k8s.io"],
+]);
 const DEFINITIONS = resourcePrefix("customresourcedefinitions.apiextensions.k8s.io");
 
 /** Any other text, and a key of which the store has a version, stands for itself. Rejects if several resources have that name. */
 export async function resolveKey(client: Client, text: string): Promise<string> {
-  const [, short, full, path] = OBJECT_NAME.exec(text) ?? [];
-  const resource = short ?? full;
-  if (resource === undefined || path === undefined) return text;
-  const [key, ...others] = await keysOf(client, resource, path);
+  const [, plural, group, path] = OBJECT_NAME.exec(text) ?? [];
+  if (plural === undefined || path === undefined) return text;
+  const [key, ...others] = await keysOf(client, plural, group ?? GROUPS.get(plural), path);
   if (key === undefined) return text;
   const query = { key: Buffer.from(text), before: Number.POSITIVE_INFINITY, count: 1 };
   if ((await readStored(client, query).catch(nullIfDenied))?.changes.length) return text;
@@ -25,7 +29,16 @@ export async function resolveKey(client: Client, text: string): Promise<string> 
   throw new QuorateError("invalidArgument", `${printable(text)} is ambiguous: name one of ${all}`);
 }
 
-async function keysOf(client: Client, resource: string, path: string): Promise<readonly string[]> {
+async function keysOf(
+  client: Client,
+  plural: string,
+  group: string | undefined,
+  path: string,
+): Promise<readonly string[]> {
+  const isBuiltIn = isBuiltInResource(plural, group);
+  // The group of a custom resource has a dot.
+  if (!isBuiltIn && group?.includes(".") === false) return [];
+  const resource = isBuiltIn || group === undefined ? plural : `${plural}.${group}`;
   const exists = async (range: KeyRange): Promise<boolean> => {
     const found = await client.kv
       .range(range, { countOnly: true, serializable: true })
@@ -33,18 +46,32 @@ async function keysOf(client: Client, resource: string, path: string): Promise<r
     return (found?.count ?? 0) > 0;
   };
   const definitions = await client.kv
-    .range({ prefix: `${DEFINITIONS}${resource}.` }, { keysOnly: true, serializable: true })
+    .range({ prefix: `${DEFINITIONS}${plural}.` }, { keysOnly: true, serializable: true })
     .catch(nullIfDenied);
-  const custom = (definitions?.rows ?? []).map(
+  const custom = (group === undefined ? (definitions?.rows ?? []) : []).map(
     ({ keyText }) => resourcePrefix(keyText.slice(DEFINITIONS.length)) + path,
   );
   const prefix = resourcePrefix(resource);
   const isResource =
     (await exists(prefix + path)) ||
     (await exists({ prefix })) ||
-    // Its last object may have been deleted.
-    (custom.length === 0 && (await exists({ prefix: resourcePrefix("namespaces") })));
+    // Its last object may have been deleted, and its definition too.
+    (custom.length === 0 &&
+      (isBuiltIn || group !== undefined) &&
+      (await exists({ prefix: resourcePrefix("namespaces") })));
   return isResource ? [prefix + path, ...custom] : custom;
+}
+
+/** Such a resource is named after its kind, a message that begins with an object's metadata. */
+function isBuiltInResource(plural: string, group: string | undefined): boolean {
+  return Object.entries(MESSAGES).some(([type, fields]) => {
+    const kind = type.slice(type.lastIndexOf(".") + 1).toLowerCase();
+    return (
+      fields.startsWith("1 metadata meta.ObjectMeta") &&
+      (group === undefined || type.startsWith(`${group}/`)) &&
+      plural === `${kind.replace(/y$/, "ie").replace(/ss$/, "sse").replace(/s$/, "")}s`
+    );
+  });
 }
 
 function nullIfDenied(thrown: unknown): null {

@@ -177,9 +177,28 @@ created by ann
     assert.equal(await keyOf("deployments.apps/prod/web"), "/registry/deployments/prod/web");
     assert.equal(await keyOf("widgets/prod/w"), "/registry/example.com/widgets/prod/w");
     assert.equal(await keyOf("app/kept"), "app/kept");
+    assert.equal(await keyOf("app/compacted"), "app/compacted");
+    assert.equal((await history.report("nodes/a", "--literal")).key.text, "nodes/a");
+    assert.equal(await keyOf("ingresses.networking.k8s.io/prod/web"), "/registry/ingress/prod/web");
+    assert.equal(await keyOf("networkpolicies/prod/web"), "/registry/networkpolicies/prod/web");
+    assert.equal(
+      await keyOf("customresourcedefinitions/a.b.c"),
+      "/registry/apiextensions.k8s.io/customresourcedefinitions/a.b.c",
+    );
     await define("widgets.example.org");
     await history.fails(/ambiguous.*example.com.*example.org/, "widgets/prod/w");
     assert.equal(await keyOf("widgets.example.org/w"), "/registry/example.org/widgets/w");
+  });
+
+  it("shows what the store has if the archive cannot be read, or is not wanted", async () => {
+    await ann.kv.put("app/new", "1");
+    await root.kv.compact(await mark());
+    const empty = history.with(`--store-dir=${archiver.root}`, "--cluster=x");
+    const report = await empty.report("app/new");
+    assert.deepEqual(outline(report), ["created 1"]);
+    assert.match(report.gaps.join(), /The archive cannot be read: .* no snapshot and log/);
+    const { gaps } = await empty.report("app/new", "--no-archive");
+    assert.match(gaps.join(), /only an archive can have them/);
   });
 
   it("rejects flags that do not fit together", async () => {

@@ -20,6 +20,7 @@ const ARCHIVE_FLAGS = {
     ...CLUSTER_ID["cluster-id"],
     help: "read the archive of this cluster instead, such as the one before a restore",
   },
+  "no-archive": flag.boolean(false, "do not read the archive, even if flags name one"),
   ...STORE,
 };
 
@@ -29,6 +30,7 @@ const FLAGS = {
     min: 1,
     max: Number.MAX_SAFE_INTEGER - 1,
   }),
+  literal: flag.boolean(false, "take KEY as it is, even if it looks like a Kubernetes object"),
   raw: flag.boolean(false, "print that version's stored bytes, even of a Kubernetes object"),
   limit: flag.integer(20, "most versions to list", { min: 1, max: 1_000 }),
   "before-revision": flag.integer(null, "list only versions below this revision", {
@@ -60,8 +62,8 @@ export const HISTORY_COMMAND = command({
     if (name === "") throw badArgs("the key is empty");
     using archive = await openArchive(ctl);
     const { resolveKey } = await import("../../../src/insight/object-name.ts");
-    const resolved = await resolveKey(await ctl.client(), name);
-    if (resolved !== name) ctl.warn(`Key: ${printable(resolved)}`);
+    const resolved = ctl.flags.literal ? name : await resolveKey(await ctl.client(), name);
+    if (resolved !== name) ctl.warn(`Key: ${printable(resolved)} (see --literal)`);
     const key = Buffer.from(resolved);
     if (point === null) await list(ctl, key, archive);
     else await printVersion(ctl, key, point, archive);
@@ -78,6 +80,7 @@ function pointOf({ flags: { at, revision, raw } }: Ctl): HistoryPoint | null {
 }
 
 async function openArchive({ flags, io }: Ctl): Promise<(KeyArchive & Disposable) | undefined> {
+  if (flags["no-archive"]) return undefined;
   if (flags.cluster !== null) {
     const { RestoringArchive } = await import("../offline/key-archive.ts");
     return await RestoringArchive.open(flags, io);
