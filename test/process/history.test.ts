@@ -201,6 +201,21 @@ created by ann
     assert.match(gaps.join(), /only an archive can have them/);
   });
 
+  it("says that a manifest is not the stored value, and keeps a Secret out of each form", async () => {
+    const stored = (pass: string): string =>
+      JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: {}, data: { pass } });
+    await ann.kv.put("app/login", stored("swordfish1"));
+    const at = `--revision=${(await ann.kv.put("app/login", stored("swordfish2"))).revision}`;
+    for (const flags of [[], ["-w=json"], [at], [at, "--raw"], [at, "--raw", "-w=json"]]) {
+      const { stdout, stderr } = await history.run("app/login", ...flags);
+      assert.match(stdout + stderr, /hidden/);
+      assert.doesNotMatch(stdout + stderr, /swordfish/);
+    }
+    const shown = history.with("app/login", at, "--show-secrets");
+    assert.match((await shown.run()).stderr, /a manifest for kubectl apply/);
+    assert.equal(await shown.text("--raw"), stored("swordfish2"));
+  });
+
   it("rejects flags that do not fit together", async () => {
     await history.fails(/exclude each other/, "k", "--at=1h", "--revision=2");
     await history.fails(/--at=soon is not a time/, "k", "--at=soon");

@@ -139,6 +139,7 @@ async function outputOf(
       throw new CtlError(Exit.error, found.reason + hint);
     }
     if (found.kind === "manifest") {
+      ctl.warn("This is a manifest for kubectl apply. For put, --raw prints the stored bytes.");
       for (const note of found.notes) ctl.warn(note);
       return found.text;
     }

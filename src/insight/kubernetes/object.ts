@@ -55,10 +55,13 @@ function fromCbor(item: unknown): Tree {
  * Replaces the content of each Secret in a tree, and returns whether there was any. That includes all annotations, also of an
  * object that contains a Secret, since kubectl and other tools keep a copy of the whole object there.
  */
-export function hideSecrets(tree: Tree): boolean {
+export function hideSecrets(tree: Tree, isInSecretList = false): boolean {
   if (typeof tree !== "object" || tree === null) return false;
-  const isSecret = isFields(tree) && tree["kind"] === "Secret";
-  const found = Object.values(tree).map(hideSecrets);
+  const { kind } = fieldsAt(tree);
+  // The items of a list from kube-apiserver have no kind.
+  const isSecret = isFields(tree) && (kind === "Secret" || isInSecretList);
+  const holdsItems = isFields(tree) ? kind === "SecretList" : isInSecretList;
+  const found = Object.values(tree).map((child) => hideSecrets(child, holdsItems));
   if (isSecret) found.push(hide(tree, "data"), hide(tree, "stringData"));
   if (isSecret || found.includes(true)) found.push(hide(fieldsAt(tree, "metadata"), "annotations"));
   return found.includes(true);

@@ -7,7 +7,7 @@ const UNSAFE = /(?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu;
 /** Go's parser takes more for a number than YAML 1.1 does, and ignores underscores in it. */
 const GO_NUMBER = /^[-+]?(0[box][\da-f]+|(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?)$/i;
 /** A merge key, a tab outside of a block, or a block whose indentation parsers disagree about. */
-const AMBIGUOUS = /^<<$|^\s|^[^\n]*\t[^\n]*$/;
+const AMBIGUOUS = /^<<$|^\s|^[^\n\t]*\t[^\n]*$/;
 
 /** Eight times that of an object with 40,000 lines at a depth of 25, such as a very large definition of a custom resource. */
 const EFFORT_MAX = 200_000_000;

@@ -80,6 +80,14 @@ describe("showValue", () => {
     assert.deepEqual([shown.format, shown.isCut], ["json", true]);
   });
 
+  it("copes with millions of escapes in JSON, and with a long run of tabs in an object", async () => {
+    assert.equal((await show(`["${"\\n".repeat(5_000_000)}"]`)).format, "json");
+    assert.equal((await show('["\\\\",",\\\\\\","]')).text, '[\n  "\\\\",\n  ",\\\\\\","\n]');
+    const spec = `a${"\t".repeat(500_000)}\n`;
+    const { text } = await show(JSON.stringify({ ...SECRET, kind: "C", spec }));
+    assert.ok(text.endsWith(`spec: |\n  ${spec.slice(0, -1)}`));
+  });
+
   it("names the provider of an encrypted value", async () => {
     const value = Buffer.from("k8s:enc:kms:v2:vault:\x01\xff", "latin1");
     const { format, text } = await show(value, true);
@@ -90,7 +98,8 @@ describe("showValue", () => {
 
   it("hides a Secret in each encoding, at any key, also if it is damaged", async () => {
     const list = { apiVersion: "v1", kind: "List", metadata: SECRET.metadata, items: [SECRET] };
-    const texts = [JSON.stringify(SECRET), stringify(SECRET), JSON.stringify(list)];
+    const served = { ...list, kind: "SecretList", items: [{ data: SECRET.data }] };
+    const texts = [stringify(SECRET), ...[SECRET, list, served].map((one) => JSON.stringify(one))];
     const whole = [SECRET_PROTOBUF, SECRET_CBOR, ...texts.map((text) => Buffer.from(text))];
     for (const value of [...whole, ...whole.map((each) => each.subarray(0, -1))]) {
       const { text, isHidden } = await show(value);
