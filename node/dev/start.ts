@@ -73,13 +73,12 @@ function startConsole(
   flags: readonly string[],
 ): { readonly child: ChildProcess; readonly printed: Promise<string> } {
   const endpoints = `--endpoints=${members.map(({ client }) => client).join(",")}`;
-  const child = spawn(
-    process.execPath,
-    [...process.execArgv, MAIN, "console", endpoints, ...flags],
-    {
-      stdio: ["ignore", "pipe", "inherit"],
-    },
+  // The shell's settings for ctl may be those of another cluster.
+  const env = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(QUORATE|ETCD)CTL_/.test(name)),
   );
+  const args = [...process.execArgv, MAIN, "console", endpoints, ...flags];
+  const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "inherit"] });
   const printed = new Promise<string>((resolve) => {
     child.stdout.setEncoding("utf8").once("data", resolve);
     child.once("close", () => resolve("The console has not started.\n"));

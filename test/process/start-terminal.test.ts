@@ -120,6 +120,15 @@ describe("npm start", () => {
     await until("the member has stopped", 5_000, () => isFree(port));
   });
 
+  it("starts its console without the shell's settings for another cluster", async () => {
+    const flags = `--members=1 --port=${await freePair()} --data-dir="${join(folder, "other")}"`;
+    const environment = { ETCDCTL_CACERT: join(folder, "missing.pem") };
+    terminal = new Terminal(`"${process.execPath}" "${START}" ${flags}`, environment);
+    assert.equal(await terminal.shows(/The console (is at|has not)/), "The console is at");
+    terminal.type(CTRL_C);
+    assert.equal((await terminal.end()).code, 0);
+  });
+
   it("reports why a member cannot start", async () => {
     const port = await freePair();
     const taken = createServer((socket) => socket.destroy());
