@@ -8,6 +8,7 @@
  * optimized code of every function that refers to a kind of object of which none is alive, as between requests.
  */
 import { performance } from "node:perf_hooks";
+import { getHeapStatistics } from "node:v8";
 import { collectGarbage } from "../../src/process/collect-garbage.ts";
 
 /** What the reclaimer measures and does in the process. */
@@ -16,7 +17,7 @@ export interface ProcessMemory {
   now(): number;
   /** Processor time of the main thread in milliseconds. */
   processorMs(): number;
-  /** Resident memory in bytes. */
+  /** Resident memory in bytes; 0 if it cannot be read. */
   residentBytes(): number;
   /** Used bytes of the heap, including garbage. */
   heapBytes(): number;
@@ -136,8 +137,15 @@ export function processMemory(
       const { user, system } = process.threadCpuUsage();
       return (user + system) / 1000;
     },
-    residentBytes: () => process.memoryUsage.rss(),
-    heapBytes: () => process.memoryUsage().heapUsed,
+    residentBytes: () => {
+      try {
+        return process.memoryUsage.rss();
+      } catch {
+        // It opens a file in /proc, which fails while the process has no descriptor left.
+        return 0;
+      }
+    },
+    heapBytes: () => getHeapStatistics().used_heap_size,
     busy: () => {
       const current = performance.eventLoopUtilization();
       const { utilization } = performance.eventLoopUtilization(current, last);

@@ -219,3 +219,20 @@ describe("the memory reclaimer", () => {
     assert.ok(after < before + (full - before) / 2, `${after - before} bytes are left`);
   });
 });
+
+it("the memory of a process without free file descriptors can be measured", async () => {
+  const module = new URL("../../../../node/runtime/memory-reclaimer.ts", import.meta.url);
+  const script = `
+    const memory = (await import(${JSON.stringify(module.href)})).processMemory();
+    const { openSync, writeSync } = await import("node:fs");
+    try { for (;;) openSync("/dev/null"); } catch {}
+    writeSync(1, JSON.stringify([memory.residentBytes(), memory.heapBytes() > 0]));`;
+  const limited = ["-c", 'ulimit -n 64 && exec "$@"', "sh", process.execPath];
+  const { stdout } = await promisify(execFile)("sh", [
+    ...limited,
+    "--input-type=module",
+    "-e",
+    script,
+  ]);
+  assert.equal(stdout, "[0,true]");
+});
