@@ -1,7 +1,7 @@
 /**
- * What the console's pages may ask its server: `GET /api/NAME?QUERY` with `Authorization: Bearer TOKEN`. The token is in the query
- * of the address that the command prints. Keys and prefixes in queries are the `text` of a `ShownKey`, and times are milliseconds
- * since 1970.
+ * What the console's pages may ask its server: `GET /api/NAME?QUERY` with `Authorization: Bearer TOKEN`. The token is in the
+ * query of the address that the command prints. Keys and prefixes in queries are the `text` of a `ShownKey`, and times are
+ * milliseconds since 1970.
  */
 import type { Diagnosis } from "../../src/insight/doctor-report.ts";
 import type { EventsReport } from "../../src/insight/events-report.ts";

@@ -1,6 +1,6 @@
 /**
- * The console's HTTP server. It reads with the credentials of whoever started it, so it listens only on loopback, and its token keeps
- * out the machine's other users and other sites in the browser. It is no cookie, which a browser would send to every port.
+ * The console's HTTP server. It reads with the credentials of whoever started it, so it listens only on loopback, and its token
+ * keeps out the machine's other users and other sites. The token is not a cookie, which a browser would send to every port.
  */
 import { randomBytes, timingSafeEqual } from "node:crypto";
 import { once } from "node:events";

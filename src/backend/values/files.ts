@@ -106,7 +106,7 @@ export class ValueFiles {
     return index === undefined ? null : index.positionAt(index.count - 1);
   }
 
-  /** Adds records that are newer than `last`; only `sync` makes sure that they are durable. Calls must not overlap, nor with `sealActive`. */
+  /** Adds records that are newer than `last`, durable after `sync`. Calls must not overlap, nor with `sealActive`. */
   async append(rows: readonly BackendRow[]): Promise<void> {
     await this.#orFail("write a value file", async () => {
       this.#isCreating = this.active === null;
