@@ -56,7 +56,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   "follow promote": "--acknowledge-data-loss",
 };
 /** These run until they are stopped. */
-const ENDLESS = /^(watch|lock|elect) /;
+const ENDLESS = /^(watch|lock|elect|console) /;
 
 describe("quorate ctl with a member", () => {
   const folder = scratch();
