@@ -91,6 +91,8 @@ describe("usage", { concurrency: true }, () => {
       await client.kv.delete({ prefix: "/small/1" });
       // So many records get a checkpoint, which has no sizes.
       await put(client, "/many/", 25_000, 0);
+      // Outdates any count that the member has made in between, so that the next one is not a minute away.
+      await client.kv.put("/large/last", Buffer.alloc(1_200_000));
       const before = await check(1);
       const atOnce = Array.from({ length: 20 }, async () => readUsage(client, { wait: true }));
       for (const report of await Promise.all(atOnce))
