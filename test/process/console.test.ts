@@ -66,7 +66,7 @@ before(async () => {
   cluster = await Cluster.start({ product: "quorate", members: 1 });
   client = new Client({ endpoints: [cluster.endpoints] });
   const keys = [
-    ...["a", "a/", "a/b/c", "a/b/d", "a/c", "a0", "secret/x"],
+    ..."a a/ a/b/c a/b/d a/c a0 secret/x".split(" "),
     ...numbered("a/many/", 1200),
     Buffer.from([0xff, 0x2f, 0x00]),
     Buffer.from([0xff, 0xff]),
@@ -123,7 +123,7 @@ describe("the console", () => {
     const streams = await Promise.all(Array.from({ length: 16 }, async () => open(page, path)));
     assert.equal(await statusOf(page, path), 429);
     await client.kv.put("live/one", "abc");
-    for await (const line of createInterface(streams[0]!)) {
+    for await (const line of createInterface(streams[0] as IncomingMessage)) {
       if (!line.includes("live/one")) continue;
       assert.match(line, /"kind":"created","revision":\d+,"bytes":3/);
       break;
