@@ -11,7 +11,6 @@ import { FLAGS } from "../config/flags.ts";
 import type { CommandIo } from "./base/command-io.ts";
 import { loadCommands } from "./commands.ts";
 import { SCRIPTS, scriptOf } from "./base/completion-scripts.ts";
-import { CTL_COMMANDS } from "./ctl/commands.ts";
 import { FORMATS, GLOBAL_FLAGS } from "./ctl/globals.ts";
 import { command, runOffline, usageError } from "./offline/command.ts";
 
@@ -46,13 +45,14 @@ async function candidatesFor(words: readonly string[]): Promise<readonly Candida
 }
 
 async function allCommands(first: string): Promise<readonly CommandWords[]> {
+  const ofCtl = first === "ctl" ? (await import("./ctl/commands.ts")).CTL_COMMANDS : [];
   return [
     { name: "", help: "", flags: flagWords(FLAGS) },
     ...[
       ...(await loadCommands(first)),
       ...Object.keys(SCRIPTS).map((shell) => ({ words: `completion ${shell}`, help: "" })),
       { words: "ctl", help: "", flags: GLOBAL_FLAGS },
-      ...CTL_COMMANDS.map((each) => ({ ...each, words: `ctl ${each.words}` })),
+      ...ofCtl.map((each) => ({ ...each, words: `ctl ${each.words}` })),
     ].map(commandWords),
   ];
 }
