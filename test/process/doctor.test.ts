@@ -9,6 +9,7 @@ import { awaitFinding, doctor } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { scratch } from "../unit/node/cli/offline/fixture.ts";
+import { mountSmall } from "./small-disk.ts";
 import { withMembers } from "./support.ts";
 
 describe("quorate ctl doctor", () => {
@@ -87,5 +88,14 @@ describe("quorate ctl doctor", () => {
     const { code, stderr } = await command(["ctl", "doctor", `--disk=${folder.path}/absent`]);
     assert.equal(code, 1);
     assert.match(stderr, /absent cannot be written \(ENOENT\)/);
+  });
+
+  it("does not write to a disk that it could fill", async (context) => {
+    const small = mountSmall(40);
+    if (typeof small === "string") return context.skip(small);
+    using mounted = small;
+    const { code, stderr } = await command(["ctl", "doctor", `--disk=${mounted.path}`]);
+    assert.equal(code, 1);
+    assert.match(stderr, /has only 40.0 MiB free/);
   });
 });

@@ -21,6 +21,8 @@ const WRITE_PROBLEM_MS = 100;
 const BYTES_PER_SECOND_MIN = 10 * MIB;
 /** For the default quota: see docs/disk-space.md. */
 const FREE_BYTES_MIN = 5 * 1024 * MIB;
+/** Far more than the test writes, since a running member may use the same disk. */
+const TEST_FREE_BYTES_MIN = 256 * MIB;
 /** The types of statfs(2) on Linux. */
 const FILE_SYSTEMS: ReadonlyMap<number, DiskFigures["storage"]> = new Map([
   [0x01021994, "memory"],
@@ -54,7 +56,7 @@ export async function diagnoseDisk(directory: string, signal: AbortSignal): Prom
     return { disk, findings: judgeDisk(disk), gaps: [] };
   } catch (error) {
     const code = codeOf(error);
-    if (code === null || signal.aborted) throw error;
+    if (code === null || error instanceof QuorateError || signal.aborted) throw error;
     const message = `--disk=${printable(directory)} cannot be written (${code}): name a directory that exists and has space`;
     throw new QuorateError("configuration", message, error);
   }
@@ -62,6 +64,10 @@ export async function diagnoseDisk(directory: string, signal: AbortSignal): Prom
 
 async function measure(directory: string, signal: AbortSignal): Promise<DiskFigures> {
   const { type, bavail, bsize } = await statfs(directory);
+  if (bavail * bsize < TEST_FREE_BYTES_MIN) {
+    const message = `--disk=${printable(directory)} has only ${size(bavail * bsize)} free: the test needs ${size(TEST_FREE_BYTES_MIN)}`;
+    throw new QuorateError("configuration", message);
+  }
   const { O_WRONLY, O_CREAT, O_EXCL, O_DSYNC } = constants;
   const path = join(directory, `.quorate-doctor-${randomBytes(8).toString("hex")}`);
   await using file = await open(path, O_WRONLY | O_CREAT | O_EXCL | O_DSYNC, 0o600);
