@@ -1,11 +1,12 @@
 /** The report behind each route of `api.ts`. */
+import { hex16 } from "../../src/base/hex.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Client, TlsOptions } from "../../src/client/client.ts";
 import { diagnose } from "../../src/insight/doctor.ts";
 import { readEvents } from "../../src/insight/events.ts";
 import { readHistory } from "../../src/insight/history.ts";
 import { readLevel } from "../../src/insight/key-tree.ts";
-import { leaseIdText, readEndedLeases, readLeases } from "../../src/insight/leases.ts";
+import { readEndedLeases, readLeases } from "../../src/insight/leases.ts";
 import { readLocks } from "../../src/insight/locks.ts";
 import { readOverview } from "../../src/insight/overview.ts";
 import { fromPrintable } from "../../src/insight/report.ts";
@@ -92,7 +93,7 @@ async function readValue(request: Request, key: Uint8Array): Promise<StoredValue
     createRevision,
     modRevision,
     version,
-    lease: lease === 0n ? null : leaseIdText(lease),
+    lease: lease === 0n ? null : hex16(lease),
   };
 }
 

@@ -8,10 +8,10 @@ import {
   trafficVitals,
 } from "../api/gen/events.ts";
 import { Events } from "../api/gen/methods.ts";
+import { hex16 } from "../base/hex.ts";
 import type { Client } from "../client/client.ts";
 import { eventText, severityOf } from "./event-text.ts";
 import type { EventsOptions, EventsReport, ShownEvent, ShownVitals } from "./events-report.ts";
-import { leaseIdText } from "./leases.ts";
 import { askEach, type ReachedMember, type Survey, surveyMembers } from "./members.ts";
 import { idText, printable } from "./report.ts";
 
@@ -86,7 +86,7 @@ function factsOf(
     peerId: shownId(peer),
     formerLeader: nameOf(formerLeader),
     formerLeaderId: shownId(formerLeader),
-    leaseId: leaseId === 0n ? "" : leaseIdText(leaseId),
+    leaseId: leaseId === 0n ? "" : hex16(leaseId),
   };
 }
 

@@ -3,6 +3,7 @@ import type { ClientInfo, HeldLeasesRequest, LeaseEnd, LeaseInfo } from "../api/
 import { leaseInfo } from "../api/gen/holders.ts";
 import { Holders } from "../api/gen/methods.ts";
 import { type EndReason, isClusterFault, toEndReason } from "../api/lease-ends.ts";
+import { hex16 } from "../base/hex.ts";
 import { EMPTY } from "../base/bytes.ts";
 import { timeText } from "../base/time-text.ts";
 import type { Client } from "../client/client.ts";
@@ -179,7 +180,7 @@ function showEnd(end: LeaseEnd, survey: Survey): EndedLease {
 
 function showLease(lease: LeaseInfo, survey: Survey): ShownLease {
   return {
-    id: leaseIdText(lease.id),
+    id: hex16(lease.id),
     ttlSeconds: lease.ttlSeconds,
     remainingSeconds: lease.remainingSeconds < 0 ? null : lease.remainingSeconds,
     keys: lease.keys.map(shownKey),
@@ -205,9 +206,4 @@ export function showClient(
 function labelOf(id: bigint, { reached, unreached }: Survey): string | null {
   if (id === 0n) return null;
   return [...reached, ...unreached].find((member) => member.id === id)?.label ?? idText(id);
-}
-
-/** As `lease list` prints it: Go's `%016x`. */
-export function leaseIdText(id: bigint): string {
-  return id < 0n ? `-${idText(-id).padStart(15, "0")}` : idText(id).padStart(16, "0");
 }

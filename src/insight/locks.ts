@@ -1,10 +1,11 @@
 /** Who holds which lock, and who waits for it. An election is the same queue of keys. */
 import { Holders } from "../api/gen/methods.ts";
 import { lockNameOf } from "../api/lease-ends.ts";
+import { hex16 } from "../base/hex.ts";
 import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
 import type { Client, KeyValue } from "../client/client.ts";
 import type { Contender, Locks } from "./holders-report.ts";
-import { findLeases, gatherPermitted, leaseIdText } from "./leases.ts";
+import { findLeases, gatherPermitted } from "./leases.ts";
 import { askEach, type Survey, surveyMembers } from "./members.ts";
 import { printable, type Report, shownKey } from "./report.ts";
 
@@ -60,7 +61,7 @@ export async function readLocks(
       printable(value.subarray(0, VALUE_BYTES_MAX)) + (value.length > VALUE_BYTES_MAX ? "..." : ""),
     createRevision,
     queuedUnixMs: times.get(createRevision) ?? null,
-    lease: leases.get(leaseIdText(lease)) ?? null,
+    lease: leases.get(hex16(lease)) ?? null,
   });
   const locks = queues.map(({ name, first, waiting, count }) => {
     return {

@@ -1,8 +1,9 @@
 /** Clients that use leases, and what the cluster says about them afterwards. */
 import assert from "node:assert/strict";
+import { hex16 } from "../../src/base/hex.ts";
 import { Client, type ClientOptions } from "../../src/client/client.ts";
 import type { EndedLease, ShownLease } from "../../src/insight/holders-report.ts";
-import { leaseIdText, readEndedLeases, readLeases } from "../../src/insight/leases.ts";
+import { readEndedLeases, readLeases } from "../../src/insight/leases.ts";
 import { surveyMembers } from "../../src/insight/members.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
@@ -51,13 +52,13 @@ export class LeaseUsers {
   }
 
   async leaseOf(id: bigint, client: Client = this.admin): Promise<ShownLease | undefined> {
-    return (await readLeases(client)).leases.find((lease) => lease.id === leaseIdText(id));
+    return (await readLeases(client)).leases.find((lease) => lease.id === hex16(id));
   }
 
   async endOf(id: bigint, client: Client = this.admin): Promise<EndedLease> {
     const survey = await surveyMembers(client);
     let ended: readonly EndedLease[] = [];
-    await until(`lease ${leaseIdText(id)} has ended`, 30_000, async () => {
+    await until(`lease ${hex16(id)} has ended`, 30_000, async () => {
       ({ ended } = await readEndedLeases(client, { id }, survey));
       return ended.length > 0;
     });

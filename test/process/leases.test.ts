@@ -4,9 +4,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { Holders } from "../../src/api/gen/methods.ts";
+import { hex16 } from "../../src/base/hex.ts";
 import type { Client } from "../../src/client/client.ts";
 import { readEvents } from "../../src/insight/events.ts";
-import { readEndedLeases, readLeases, leaseIdText } from "../../src/insight/leases.ts";
+import { readEndedLeases, readLeases } from "../../src/insight/leases.ts";
 import { readLocks } from "../../src/insight/locks.ts";
 import { readWatchers } from "../../src/insight/watchers.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
@@ -127,7 +128,7 @@ describe("leases", { concurrency: true }, () => {
       assert.match(
         stdout,
         new RegExp(
-          `^\\S+Z ${leaseIdText(left)} disconnected gone\n  Expired after 3s: .* by ${address} through ${follower.name}.\n$`,
+          `^\\S+Z ${hex16(left)} disconnected gone\n  Expired after 3s: .* by ${address} through ${follower.name}.\n$`,
         ),
       );
       const metrics = await Promise.all(

@@ -147,11 +147,6 @@ function parseInteger(name: string, text: string, base: 10 | 16, min: bigint, ma
   return value;
 }
 
-/** Go's `%016x` of a 64-bit id. */
-export function hex16(id: bigint): string {
-  return id < 0n ? `-${(-id).toString(16).padStart(15, "0")}` : id.toString(16).padStart(16, "0");
-}
-
 /** time.Duration.String. */
 export function durationText(ms: number): string {
   const ns = Math.round(ms * 1e6);

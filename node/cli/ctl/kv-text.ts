@@ -7,8 +7,9 @@ import type {
   TxnResponse,
 } from "../../../src/api/gen/kv.ts";
 import type { KeyValue } from "../../../src/api/gen/mvcc.ts";
+import { hex16 } from "../../../src/base/hex.ts";
 import { headerFields } from "./context.ts";
-import { hex16, quote } from "./go-text.ts";
+import { quote } from "./go-text.ts";
 
 export interface KvStyle {
   readonly isHex: boolean;

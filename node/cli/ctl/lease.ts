@@ -1,4 +1,5 @@
 /** The commands of the group lease. */
+import { hex16 } from "../../../src/base/hex.ts";
 import { sleep, systemTime } from "../../../src/process/time.ts";
 import { Lease } from "../../../src/api/gen/methods.ts";
 import type { LeaseKeepAliveResponse } from "../../../src/api/gen/lease.ts";
@@ -9,7 +10,7 @@ import { type Context, command, headerFields } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { bytesJson, headerJson, stringJson } from "./go-json.ts";
-import { hex16, parseInt64, quote } from "./go-text.ts";
+import { parseInt64, quote } from "./go-text.ts";
 import { HOLDERS_FLAGS, listHolders } from "./holders.ts";
 import { leaseOf } from "./kv-requests.ts";
 import { bytesOf, latin } from "./kv-text.ts";
