@@ -19,6 +19,9 @@ const TUNED = "QUORATE_RUNTIME";
  * close to a small heap, every few megabytes of values would start a full collection, which took a third of the processor time.
  * Its own attempt to shrink a small heap, eight seconds after the start, would discard the code that was just optimized.
  * By default the heap may also grow to four times its live size, and its garbage holds as much again in buffers.
+ *
+ * If the first objects of a literal all survive one minor collection, as a batch does that waits for the disk, V8 would allocate
+ * all later ones in the old generation. There they keep their buffers until a full collection, which then runs every second.
  */
 const NODE_FLAGS = [
   "--max-semi-space-size=8",
@@ -26,6 +29,7 @@ const NODE_FLAGS = [
   "--heap-growing-percent=110",
   "--no-memory-reducer-for-small-heaps",
   "--no-parallel-scavenge",
+  "--no-allocation-site-pretenuring",
   "--disable-warning=ExperimentalWarning",
 ];
 /**
