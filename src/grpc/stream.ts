@@ -200,7 +200,10 @@ export class Stream {
     this.#source = size > 0 ? source : null;
     this.#sourceBytes = size;
     this.#ending = TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES);
-    this.writeBody(prefix);
+    (this.#queue ??= new SendQueue()).push(prefix);
+    this.#count(MESSAGE_PREFIX_BYTES);
+    // It waits its turn. If it began at once, new replies could keep an older one waiting for good.
+    this.host.onBlocked(this);
   }
 
   /** Calls back once the socket has sent all that was queued so far; never if it is dropped. */

@@ -35,7 +35,7 @@ const LEAD_MS = 100;
  * Bytes that one connection may send in a turn. Large replies are encoded while they are sent, so this is a few milliseconds of
  * work.
  */
-const TURN_BYTES = 1_048_576;
+const TURN_BYTES = 1_835_008;
 /** More output leaves before the end of the turn. Each write wakes the client, so a large part of a list should fit into one. */
 const PUSH_BYTES = 655_360;
 /** Upper limit of `updateCredit`. */
@@ -56,7 +56,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   readonly #pings: PingPolicy;
   /** Streams that wait for the connection's window or the socket. One that has used up its own window is added by `onWidened`. */
   readonly #blocked: Set<Stream> = new Set();
-  /** What large replies have sent since one of them last gave up the lead. */
+  /** The stream whose large reply goes ahead, or 0, and what it has sent since it took the lead. */
+  #leadId = 0;
   #leadBytes = 0;
   #leadUntilMs = 0;
   #dirty = false;
@@ -191,20 +192,24 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
         if (done || sent > 0) moved = true;
         if (!isInParts || sent === 0) continue;
         hasLed = true;
-        if (!this.#keepsLead(sent) || done) this.#endLead(stream);
+        if (!this.#keepsLead(stream, sent)) this.#endLead(stream);
       }
     }
   }
 
-  #keepsLead(sent: number): boolean {
+  #keepsLead({ id }: Stream, sent: number): boolean {
     const now = this.#engine.clock.now();
-    if (this.#leadBytes === 0) this.#leadUntilMs = now + LEAD_MS;
+    if (id !== this.#leadId) {
+      this.#leadId = id;
+      this.#leadBytes = 0;
+      this.#leadUntilMs = now + LEAD_MS;
+    }
     this.#leadBytes += sent;
     return this.#leadBytes < LEAD_BYTES && now < this.#leadUntilMs;
   }
 
   #endLead(stream: Stream): void {
-    this.#leadBytes = 0;
+    this.#leadId = 0;
     if (this.#blocked.delete(stream)) this.#blocked.add(stream);
   }
 

@@ -77,6 +77,22 @@ describe("a large reply", () => {
     assert.ok(made.lastIndexOf(5) < 60, "the long reply has yielded");
   });
 
+  it("is not overtaken by those that begin in later turns", async (t) => {
+    t.mock.method(TurnClock.prototype, "now", () => 0);
+    const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
+    const ended: number[] = [];
+    const { host } = open(socket, ({ id }) => ended.push(id));
+    const ids = [3, 5, 7, 9, 11, 13];
+    const source = { next: () => Buffer.alloc(PART_BYTES), onSent() {}, onDropped: assert.fail };
+    for (const [at, id] of ids.entries()) {
+      const parts = at === 0 ? 20 : 13;
+      new Stream(host, id, 2 ** 30, true).writeParts(parts * PART_BYTES, source);
+      await new Promise(setImmediate);
+    }
+    await until("all replies are sent", 20_000, () => ended.length === ids.length);
+    assert.deepEqual(ended, ids);
+  });
+
   it("yields sooner on a slow link, where the others would count as unread", async () => {
     const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
     const first = open(socket, () => {});
