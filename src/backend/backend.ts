@@ -58,6 +58,8 @@ export interface Values {
   sizeOf(main: number, sub: number): number;
   /** Reads a payload whose size `sizeOf` has returned, and that was not deleted since. Blocks the event loop. */
   readInto(main: number, sub: number, into: Uint8Array, at: number): void;
+  /** Like `readInto` for each, as long as `isFast` holds. Returns how many it has done. */
+  readWhileFast(reads: readonly ValueRead[]): number;
   /** Like `readInto` for each, but blocks for a few milliseconds at most. When it settles, no buffer is written any more. */
   readMany(reads: readonly ValueRead[]): Promise<void>;
 }

@@ -101,6 +101,10 @@ export class ValueBackend implements Backend, Values {
     this.#reader.readInto(main, sub, into, at);
   }
 
+  readWhileFast(reads: readonly ValueRead[]): number {
+    return this.#reader.readWhileFast(reads);
+  }
+
   readMany(reads: readonly ValueRead[]): Promise<void> {
     return this.#reader.readMany(reads);
   }

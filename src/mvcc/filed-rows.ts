@@ -28,7 +28,7 @@ export class FiledRows {
   /** The row that is read next. */
   #next = 0;
   /** The reads that `read` has left to `finish`. */
-  #late: ValueRead[] = [];
+  #reads: ValueRead[] = [];
 
   constructor(core: Core, { main, sub }: Position) {
     this.#core = core;
@@ -50,27 +50,32 @@ export class FiledRows {
     this.#subs.push(sub);
   }
 
-  /** Reads the next record into `into`, or leaves that to `finish` if it would wait for the disk. */
+  /** Has `finish` read the next record into `into`. */
   read(into: Uint8Array, at: number): void {
     const main = this.#mains[this.#next] as number;
     const sub = this.#subs[this.#next++] as number;
-    if (this.#core.backend.values.isFast) readFiled(this.#core, main, sub, into, at);
-    else this.#late.push({ main, sub, into, at });
+    this.#reads.push({ main, sub, into, at });
   }
 
-  /** Completes the reads so far. Null if they are complete. */
+  /** Makes the reads so far. Returns a promise if some must wait for the disk. */
   finish(): Promise<void> | null {
-    return this.#late.length === 0 ? null : this.#readLate();
+    const reads = this.#reads;
+    this.#reads = [];
+    try {
+      const done = this.#core.backend.values.readWhileFast(reads);
+      return done === reads.length ? null : this.#readLate(reads.slice(done));
+    } catch (error) {
+      this.#core.onDamage(error);
+      throw error;
+    }
   }
 
   release(): void {
     this.#pin.release();
   }
 
-  async #readLate(): Promise<void> {
+  async #readLate(late: readonly ValueRead[]): Promise<void> {
     const core = this.#core;
-    const late = this.#late;
-    this.#late = [];
     // `release` may be called before the reads have ended.
     const pin = core.pins.pin(this.#pin.main, this.#pin.sub);
     try {

@@ -32,6 +32,8 @@ const POOL_MS_MAX = 1_000;
 /** Reads of one call that are in the thread pool at a time. */
 const POOL_READS = 4;
 const SLICE_MS = 3;
+/** A batch stays in the processor's cache until it is checked. */
+const BATCH_BYTES = 256 * 1024;
 
 type Files = readonly ValueFile[];
 
@@ -80,11 +82,17 @@ export class ValueReader {
     file.check(number, payload);
   }
 
+  readWhileFast(reads: readonly ValueRead[]): number {
+    let next = 0;
+    while (next < reads.length && this.isFast) next = this.#readBatch(reads, next);
+    return next;
+  }
+
   /** `files` are those of a view. Records that follow each other, here and in their file, share a read. */
   async readMany(reads: readonly ValueRead[], files?: Files): Promise<void> {
     let next = 0;
     for (let untilMs = performance.now() + SLICE_MS; next < reads.length && this.isFast;) {
-      next += this.#readSync(reads, next, files);
+      next = this.#readBatch(reads, next, files);
       if (this.#lastReadMs < untilMs) continue;
       await nextTurn();
       untilMs = performance.now() + SLICE_MS;
@@ -111,21 +119,40 @@ export class ValueReader {
     return place === null ? null : new Run(place, reads, from);
   }
 
-  /** Returns how many of `reads` it has done. */
-  #readSync(reads: readonly ValueRead[], from: number, files?: Files): number {
-    const run = this.#runAt(reads, from, files);
-    if (run === null) {
-      this.#readConverted(reads[from] as ValueRead);
-      return 1;
+  /**
+   * Returns the position in `reads` after those that it has done. The system calls follow each other with little code between
+   * them, because some processors forget their branch predictions at each.
+   */
+  #readBatch(reads: readonly ValueRead[], from: number, files?: Files): number {
+    const runs: Run[] = [];
+    for (let next = from, bytes = 0; next < reads.length && bytes < BATCH_BYTES;) {
+      const run = this.#runAt(reads, next, files);
+      if (run === null) break;
+      runs.push(run);
+      next += run.count;
+      bytes += run.bytes;
     }
-    const beganMs = performance.now();
+    this.#lastReadMs = performance.now();
+    if (runs.length === 0) {
+      this.#readConverted(reads[from] as ValueRead);
+      return from + 1;
+    }
+    let done = 0;
     try {
-      run.readSync();
+      while (done < runs.length && this.#slowUntilMs === 0) {
+        const run = runs[done++] as Run;
+        run.readSync();
+        this.#onRead(this.#lastReadMs, run.bytes);
+      }
     } catch (error) {
       throw storageError("read a value file", error);
     }
-    this.#onRead(beganMs, run.bytes);
-    return run.count;
+    let end = from;
+    for (const run of runs.slice(0, done)) {
+      run.finish();
+      end += run.count;
+    }
+    return end;
   }
 
   /** Reads a record that was converted back since the caller asked for its size. */

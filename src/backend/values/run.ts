@@ -18,6 +18,8 @@ export class Run {
   readonly #numbers: number[];
   /** From the first payload to the end of the last one. */
   readonly bytes: number;
+  /** Where the bytes of the file are read to. */
+  readonly #room: Uint8Array;
 
   /** Begins with `reads[from]`, which is at `place`, and takes as many of the next ones as it can. */
   constructor({ file, at }: Place, reads: readonly ValueRead[], from: number) {
@@ -36,6 +38,7 @@ export class Run {
       if (order === 0) this.#numbers.push((last = next));
     }
     this.bytes = index.offsetOf(last) - origin + index.sizeOf(last);
+    this.#room = this.#findRoom();
   }
 
   /** Number of reads. */
@@ -43,28 +46,27 @@ export class Run {
     return this.#numbers.length;
   }
 
-  /** Blocks the event loop. Throws "corruption" if a record is damaged. */
+  /** Blocks the event loop. `finish` must follow. */
   readSync(): void {
-    const bytes = this.#room();
-    this.#file.readSync(this.#numbers[0] as number, bytes);
-    this.#finish(bytes);
+    this.#file.readSync(this.#numbers[0] as number, this.#room);
   }
 
   async read(): Promise<void> {
-    const bytes = this.#room();
-    await this.#file.read(this.#numbers[0] as number, bytes);
-    this.#finish(bytes);
+    await this.#file.read(this.#numbers[0] as number, this.#room);
+    this.finish();
   }
 
   /** A single record is read straight into its place. */
-  #room(): Uint8Array {
+  #findRoom(): Uint8Array {
     if (this.count > 1) return takeBuffer(this.bytes).subarray(0, this.bytes);
     const { into, at } = this.#reads[this.#from] as ValueRead;
     assert(at + this.bytes <= into.length, "a payload fits into its buffer");
     return new Uint8Array(into.buffer, into.byteOffset + at, this.bytes);
   }
 
-  #finish(bytes: Uint8Array): void {
+  /** Checks the records, and puts them in their places. Throws "corruption" if one is damaged. */
+  finish(): void {
+    const bytes = this.#room;
     const file = this.#file;
     const first = this.#numbers[0] as number;
     if (this.count === 1) return file.check(first, bytes);

@@ -85,6 +85,20 @@ describe("reads of value files", () => {
     });
   }
 
+  it("stop in the middle of a batch when the disk turns slow", async (t) => {
+    await using files = await filled();
+    const { values } = files.above;
+    let nowMs = 1;
+    t.mock.method(performance, "now", () => (nowMs += 5));
+    const reads = MAINS.toReversed().map((main) => ({ main, sub: 0, into: Buffer.alloc(4000), at: 0 }));
+    const done = values.readWhileFast(reads);
+    assert.ok(done > 0 && done <= 4, `${done} reads have blocked the event loop`);
+    assert.deepEqual(
+      reads.map(({ main, into }) => into.includes(`<${main}>`)),
+      reads.map((_, at) => at < done),
+    );
+  });
+
   it("stay on the event loop if they are a little slow, unless the process reads from a disk", async (t) => {
     await using files = await filled();
     const usage = process.resourceUsage();
