@@ -1,6 +1,7 @@
 /** Decides when the store is flushed. The WAL keeps all entries since the last flush, so their size and age are limited. */
 
-export const FLUSH_BYTES: number = 8 * 1024 * 1024;
+/** Each flush makes a table that LevelDB must merge, and large values add only their summaries to it. */
+export const FLUSH_BYTES: number = 32 * 1024 * 1024;
 /** Limits the time of a restart after a crash, which applies these operations again in about 30 µs each. */
 const FLUSH_OPERATIONS = 16_000;
 export const FLUSH_INTERVAL_MS = 30_000;
