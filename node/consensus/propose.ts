@@ -8,7 +8,7 @@ import {
 } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { decodeCommand } from "../../src/api/gen/command.ts";
-import { DecodeError, DEPTH_MAX, TooDeepError } from "../../src/api/reader.ts";
+import { DecodeError, TooDeepError } from "../../src/api/reader.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { ServerCall, UnaryCall, Status } from "../../src/grpc/service.ts";
@@ -176,7 +176,7 @@ function propose(
   }
   try {
     // An entry that cannot be decoded would end every member, and again at each start.
-    if (!isKnownToDecode(field, body)) decodeCommand(data);
+    if (!isKnownToDecode(field)) decodeCommand(data);
   } catch (error) {
     failWith(call, error);
     return;
@@ -185,10 +185,10 @@ function propose(
   context.loop.propose(new ProposalCall(context, call, sequence, entry, answer));
 }
 
-/** The frequent writes, which their handlers have decoded. An entry adds a level of nesting, and each level takes two bytes. */
-function isKnownToDecode(field: CommandField, body: Uint8Array): boolean {
-  if (field === CommandField.txn) return body.length < 2 * DEPTH_MAX;
-  return field === CommandField.put || field === CommandField.deleteRange;
+/** The frequent writes, which their handlers have decoded. */
+function isKnownToDecode(field: CommandField): boolean {
+  const { put, deleteRange, txn } = CommandField;
+  return field === put || field === deleteRange || field === txn;
 }
 
 type Proposer = Pick<MemberContext, "requestIds" | "loop"> & {

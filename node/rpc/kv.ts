@@ -8,9 +8,12 @@ import {
   decodeTxnRequest,
   encodeCompactionResponse,
   encodeTxnRequest,
+  mergeTxnRequest,
+  txnRequest,
 } from "../../src/api/gen/kv.ts";
 import type { RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
 import { encodePutResponseRaw } from "../../src/api/fast-encoders.ts";
+import { openReader } from "../../src/api/reader.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "../../src/api/validate.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
@@ -64,7 +67,7 @@ export const deleteRange: Unary = (context, call, message, principal) => {
 };
 
 export const txn: Unary = (context, call, message, principal) => {
-  const request = decodeTxnRequest(message);
+  const request = decodeAsLogged(message);
   const invalid = checkTxn(request, context.config.maxTxnOps) ?? corruptError(context);
   if (invalid !== null) {
     fail(call, invalid);
@@ -113,11 +116,22 @@ function proposeWrite(
         fail(call, found.error);
         return;
       }
-      const body =
-        found.write.kind === "txn" ? copyBytes(encodeTxnRequest(found.write.value)) : kept;
+      const body = found.write.kind === "txn" ? encodeForLog(found.write.value) : kept;
       proposeCall(context, call, CommandField[kind], body, answer, found.origin);
     })
     .catch((error: unknown) => failWith(call, error));
+}
+
+/** An entry adds a level of nesting. One that is too deep to decode would end every member. */
+function decodeAsLogged(message: Uint8Array): TxnRequest {
+  return mergeTxnRequest(openReader(message, 0, message.length, 1), txnRequest());
+}
+
+/** Throws if an entry with the result could not be decoded. */
+function encodeForLog(request: TxnRequest): Uint8Array {
+  const body = copyBytes(encodeTxnRequest(request));
+  decodeAsLogged(body);
+  return body;
 }
 
 function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {

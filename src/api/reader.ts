@@ -39,15 +39,15 @@ export class Reader {
   #high = 0;
   #depth = 0;
 
-  /** Starts to read `buffer[start, end)`. */
-  open(buffer: Uint8Array, start: number, end: number): void {
+  /** Starts to read `buffer[start, end)`, as if it were nested in `depth` messages. */
+  open(buffer: Uint8Array, start: number, end: number, depth: number = 0): void {
     if (!(start >= 0 && start <= end && end <= buffer.length)) {
       throw new DecodeError("proto: the message is outside its buffer");
     }
     this.buffer = buffer;
     this.at = start;
     this.end = end;
-    this.#depth = 0;
+    this.#depth = depth;
   }
 
   /** Starts a nested message. Returns the end of the outer one, for `leave`. */
@@ -268,8 +268,8 @@ export class Reader {
 const shared = new Reader();
 
 /** Returns the reader that the whole thread shares. Decoding is synchronous and calls no other code, so one is enough. */
-export function openReader(buffer: Uint8Array, start: number, end: number): Reader {
-  shared.open(buffer, start, end);
+export function openReader(buffer: Uint8Array, start: number, end: number, depth = 0): Reader {
+  shared.open(buffer, start, end, depth);
   return shared;
 }
 
