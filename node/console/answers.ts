@@ -51,9 +51,9 @@ const ANSWERS: Answers = {
   events: ({ client }, { sinceUnixMs }) => readEvents(client, { sinceUnixMs, limit: ROWS_MAX }),
   keys: ({ client, user, signal }, query) =>
     readLevel(client, { prefix: query.bytes("prefix"), from: query.bytes("from"), user, signal }),
-  value: (request, query) => readValue(request, query.bytes("key")),
+  value: (request, query) => readValue(request, query.key),
   history: ({ client, showsSecrets, signal }, query) => {
-    const [key, beforeRevision] = [query.bytes("key"), query.number("before")];
+    const [key, beforeRevision] = [query.key, query.number("before")];
     return readHistory(client, { key, beforeRevision, limit: VERSIONS_MAX, showsSecrets, signal });
   },
   usage: ({ client, signal }, query) => {
@@ -106,6 +106,12 @@ class Query {
 
   get sinceUnixMs(): number {
     return this.number("since") ?? Date.now() - SINCE_DEFAULT_MS;
+  }
+
+  get key(): Uint8Array {
+    const key = this.bytes("key");
+    if (key.length > 0) return key;
+    throw new QuorateError("configuration", "the query names no key");
   }
 
   get by(): UsageBy | undefined {

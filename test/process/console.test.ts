@@ -105,6 +105,8 @@ describe("the console", () => {
     assert.equal(await statusOf(page, "/api/overview", { origin: "http://site.example" }), 403);
     assert.equal(await statusOf(page, "/api/constructor"), 404);
     assert.equal(await statusOf(page, "/api/events?since=yesterday"), 400);
+    assert.equal(await statusOf(page, "/api/value?key="), 400);
+    assert.equal(await statusOf(page, "/api/history"), 400);
     assert.equal((await fetch(page, { method: "POST" })).status, 405);
   });
 
