@@ -2,11 +2,12 @@
  * The console's HTTP server. It reads with the credentials of whoever started it, so it listens only on loopback, and its token
  * keeps out the machine's other users and other sites. The token is not a cookie, which a browser would send to every port.
  */
-import { randomBytes, timingSafeEqual } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { QuorateError } from "../../src/base/errors.ts";
+import { isSameSecret } from "../../src/base/secrets.ts";
 import { toClientError } from "../../src/client/error.ts";
 import { fromPrintable, printable } from "../../src/insight/report.ts";
 import { answer, isRoute, type Viewer } from "./answers.ts";
@@ -105,8 +106,7 @@ export class ConsoleServer implements AsyncDisposable {
   }
 
   #isAuthorized(header: string): boolean {
-    const [given, known] = [Buffer.from(header), Buffer.from(`Bearer ${this.#token}`)];
-    return given.length === known.length && timingSafeEqual(given, known);
+    return isSameSecret(Buffer.from(header), Buffer.from(`Bearer ${this.#token}`));
   }
 }
 

@@ -2,6 +2,7 @@
 import { API_ERRORS, codeOfStatus, STATUS_NAMES } from "../../src/api/api-errors.ts";
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { TrafficVitals } from "../../src/api/gen/events.ts";
+import { withoutPort } from "../../src/base/urls.ts";
 import type { ConnectionTraffic } from "../../src/grpc/connection.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
@@ -134,7 +135,7 @@ export class CallEvents {
     let counted = byCause.get(cause);
     if (counted === undefined) {
       const user = this.#listeners.userOf(call).slice(0, TEXT_LENGTH_MAX);
-      const first = { method: methodOf(call.path), address: hostOf(call.remoteAddress), user };
+      const first = { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
       counted = { first, firstMs: performance.now(), count: 0, totalMs: 0, worstMs: 0 };
       byCause.set(cause, counted);
     }
@@ -155,7 +156,7 @@ export class CallEvents {
       (Math.max(calls / HEAVY_CALLS, bytes / HEAVY_BYTES) * 1000) / elapsedMs;
     const all = sums(traffic);
     if (weightOf(all) < 1) return;
-    const heavy = [...Map.groupBy(traffic, ({ remoteAddress }) => hostOf(remoteAddress))]
+    const heavy = [...Map.groupBy(traffic, ({ remoteAddress }) => withoutPort(remoteAddress))]
       // Finding a user takes a hash or a signature check, so most connections are ruled out before.
       .filter(([, connections]) => weightOf(sums(connections)) >= 1)
       .flatMap(([address, connections]) => this.#loadsOf(address, connections, weightOf))
@@ -201,9 +202,4 @@ function total<Item>(items: readonly Item[], figureOf: (item: Item) => number): 
 /** "KV/Range" for "/etcdserverpb.KV/Range". */
 function methodOf(path: string): string {
   return path.slice(path.lastIndexOf(".") + 1);
-}
-
-/** Without the port, which differs for each connection. */
-function hostOf(address: string): string {
-  return address.replace(/:\d+$/, "");
 }

@@ -5,6 +5,7 @@
 import type { ClientInfo, LeaseInfo, LeaseNews } from "../../src/api/gen/holders.ts";
 import { lockNameOf } from "../../src/api/lease-ends.ts";
 import { fromKey, toKey } from "../../src/base/bytes.ts";
+import { withoutPort } from "../../src/base/urls.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
@@ -98,7 +99,9 @@ export class LeaseHolders {
   /** A renewal lacked the permission. It says something about the holder only if it came from the holder's host. */
   onRejected(id: bigint, connection: ClientConnection): void {
     const lease = this.#context.machine.lessor.find(id);
-    if (lease === undefined || hostOf(holderOf(lease)?.connection) !== hostOf(connection)) return;
+    if (lease === undefined) return;
+    const address = holderOf(lease)?.connection?.address;
+    if (address === undefined || withoutPort(address) !== withoutPort(connection.address)) return;
     keptHolderOf(lease, connection, "").rejectedMs = performance.now();
     this.#news.tell(lease);
   }
@@ -192,8 +195,4 @@ function clientInfoOf({ member, address, closedMs }: ClientConnection, user: str
 
 function unixMsOf(atMs: number | null): number {
   return atMs === null ? 0 : Math.round(Date.now() - (performance.now() - atMs));
-}
-
-function hostOf(connection: ClientConnection | undefined): string | undefined {
-  return connection?.address.slice(0, connection.address.lastIndexOf(":"));
 }

@@ -2,10 +2,11 @@
  * An HTTP proxy on loopback that leads to the members of a cluster through the API server. Clients send CONNECT with the same
  * host names as inside Kubernetes, so that certificates match and members are found by the URLs that they advertise.
  */
-import { randomBytes, timingSafeEqual } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { type IncomingMessage, type Server, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type Duplex, pipeline } from "node:stream";
+import { isSameSecret } from "../../src/base/secrets.ts";
 import { sleep } from "../../src/process/time.ts";
 import { CLIENT_PORT, clusterNames, ordinalOf, selectorOf } from "../cluster/model/names.ts";
 import { type Pod, isReady } from "../cluster/model/kube-types.ts";
@@ -84,8 +85,7 @@ export class MemberProxy {
 
   #isAuthorized(header: string): boolean {
     const wanted = `Basic ${Buffer.from(`${USER}:${this.#password}`).toString("base64")}`;
-    const [given, known] = [Buffer.from(header), Buffer.from(wanted)];
-    return given.length === known.length && timingSafeEqual(given, known);
+    return isSameSecret(Buffer.from(header), Buffer.from(wanted));
   }
 
   /** `target` is a host and port: those of a member, or of the Service for clients, behind which any member answers. */

@@ -8,11 +8,11 @@ import {
   createPrivateKey,
   createPublicKey,
   sign,
-  timingSafeEqual,
   verify,
   type KeyObject,
 } from "node:crypto";
 import { QuorateError } from "../base/errors.ts";
+import { isSameSecret } from "../base/secrets.ts";
 
 type Family = "RS" | "PS" | "ES" | "HS" | "EdDSA";
 
@@ -159,7 +159,7 @@ export class JwtTokens {
     const { secret, verifying } = this.#keys;
     if (secret !== null) {
       const expected = createHmac(digest, secret).update(text).digest();
-      return expected.length === signature.length && timingSafeEqual(expected, signature);
+      return isSameSecret(signature, expected);
     }
     if (verifying === null) return false;
     if (family === "EdDSA") return verify(null, text, verifying, signature);

@@ -1,4 +1,4 @@
-/** Points in time as people write them. */
+/** Points in time and durations as people write them. */
 import { QuorateError } from "./errors.ts";
 
 /** Seconds may be left out, and the offset may lack its colon, as `date +%z` prints it. */
@@ -29,6 +29,27 @@ export function parseTime(name: string, text: string): number {
 /** The time in UTC, without fractions of a second. A later time never has an earlier text. */
 export function timeText(unixMs: number): string {
   return `${new Date(unixMs).toISOString().slice(0, 19)}Z`;
+}
+
+/** Like `timeText`, by the local clock and without a zone. */
+export function localTimeText(unixMs: number): string {
+  return timeText(unixMs - new Date(unixMs).getTimezoneOffset() * 60_000).slice(0, -1);
+}
+
+/** As Go's `time.Duration` prints it, such as `3.8ms` or `1h2m3.5s`. */
+export function durationText(ms: number): string {
+  if (ms < 0) return `-${durationText(-ms)}`;
+  const ns = Math.round(ms * 1e6);
+  const trim = (value: number, digits: number): string => String(Number(value.toFixed(digits)));
+  if (ns === 0) return "0s";
+  if (ns < 1e3) return `${ns}ns`;
+  if (ns < 1e6) return `${trim(ns / 1e3, 3)}µs`;
+  if (ns < 1e9) return `${trim(ns / 1e6, 6)}ms`;
+  const hours = Math.floor(ns / 3.6e12);
+  const minutes = Math.floor(ns / 6e10) % 60;
+  const seconds = `${trim((ns % 6e10) / 1e9, 9)}s`;
+  if (hours > 0) return `${hours}h${minutes}m${seconds}`;
+  return minutes > 0 ? `${minutes}m${seconds}` : seconds;
 }
 
 /** `Date.parse` accepts the 30th of February as a day of March. */

@@ -54,3 +54,8 @@ export function withoutLastDot(host: string): string {
 export function dialHost(hostname: string): string {
   return hostname.replace(/^\[(.*)\]$/, "$1").replace(/%25(?=.)/, "%");
 }
+
+/** The host of a client's address, whose port differs for each connection. */
+export function withoutPort(address: string): string {
+  return address.replace(/:\d+$/, "");
+}

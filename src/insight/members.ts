@@ -99,7 +99,12 @@ async function listMembers(client: Client): Promise<readonly Member[]> {
   const members = await Promise.any(lists).catch((all: AggregateError) => {
     throw all.errors[0];
   });
-  return members.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  return members.toSorted(byName);
+}
+
+/** Puts kv-2 before kv-10. */
+export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name.localeCompare(b.name, "en", { numeric: true });
 }
 
 async function probeStatus(client: Client, endpoint: string): Promise<Probe> {

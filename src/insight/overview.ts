@@ -1,6 +1,6 @@
 /** The members as they are now. Polled, it gives the rates of writes and the growth of the store. */
 import type { Client } from "../client/client.ts";
-import { type ListedMember, type ReachedMember, surveyMembers } from "./members.ts";
+import { byName, type ListedMember, type ReachedMember, surveyMembers } from "./members.ts";
 import { idText, printable, type Report } from "./report.ts";
 
 export interface MemberStatus {
@@ -66,7 +66,7 @@ export async function readOverview(client: Client): Promise<Overview> {
   return {
     unixMs,
     clusterId: clusterId === undefined ? null : idText(clusterId),
-    members: members.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true })),
+    members: members.toSorted(byName),
     gaps: [],
   };
 }

@@ -1,6 +1,7 @@
 /** The command doctor. */
 import { writeFile } from "node:fs/promises";
 import { fitText } from "../../../src/base/terminal-text.ts";
+import { localTimeText } from "../../../src/base/time-text.ts";
 import type { Finding } from "../../../src/insight/doctor-report.ts";
 import type { Report } from "../../../src/insight/report.ts";
 import * as flag from "../../../src/process/flag.ts";
@@ -92,11 +93,7 @@ export function findingsText(
 /** In local time, as `--since` takes it, and with the date unless it is today. */
 function whenText({ unixMs, isOngoing }: Finding, nowMs: number): string {
   if (unixMs === null) return "now";
-  const [day, time] = localTime(unixMs);
-  return `${isOngoing ? "since " : ""}${day === localTime(nowMs)[0] ? "" : `${day} `}${time}`;
-}
-
-function localTime(unixMs: number): readonly [day: string, time: string] {
-  const shifted = new Date(unixMs - new Date(unixMs).getTimezoneOffset() * 60_000).toISOString();
-  return [shifted.slice(0, 10), shifted.slice(11, 19)];
+  const [day, time] = localTimeText(unixMs).split("T");
+  const isToday = localTimeText(nowMs).startsWith(`${day}T`);
+  return `${isOngoing ? "since " : ""}${isToday ? "" : `${day} `}${time}`;
 }

@@ -6,6 +6,7 @@ import {
 } from "../../../src/api/gen/maintenance.ts";
 import { KV, Maintenance } from "../../../src/api/gen/methods.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
+import { durationText } from "../../../src/base/time-text.ts";
 import { ClientError } from "../../../src/client/client.ts";
 import { toRangeRequest } from "../../../src/client/op.ts";
 import * as flag from "../../../src/process/flag.ts";
@@ -14,7 +15,7 @@ import { CtlError, Exit, messageOf } from "./exit.ts";
 import type { Format } from "./globals.ts";
 import { messageJson, stringJson } from "./go-json.ts";
 import { sizeText } from "../base/size-text.ts";
-import { durationText, quote } from "./go-text.ts";
+import { quote } from "./go-text.ts";
 
 const ENDPOINT_FORMATS: readonly Format[] = ["simple", "fields", "json", "table"];
 

@@ -1,5 +1,6 @@
 /** `events`: what the members have recorded, merged by time. */
 import { columns } from "../../../src/base/columns.ts";
+import { localTimeText } from "../../../src/base/time-text.ts";
 import type { EventsReport } from "../../../src/insight/events-report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { command, type CtlCommand } from "./context.ts";
@@ -32,23 +33,10 @@ export const EVENTS_COMMAND: CtlCommand = command({
 function table({ events, vitals }: EventsReport, width: number | null): string {
   if (events.length === 0) return vitals.length === 0 ? "" : "No events in this time.\n";
   const rows = events.map(({ unixMs, member, severity, text }) => [
-    localTime(unixMs),
+    localTimeText(unixMs).slice("YYYY-".length),
     member,
     severity,
     text,
   ]);
   return columns(["TIME", "MEMBER", "SEVERITY", "EVENT"], rows, width);
-}
-
-/** By the local clock, as `--since=03:12` is. */
-function localTime(unixMs: number): string {
-  const time = new Date(unixMs);
-  const [month, day, hours, minutes, seconds] = [
-    time.getMonth() + 1,
-    time.getDate(),
-    time.getHours(),
-    time.getMinutes(),
-    time.getSeconds(),
-  ].map((part) => String(part).padStart(2, "0"));
-  return `${month}-${day}T${hours}:${minutes}:${seconds}`;
 }

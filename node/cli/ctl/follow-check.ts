@@ -1,5 +1,6 @@
 /** `follow check`: whether the cluster at --endpoints can be followed. It changes nothing there. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { durationText } from "../../../src/base/time-text.ts";
 import { AlarmType, type Client, ClientError, CompactedError } from "../../../src/client/client.ts";
 import { isFreezeId } from "../../../src/api/freeze-alarm.ts";
 import type { StatusResponse } from "../../../src/api/gen/maintenance.ts";
@@ -8,7 +9,6 @@ import type { Context } from "./context.ts";
 import { Exit } from "./exit.ts";
 import { checkCertificates } from "./follow-certificates.ts";
 import { tlsOf } from "./globals.ts";
-import { durationText } from "./go-text.ts";
 
 const OLDEST = { major: 3, minor: 4 } as const;
 /** The database size up to which a member takes writes by default. */

@@ -3,6 +3,7 @@ import { FollowSource, FollowState } from "../../../src/api/gen/command.ts";
 import type { FollowPromoteResponse, FollowStatusResponse } from "../../../src/api/gen/follow.ts";
 import { Follow } from "../../../src/api/gen/methods.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
+import { durationText } from "../../../src/base/time-text.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { ClientError } from "../../../src/client/client.ts";
 import * as flag from "../../../src/process/flag.ts";
@@ -10,7 +11,6 @@ import { command } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
 import { check } from "./follow-check.ts";
 import { MESSAGE_FORMATS } from "./globals.ts";
-import { durationText } from "./go-text.ts";
 
 /** After a lost connection, the next leader decides about a switch within this time. */
 const OUTCOME_MS_MAX = 60_000;

@@ -1,4 +1,4 @@
-/** Formats and parses text like Go's fmt, strconv and time, which etcdctl uses. */
+/** Formats and parses text like Go's fmt and strconv, which etcdctl uses. */
 import { CtlError, Exit } from "./exit.ts";
 
 const ESCAPES: Readonly<Record<string, number>> = {
@@ -145,19 +145,4 @@ function parseInteger(name: string, text: string, base: 10 | 16, min: bigint, ma
   const value = text.startsWith("-") ? -size : size;
   if (value < min || value > max) throw fail("value out of range");
   return value;
-}
-
-/** time.Duration.String. */
-export function durationText(ms: number): string {
-  const ns = Math.round(ms * 1e6);
-  const trim = (value: number, digits: number): string => String(Number(value.toFixed(digits)));
-  if (ns === 0) return "0s";
-  if (ns < 1e3) return `${ns}ns`;
-  if (ns < 1e6) return `${trim(ns / 1e3, 3)}µs`;
-  if (ns < 1e9) return `${trim(ns / 1e6, 6)}ms`;
-  const hours = Math.floor(ns / 3.6e12);
-  const minutes = Math.floor(ns / 6e10) % 60;
-  const seconds = `${trim((ns / 1e9) % 60, 9)}s`;
-  if (hours > 0) return `${hours}h${minutes}m${seconds}`;
-  return minutes > 0 ? `${minutes}m${seconds}` : seconds;
 }

@@ -7,12 +7,13 @@ import {
   DowngradeAction,
 } from "../../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../../src/api/gen/methods.ts";
+import { durationText } from "../../../src/base/time-text.ts";
 import { QUORATE_VERSION } from "../../runtime/version.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
 import { badArgs, Exit, messageOf } from "./exit.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
-import { durationText, parseUint64 } from "./go-text.ts";
+import { parseUint64 } from "./go-text.ts";
 
 const ALARM_NAMES: Readonly<Record<number, string>> = {
   [AlarmType.none]: "NONE",

@@ -7,6 +7,7 @@
  */
 import { DecodeError, Reader } from "../../api/reader.ts";
 import { EMPTY } from "../../base/bytes.ts";
+import { durationText } from "../../base/time-text.ts";
 import { MESSAGES, RELEASE } from "../gen/kubernetes-types.ts";
 import { type Fields, type Tree, fieldsAt, parseJson, textOf } from "./tree.ts";
 
@@ -26,7 +27,7 @@ interface Field {
 const LEAVES: Readonly<Record<string, readonly [string, (fields: Fields) => Tree]>> = {
   Time: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 0)],
   MicroTime: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 6)],
-  Duration: ["1 nanos int64", ({ nanos }) => durationText(Number(nanos ?? 0))],
+  Duration: ["1 nanos int64", ({ nanos }) => durationText(Number(nanos ?? 0) / 1e6)],
   Quantity: ["1 text string", ({ text }) => text ?? "0"],
   IntOrString: [
     "1 type int64,2 integer int32,3 text string",
@@ -180,15 +181,6 @@ function parseRow(row: string, version: string): ReadonlyMap<number, Field> {
 function wireTypeOf(type: string): number {
   if (type === "float64") return FIXED64;
   return ["bool", "int32", "int64"].includes(type) ? VARINT : SIZED;
-}
-
-/** As Go prints it, except below a second. */
-function durationText(nanos: number): string {
-  const size = Math.abs(nanos);
-  const [hours, minutes] = [Math.floor(size / 3600e9), Math.floor(size / 60e9)];
-  const seconds = ((size % 60e9) / 1e9).toFixed(9).replace(/\.?0+$/, "");
-  const larger = `${hours > 0 ? `${hours}h` : ""}${minutes > 0 ? `${minutes % 60}m` : ""}`;
-  return `${nanos < 0 ? "-" : ""}${larger}${seconds}s`;
 }
 
 /** Go's zero time is stored as an empty message. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { CompareResult, CompareTarget } from "../../../../../src/api/gen/kv.ts";
 import { hex16 } from "../../../../../src/base/hex.ts";
+import { durationText } from "../../../../../src/base/time-text.ts";
 import * as flag from "../../../../../src/process/flag.ts";
 import { GLOBAL_FLAGS } from "../../../../../node/cli/ctl/globals.ts";
 import { CtlError } from "../../../../../node/cli/ctl/exit.ts";
@@ -10,7 +11,6 @@ import { parseLine, takeWord } from "../../../../../node/cli/ctl/flags.ts";
 import { messageJson } from "../../../../../node/cli/ctl/go-json.ts";
 import {
   bytesOfWord,
-  durationText,
   parseInt64,
   parseUint64,
   quote,
