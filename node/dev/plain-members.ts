@@ -51,5 +51,7 @@ function namedBy(node: AnyNode): AnyNode | null {
 
 function declares(node: AnyNode, name: string): boolean {
   if (node.type !== "ClassBody") return false;
-  return node.body.map(namedBy).some((key) => key?.type === "PrivateIdentifier" && key.name === name);
+  return node.body
+    .map(namedBy)
+    .some((key) => key?.type === "PrivateIdentifier" && key.name === name);
 }

@@ -30,6 +30,7 @@ const BACKUP_LIBRARIES = [
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
   "src/base/checksum.ts": ["node:zlib"],
+  "src/base/secrets.ts": ["node:crypto"],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],
   "src/process/": ["src/base/", "node:*", "pino", "prom-client"],
   "src/raft/": ["src/base/"],
@@ -151,6 +152,8 @@ const MEMBER: Program = {
     bcryptjs: ["auth/"],
     "pprof-format": ["runtime/pprof.ts"],
     esbuild: ["console/bundle-page.ts"],
+    acorn: [],
+    "acorn-walk": [],
     "prom-client": ["collectors/", "http/"],
     ws: ["http/gateway/"],
     yaml: ["config/"],

@@ -90,7 +90,12 @@ describe("reads of value files", () => {
     const { values } = files.above;
     let nowMs = 1;
     t.mock.method(performance, "now", () => (nowMs += 5));
-    const reads = MAINS.toReversed().map((main) => ({ main, sub: 0, into: Buffer.alloc(4000), at: 0 }));
+    const reads = MAINS.toReversed().map((main) => ({
+      main,
+      sub: 0,
+      into: Buffer.alloc(4000),
+      at: 0,
+    }));
     const done = values.readWhileFast(reads);
     assert.ok(done > 0 && done <= 4, `${done} reads have blocked the event loop`);
     assert.deepEqual(
