@@ -40,7 +40,8 @@ export function localTimeText(unixMs: number): string {
 export function durationText(ms: number): string {
   if (ms < 0) return `-${durationText(-ms)}`;
   const ns = Math.round(ms * 1e6);
-  const trim = (value: number, digits: number): string => String(Number(value.toFixed(digits)));
+  const trim = (value: number, digits: number): string =>
+    value.toFixed(digits).replace(/\.?0+$/, "");
   if (ns === 0) return "0s";
   if (ns < 1e3) return `${ns}ns`;
   if (ns < 1e6) return `${trim(ns / 1e3, 3)}µs`;

@@ -64,6 +64,7 @@ describe("numbers, times and sizes", () => {
   });
 
   it("are printed like in Go", () => {
+    assert.equal(durationText(-60_000.000_001), "-1m0.000000001s");
     assert.deepEqual([0, 0.000_5, 0.012_34, 3.829_767, 1500, 61_000, 3_723_500].map(durationText), [
       "0s",
       "500ns",
