@@ -93,7 +93,7 @@ describe("reads of value files", () => {
     const reads = MAINS.toReversed().map((main) => ({
       main,
       sub: 0,
-      into: Buffer.alloc(4000),
+      into: Buffer.alloc(values.sizeOf(main, 0)),
       at: 0,
     }));
     const done = values.readWhileFast(reads);
