@@ -1,7 +1,12 @@
 /** Decides when the store is flushed. The WAL keeps all entries since the last flush, so their size and age are limited. */
 
-/** Each flush makes a table that LevelDB must merge, and large values add only their summaries to it. */
-export const FLUSH_BYTES: number = 32 * 1024 * 1024;
+export const FLUSH_BYTES: number = 8 * 1024 * 1024;
+/**
+ * Within this time after a flush, a multiple of the bytes may gather. Each flush makes a table that LevelDB must merge, and
+ * large values add only their summaries to it.
+ */
+const RECENT_MS = 1_000;
+const RECENT_FACTOR = 4;
 /** Limits the time of a restart after a crash, which applies these operations again in about 30 µs each. */
 const FLUSH_OPERATIONS = 16_000;
 export const FLUSH_INTERVAL_MS = 30_000;
@@ -17,8 +22,10 @@ export class FlushPolicy {
   due(nowMs: number): boolean {
     if (this.#lastMs === null || this.#startedSince) this.#lastMs = nowMs;
     this.#startedSince = false;
-    const isMuch = this.bytes >= FLUSH_BYTES || this.operations >= FLUSH_OPERATIONS;
-    return isMuch || nowMs - this.#lastMs >= FLUSH_INTERVAL_MS;
+    const sinceMs = nowMs - this.#lastMs;
+    const bytesMax = sinceMs < RECENT_MS ? RECENT_FACTOR * FLUSH_BYTES : FLUSH_BYTES;
+    const isMuch = this.bytes >= bytesMax || this.operations >= FLUSH_OPERATIONS;
+    return isMuch || sinceMs >= FLUSH_INTERVAL_MS;
   }
 
   started(): void {

@@ -153,7 +153,13 @@ describe("BackendBuffer", () => {
     buffer.put(Bucket.keys, bytes("r2"), Buffer.alloc(FLUSH_BYTES));
     buffer.seal(2, 1);
     await buffer.drain();
-    assert.equal(buffer.flushDue(FLUSH_INTERVAL_MS * 3 + 1), true, "by bytes");
+    assert.equal(buffer.flushDue(FLUSH_INTERVAL_MS * 5 + 999), false, "soon after the last one");
+    assert.equal(buffer.flushDue(FLUSH_INTERVAL_MS * 5 + 1000), true, "by bytes");
+    await buffer.flush();
+    buffer.put(Bucket.keys, bytes("r3"), Buffer.alloc(4 * FLUSH_BYTES));
+    buffer.seal(3, 1);
+    await buffer.drain();
+    assert.equal(buffer.flushDue(FLUSH_INTERVAL_MS * 5 + 1001), true, "by many more bytes");
   });
 
   it("the totals follow overwrites and deletes (backend-7)", async () => {
