@@ -42,7 +42,9 @@ const PAUSE_MS_MIN = 60_000;
 const PAUSE_MS_MAX = 1_800_000;
 /** The pause if the last count is misleading, and the store is idle or nearly full, or a client has got that count. */
 const HURRIED_FACTOR = 20;
+/** Idle means no writes for so long, and few reads. */
 const IDLE_SECONDS = 3;
+const IDLE_READS_MAX = 1_000;
 const NEARLY_FULL = 0.8;
 /** A count is misleading once the size of all keys has changed by this share, and by this size. */
 const CHANGED_SHARE = 1 / 16;
@@ -54,8 +56,8 @@ export class Usage {
   readonly #context: MemberContext;
   #opening: Promise<UsageFile> | null = null;
   #file: UsageFile | null = null;
-  /** The revision of `#store` at each of the last seconds. */
-  #revisions: { readonly atMs: number; readonly revision: number }[] = [];
+  /** The revision of `#store`, and the number of reads so far, at each of the last seconds. */
+  #revisions: { readonly atMs: number; readonly revision: number; readonly reads: number }[] = [];
   #store: Store | null = null;
   /** The end of the last periodic count, or the start; what it took; and the size of all records at its beginning. */
   #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0 };
@@ -93,14 +95,16 @@ export class Usage {
       this.#revisions = [];
       void this.load();
     }
-    if (this.#revisions.push({ atMs: nowMs, revision: store.revision }) > WRITE_SECONDS)
+    const reads = this.#context.stats.readActivity;
+    if (this.#revisions.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
       this.#revisions.shift();
     if (this.#isCounting) return;
     const { atMs, workMs, recordBytes } = this.#counted;
     const costMs = Math.max(workMs, store.keyCount * KEY_MS);
     const changed = Math.abs(machine.buffer.totals(Bucket.keys).bytes - recordBytes);
     const isMisleading = changed >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
-    const isIdle = this.#revisions.at(-1 - IDLE_SECONDS)?.revision === store.revision;
+    const before = this.#revisions.at(-1 - IDLE_SECONDS);
+    const isIdle = before?.revision === store.revision && reads - before.reads < IDLE_READS_MAX;
     const isFull = this.#context.dbSize() >= config.quotaBytes * NEARLY_FULL;
     const isHurried = this.#isWanted || (isMisleading && (isIdle || isFull));
     const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs * PAUSE_FACTOR));
