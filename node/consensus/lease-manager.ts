@@ -11,6 +11,7 @@ import { encodeLeaseCheckpoint } from "../../src/api/gen/command.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { encodeLeaseRevokeRequest } from "../../src/api/gen/lease.ts";
 import type { Clock, Logger } from "../../src/base/ports.ts";
+import type { Renewer } from "../../src/lease/lessor.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { RaftLoop } from "./raft-loop.ts";
@@ -99,7 +100,7 @@ export class LeaseManager {
    * this member's knowledge. "No such lease" always needs a confirmation by the quorum, because the client then gives up
    * everything that depends on it.
    */
-  renew(id: bigint): Renewal | Promise<Renewal> {
+  renew(id: bigint, renewer?: Renewer): Renewal | Promise<Renewal> {
     const now = this.#clock.now();
     this.#noteStall(now);
     const { loop, machine } = this.#context;
@@ -107,7 +108,7 @@ export class LeaseManager {
     const isConfirmed = now - this.#confirmedAtMs < CONFIRMED_ELECTIONS * this.#electionMs;
     if (!isConfirmed || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
     this.#assertNotFrozen();
-    const outcome = machine.lessor.renew(id, now);
+    const outcome = machine.lessor.renew(id, now, renewer);
     if (outcome.kind !== "renewed") return this.#renewSlowly(id);
     this.renewedCount++;
     return outcome;

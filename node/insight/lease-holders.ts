@@ -82,13 +82,11 @@ export class LeaseHolders {
 
   onRenewed(id: bigint, connection: ClientConnection, user: string): void {
     const lease = this.#context.machine.lessor.find(id);
-    if (lease === undefined) return;
-    keptHolderOf(lease, connection, user).renew(
-      connection,
-      user,
-      lease.ttl * 1000,
-      performance.now(),
-    );
+    if (lease !== undefined) this.onRenewedAt(lease, connection, user, performance.now());
+  }
+
+  onRenewedAt(lease: LeaseView, connection: ClientConnection, user: string, nowMs: number): void {
+    keptHolderOf(lease, connection, user).renew(connection, user, lease.ttl * 1000, nowMs);
     this.#news.tell(lease);
   }
 

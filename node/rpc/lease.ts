@@ -25,7 +25,13 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
-import { grantedTtl, LEASE_TTL_MAX, NO_LEASE } from "../../src/lease/lessor.ts";
+import {
+  grantedTtl,
+  LEASE_TTL_MAX,
+  type LeaseView,
+  NO_LEASE,
+  type Renewer,
+} from "../../src/lease/lessor.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { type Answer, fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
@@ -90,7 +96,7 @@ export function openKeepAlive(context: MemberContext, call: StreamCall): StreamR
 }
 
 /** Responses are sent in the order of the requests. */
-class KeepAliveCall implements StreamReceiver {
+class KeepAliveCall implements StreamReceiver, Renewer {
   readonly #context: MemberContext;
   readonly #call: StreamCall;
   readonly #connection: ClientConnection;
@@ -119,7 +125,7 @@ class KeepAliveCall implements StreamReceiver {
         this.#answerLater(id, revision, this.#renewIfAllowed(id));
         return;
       }
-      const renewal = this.#context.leases.renew(id);
+      const renewal = this.#context.leases.renew(id, this);
       if (this.#pending === null && !(renewal instanceof Promise) && renewal.kind === "renewed") {
         this.#answer(id, revision, renewal.ttl);
         return;
@@ -129,6 +135,10 @@ class KeepAliveCall implements StreamReceiver {
     } catch (error) {
       failWith(this.#call, error);
     }
+  }
+
+  onRenewed(lease: LeaseView, nowMs: number): void {
+    this.#context.holders.onRenewedAt(lease, this.#connection, this.#user, nowMs);
   }
 
   onHalfClose(): void {
@@ -178,7 +188,10 @@ class KeepAliveCall implements StreamReceiver {
     ttl.then(onSettled, onSettled); // `step` handles the error, once the responses before it were sent
     const step: Promise<void> = Promise.resolve(this.#pending)
       .then(() => ttl)
-      .then((seconds) => this.#answer(id, revision, seconds))
+      .then((seconds) => {
+        if (seconds > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
+        this.#answer(id, revision, seconds);
+      })
       .catch((error: unknown) => failWith(this.#call, error))
       .finally(() => {
         if (this.#pending !== step) return;
@@ -189,7 +202,6 @@ class KeepAliveCall implements StreamReceiver {
   }
 
   #answer(id: bigint, revision: number, ttl: number): void {
-    if (ttl > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
     const header = headerOf(this.#context, revision);
     this.#call.send(encodeLeaseKeepAliveResponse({ header, id, ttl }));
   }

@@ -53,6 +53,11 @@ export type RenewOutcome =
   | { readonly kind: "checkpointFirst"; readonly checkpoint: Checkpoint }
   | { readonly kind: "notPrimary" };
 
+/** Gets the lease and the time of its renewal, so that it need not look them up again. */
+export interface Renewer {
+  onRenewed(lease: LeaseView, nowMs: number): void;
+}
+
 /** A lease in a checkpoint entry: seconds left, 0 for the full TTL. */
 export interface Checkpoint {
   readonly id: bigint;
@@ -322,7 +327,7 @@ export class Lessor {
     this.#scanStartMs = Number.NEGATIVE_INFINITY;
   }
 
-  renew(id: bigint, nowMs: number): RenewOutcome {
+  renew(id: bigint, nowMs: number, renewer?: Renewer): RenewOutcome {
     if (!this.#primary) return { kind: "notPrimary" };
     const lease = this.#leases.get(id);
     if (lease === undefined) return { kind: "notFound" };
@@ -333,6 +338,7 @@ export class Lessor {
       return { kind: "checkpointFirst", checkpoint: { id, remainingTtl: 0 } };
     }
     this.#start(lease, nowMs);
+    renewer?.onRenewed(lease, nowMs);
     return { kind: "renewed", ttl: lease.ttl };
   }
 
