@@ -6,7 +6,7 @@ import type { TurnEndListener, Engine } from "./engine.ts";
 import { ErrorCode, FRAME_HEADER_BYTES, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
 import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
 import { headersBlockWith, TRAILERS_OK_FRAME, statusBlock } from "./send/reply-blocks.ts";
-import { Encoding, type RequestHead } from "./receive/request-head.ts";
+import { Encoding, type RequestHead, valueIn } from "./receive/request-head.ts";
 import {
   Status,
   type MessageCounts,
@@ -118,8 +118,7 @@ export class Call
 
   header(name: string): string | undefined {
     if (name === "grpc-timeout") return this.#timeout;
-    const at = this.#head.names.indexOf(name);
-    return at < 0 ? undefined : this.#head.values[at];
+    return valueIn(this.#head, name);
   }
 
   /** Starts the deadline and, for streams, calls the service. The request's headers have arrived. */

@@ -21,6 +21,7 @@ import { FrameReader, type FrameSink } from "./receive/frame-reader.ts";
 import { ConnectionWriter, type ConnectionWriterOwner } from "./send/connection-writer.ts";
 import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
 import { PeerSettings } from "./peer-settings.ts";
+import { valueIn } from "./receive/request-head.ts";
 import type { ServerCall } from "./service.ts";
 import type { Stream } from "./stream.ts";
 import { StreamTable, type StreamTableHost } from "./stream-table.ts";
@@ -110,7 +111,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
       calls,
       bytes,
       path: head?.path ?? "",
-      header: (name) => head?.values[head.names.indexOf(name)],
+      header: (name) => (head === null ? undefined : valueIn(head, name)),
       remoteAddress: this.remoteAddress,
       certificate: this.certificate,
     };

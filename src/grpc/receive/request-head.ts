@@ -11,6 +11,8 @@ export interface RequestHead {
   readonly names: readonly string[];
   /** The value of grpc-timeout is that of the first request. Later requests may have another one. */
   readonly values: readonly string[];
+  /** The bits of all names. Every call looks for optional headers, and this rules out most of them without a search. */
+  readonly nameBits: number;
   /** Index of grpc-timeout; -1 if it is absent. */
   readonly timeoutAt: number;
   /** The value of `:method`. */
@@ -54,6 +56,16 @@ export function repeatsHead(
   return true;
 }
 
+/** The first value of a field. */
+export function valueIn(head: RequestHead, name: string): string | undefined {
+  const at = (head.nameBits & bitOf(name)) === 0 ? -1 : head.names.indexOf(name);
+  return at < 0 ? undefined : head.values[at];
+}
+
+function bitOf(name: string): number {
+  return 1 << ((name.length + name.charCodeAt(0)) % 30);
+}
+
 /** Checks and copies the first `count` fields. */
 export function buildHead(
   router: Router,
@@ -78,6 +90,7 @@ export function buildHead(
   return {
     names,
     values,
+    nameBits: names.reduce((bits, name) => bits | bitOf(name), 0),
     timeoutAt: names.indexOf(TIMEOUT),
     verb,
     path,
