@@ -163,11 +163,12 @@ describe("a long range on disk", () => {
     let nowMs = 2e12;
     t.mock.method(performance, "now", () => (nowMs += 2));
     const rows = new RowFields();
-    await store.rangeInto(plainQuery(k("k"), k(keyOf(50))), rows);
+    // In their order in the file, these values would share one read, and one slow read does not make a disk slow.
+    await store.rangeInto({ ...plainQuery(k("k"), k(keyOf(50))), sortOrder: "descend" }, rows);
     const first = rows.take();
     assert.ok(first instanceof Promise);
     const all = Buffer.concat([await first, await takeAll(rows)]);
-    assert.deepEqual(shown(all), expected().slice(0, 50));
+    assert.deepEqual(shown(all), expected().slice(0, 50).toReversed());
     assert.ok(store.range(plainQuery(k(keyOf(97)), null), Buffer.alloc(65_536)) instanceof Promise);
     assert.deepEqual(await read(), expected());
     assert.equal(store.pinCount, 0);
