@@ -99,16 +99,19 @@ export class ExpiryHeap<T> {
     }
   }
 
+  /** Each renewal sinks its lease to the bottom, so the entry itself is moved only once. */
   #down(entry: HeapEntry<T>): void {
-    for (;;) {
-      const left = this.#entries[2 * entry.position + 1];
-      const right = this.#entries[2 * entry.position + 2];
-      if (left === undefined) return;
-      const child = right !== undefined && right.at < left.at ? right : left;
-      if (child.at >= entry.at) return;
-      const { position } = child;
-      this.#moveTo(child, entry.position);
-      this.#moveTo(entry, position);
+    const entries = this.#entries;
+    let { position } = entry;
+    for (let child = 2 * position + 1; child < entries.length; child = 2 * position + 1) {
+      const left = entries[child] as HeapEntry<T>;
+      const right = child + 1 < entries.length ? (entries[child + 1] as HeapEntry<T>) : left;
+      const earlier = right.at < left.at ? right : left;
+      if (earlier.at >= entry.at) break;
+      const freed = earlier.position;
+      this.#moveTo(earlier, position);
+      position = freed;
     }
+    this.#moveTo(entry, position);
   }
 }
