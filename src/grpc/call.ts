@@ -3,9 +3,9 @@ import type { PeerCertificate } from "node:tls";
 import { inflateGzip } from "./receive/compression.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
 import type { TurnEndListener, Engine } from "./engine.ts";
-import { ErrorCode, FRAME_HEADER_BYTES, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
+import { ErrorCode, MESSAGE_PREFIX_BYTES, readUint32 } from "./frame.ts";
 import { MessageReader, type MessageSink } from "./receive/message-reader.ts";
-import { headersBlockWith, TRAILERS_OK_FRAME, statusBlock } from "./send/reply-blocks.ts";
+import { headersBlockWith, statusBlock } from "./send/reply-blocks.ts";
 import { Encoding, type RequestHead, valueIn } from "./receive/request-head.ts";
 import {
   Status,
@@ -35,7 +35,6 @@ export interface CallHost {
 const DEADLINE_EXCEEDED = "context deadline exceeded";
 /** A shorter deadline has passed before the call begins. */
 const TIMEOUT_MS_MIN = 1e-3;
-const TRAILERS_OK: Uint8Array = TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES);
 
 const UNFINISHED = "grpc: too many unfinished messages";
 export class Call
@@ -257,7 +256,11 @@ export class Call
 
   onDeadline(): void {
     if (this.ended) return;
-    const block = this.#statusBlock(Status.deadlineExceeded, DEADLINE_EXCEEDED);
+    const block = statusBlock(
+      Status.deadlineExceeded,
+      DEADLINE_EXCEEDED,
+      !this.#stream.headersSent,
+    );
     this.#abort(Status.deadlineExceeded);
     // A status behind messages that the client does not read would never arrive.
     if (this.#stream.queuedBytes > 0) this.#stream.reset(ErrorCode.cancel);
@@ -377,15 +380,8 @@ export class Call
     return true;
   }
 
-  #statusBlock(status: Status, text: string): Uint8Array {
-    const alone = !this.#stream.headersSent;
-    return status === Status.ok && text === "" && !alone
-      ? TRAILERS_OK
-      : statusBlock(status, text, alone);
-  }
-
   #finish(status: Status, text: string): void {
-    const block = this.#statusBlock(status, text);
+    const block = statusBlock(status, text, !this.#stream.headersSent);
     this.#close(status, text);
     this.#stream.finish(block);
   }

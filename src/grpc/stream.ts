@@ -15,7 +15,7 @@ import {
   writeUint32,
 } from "./frame.ts";
 import type { OutputBuffer } from "./send/output.ts";
-import { HEADERS_FRAME, TRAILERS_OK_FRAME } from "./send/reply-blocks.ts";
+import { HEADERS_FRAME, TRAILERS_OK_BLOCK, TRAILERS_OK_FRAME } from "./send/reply-blocks.ts";
 import { SendQueue } from "./send/send-queue.ts";
 import type { ReplySource } from "./service.ts";
 
@@ -125,7 +125,7 @@ export class Stream {
     const size = MESSAGE_PREFIX_BYTES + length;
     if (!this.#maySend(size) || size > this.host.frameBytesMax || this.headersSent) {
       this.writeMessage(message);
-      this.finish(TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES));
+      this.finish(TRAILERS_OK_BLOCK);
       return;
     }
     const { host, id } = this;
@@ -184,7 +184,7 @@ export class Stream {
   /** Writes one message in parts that must not change afterwards, and ends the stream with OK. */
   writeWhole(parts: readonly Uint8Array[]): void {
     this.writeMessageParts(parts);
-    this.finish(TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES));
+    this.finish(TRAILERS_OK_BLOCK);
   }
 
   /** Writes one message of `size` bytes and ends the stream with OK. `source` makes each part when it can be sent. */
@@ -199,7 +199,7 @@ export class Stream {
     writeUint32(prefix, 1, size);
     this.#source = size > 0 ? source : null;
     this.#sourceBytes = size;
-    this.#ending = TRAILERS_OK_FRAME.subarray(FRAME_HEADER_BYTES);
+    this.#ending = TRAILERS_OK_BLOCK;
     (this.#queue ??= new SendQueue()).push(prefix);
     this.#count(MESSAGE_PREFIX_BYTES);
     // It waits its turn. If it began at once, new replies could keep an older one waiting for good.
@@ -424,7 +424,8 @@ export class Stream {
       const last = end === block.length ? Flag.endHeaders : 0;
       const flags = last | (endStream && from === 0 ? Flag.endStream : 0);
       writeFrameHeader(output.bytes, at, end - from, type, flags, this.id);
-      output.bytes.set(block.subarray(from, end), at + FRAME_HEADER_BYTES);
+      const piece = end - from === block.length ? block : block.subarray(from, end);
+      output.bytes.set(piece, at + FRAME_HEADER_BYTES);
       from = end;
     } while (from < block.length);
     this.host.onWrote();
