@@ -1,5 +1,6 @@
 /** The Lease service. Grants and revokes go through the Raft log; the leader answers renewals and remaining times. */
 import { API_ERRORS, toError, type ApiError } from "../../src/api/api-errors.ts";
+import { encodeLeaseKeepAliveResponseRaw } from "../../src/api/fast-encoders.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { rangeRequest } from "../../src/api/gen/kv.ts";
 import {
@@ -8,7 +9,6 @@ import {
   decodeLeaseRevokeRequest,
   encodeLeaseGrantRequest,
   encodeLeaseGrantResponse,
-  encodeLeaseKeepAliveResponse,
   encodeLeaseRevokeResponse,
 } from "../../src/api/gen/lease.ts";
 import type {
@@ -202,8 +202,7 @@ class KeepAliveCall implements StreamReceiver, Renewer {
   }
 
   #answer(id: bigint, revision: number, ttl: number): void {
-    const header = headerOf(this.#context, revision);
-    this.#call.send(encodeLeaseKeepAliveResponse({ header, id, ttl }));
+    this.#call.send(encodeLeaseKeepAliveResponseRaw(this.#context.header(revision), id, ttl));
   }
 }
 

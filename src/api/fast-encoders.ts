@@ -117,6 +117,18 @@ export function encodePutResponseRaw(
   return writer.finish();
 }
 
+export function encodeLeaseKeepAliveResponseRaw(
+  header: HeaderFields,
+  id: bigint,
+  ttl: number,
+): Uint8Array {
+  const writer = openWriter();
+  if (ttl !== 0) writer.int(24, ttl);
+  if (id !== 0n) writer.id(16, id);
+  appendHeader(writer, header.ids, header.revision, header.raftTerm);
+  return writer.finish();
+}
+
 /** Encodes a WatchResponse with events. `events` are encoded mvccpb.Event messages. */
 export function encodeWatchEventsRaw(
   header: HeaderFields,

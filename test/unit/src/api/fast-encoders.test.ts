@@ -12,6 +12,7 @@ import {
   responseOp,
   txnResponse,
 } from "../../../../src/api/gen/kv.ts";
+import { encodeLeaseKeepAliveResponse } from "../../../../src/api/gen/lease.ts";
 import { encodeEvent, encodeKeyValue, event, keyValue } from "../../../../src/api/gen/mvcc.ts";
 import { encodeWatchResponse, watchResponse } from "../../../../src/api/gen/watch.ts";
 import {
@@ -19,6 +20,7 @@ import {
   appendHeader,
   appendNestedHeader,
   appendPutBody,
+  encodeLeaseKeepAliveResponseRaw,
   encodePutResponseRaw,
   encodeRangeResponseRaw,
   encodeWatchEventsRaw,
@@ -87,6 +89,17 @@ describe("hand-written encoders write the same bytes as the generated ones", () 
         appendDeleteRangeBody(writer, deleted, raw.slice(0, deleted));
         appendHeader(writer, ids, revision, raftTerm);
         assert.equal(hex(writer.finish()), wanted);
+      }
+    });
+
+    it(`LeaseKeepAliveResponse at revision ${revision}`, () => {
+      for (const [id, ttl] of [
+        [0n, 0],
+        [-1n, 1],
+        [0x7fff_ffff_ffff_ffffn, 9_000_000_000],
+      ] as const) {
+        const wanted = hex(encodeLeaseKeepAliveResponse({ header: generated, id, ttl }));
+        assert.equal(hex(encodeLeaseKeepAliveResponseRaw(header, id, ttl)), wanted);
       }
     });
 
