@@ -91,7 +91,8 @@ export class LogThread {
     this.#floats[OFFSET] = offset;
     const before = this.#requests;
     this.#request();
-    await untilChanged(control, DONE, before);
+    // The notification of the previous write can come this late, if the thread lost the CPU right after it stored the result.
+    while (Atomics.load(control, DONE) === before) await untilChanged(control, DONE, before);
     return { errno: control[ERRNO] ?? 0, tookMs: this.#floats[TOOK_MS] ?? 0 };
   }
 

@@ -17,7 +17,7 @@ interface Wait {
 const waits: Wait[] = [];
 let timer: NodeJS.Timeout | null = null;
 
-/** Resolves once the number at `slot` is not `seen` any more, or the other thread has notified this one. */
+/** Resolves once the number at `slot` is not `seen` any more, or on a notification. That may be a late one, so check again. */
 export function untilChanged(memory: Int32Array, slot: number, seen: number): Promise<void> {
   const notified = Atomics.waitAsync(memory, slot, seen);
   if (!notified.async) return Promise.resolve();
