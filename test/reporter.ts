@@ -12,24 +12,43 @@ interface Tally {
   failed: number;
 }
 
-/** What this reporter reads of an event that ends a test. */
-interface Ended {
+/** What this reporter reads of every event about a test. */
+interface Test {
   readonly name: string;
   readonly file?: string;
   readonly line?: number;
+  /** The test file that runs it. Absent if the event is about a whole file. */
+  readonly entryFile?: string;
+}
+
+interface Ended extends Test {
   readonly details: { readonly type?: string; readonly error?: unknown };
 }
 
 async function* report(source: AsyncIterable<TestEvent>): AsyncGenerator<string, void> {
   // Files are reported one after the other, so one tally serves them in turn.
   let tally: Tally = { passed: 0, failed: 0 };
+  const unfinished: Test[] = [];
   for await (const event of source) {
     switch (event.type) {
+      case "test:dequeue":
+        unfinished.push(event.data);
+        break;
+      case "test:complete": {
+        const at = unfinished.findIndex((test) => isSame(test, event.data));
+        if (at >= 0) unfinished.splice(at, 1);
+        break;
+      }
       case "test:pass":
         count(tally, event.data, true);
         break;
       case "test:fail":
         yield* count(tally, event.data, false);
+        if ("entryFile" in event.data) break;
+        // A file that crashed or was killed has no summary.
+        for (const { name, entryFile } of unfinished)
+          if (entryFile === event.data.file) yield `  unfinished: ${name}\n`;
+        tally = { passed: 0, failed: 0 };
         break;
       case "test:stderr":
         yield event.data.message;
@@ -52,6 +71,10 @@ async function* report(source: AsyncIterable<TestEvent>): AsyncGenerator<string,
         break;
     }
   }
+}
+
+function isSame(a: Test, b: Test): boolean {
+  return a.entryFile === b.entryFile && a.name === b.name && a.line === b.line;
 }
 
 function isSum(message: string): boolean {

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
+import { killTree } from "./process-tree.ts";
 
 export const CACHE: string = process.env["Q8S_CACHE"] ?? join(homedir(), ".cache", "q8s");
 
@@ -53,7 +54,10 @@ export class Running {
     const { timeoutMs = 30_000 } = options;
     let note = "";
     const timer = setTimeout(() => {
-      if (this.child.kill("SIGKILL")) note = `\n[killed: still running after ${timeoutMs} ms]\n`;
+      note = `\n[killed: still running after ${timeoutMs} ms]\n`;
+      killTree(this.child);
+      this.child.stdout?.destroy();
+      this.child.stderr?.destroy();
     }, timeoutMs);
     this.finished = new Promise((resolve, reject) => {
       this.child.on("error", reject);
@@ -68,7 +72,7 @@ export class Running {
   }
 }
 
-/** Runs a program until it ends. Resolves with any exit code. SIGKILL ends the program after the timeout. */
+/** Runs a program until it ends. Resolves with any exit code. After the timeout, SIGKILL ends it and its children. */
 export function run(command: readonly string[], options: RunOptions = {}): Promise<Finished> {
   return new Running(command, { stdin: "", ...options }).finished;
 }
