@@ -46,6 +46,8 @@ async function readAll(client: Client, endpoint: string): Promise<Received> {
   const received = new Received();
   await using reader = await client.log.read({ endpoint });
   const end = await reader.ping();
+  // The log is empty if a snapshot has brought all that is committed. No batch comes then.
+  if (reader.firstIndex > end) return received;
   for await (const batch of reader) {
     received.add(batch);
     if (received.next > end) break;
@@ -118,6 +120,8 @@ describe("the log as a stream", () => {
     await withLibrary({ endpoints, timeoutMs: 30_000 }, async (client) => {
       const acknowledged: string[] = [];
       let isWriting = true;
+      // After a failure, the writer would spin on the closed client.
+      using _ = { [Symbol.dispose]: () => (isWriting = false) };
       const writing = (async () => {
         for (let at = 0; isWriting; at++) {
           const put = client.kv.put(`k${at}`, "x").then(() => acknowledged.push(`k${at}`));
@@ -210,7 +214,7 @@ describe("the log as a stream", () => {
           for (let at = 0; at < count; at++) await client.kv.put(`big${at}`, VALUE);
         };
         // Nobody reads this one, so it is paused.
-        const slow = await client.log.read();
+        const slow = await client.log.read({ signal: AbortSignal.timeout(300_000) });
         const named = await client.log.read({ reader: "archive" });
         const { firstIndex } = named;
         named.close();
