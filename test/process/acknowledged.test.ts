@@ -3,6 +3,7 @@
  * that it applies entries later than the others.
  */
 import assert from "node:assert/strict";
+import { on } from "node:events";
 import { describe, it } from "node:test";
 
 import { API_ERRORS } from "../../src/api/api-errors.ts";
@@ -55,27 +56,26 @@ async function withEachSlow(cluster: Cluster, body: (pair: Pair) => Promise<void
 class KeepAlive {
   readonly #client: MemberClient;
   readonly #stream: ReturnType<MemberClient["open"]>;
-  #answer: PromiseWithResolvers<Fields> = Promise.withResolvers();
+  readonly #answers: AsyncIterator<Fields[], undefined>;
 
   constructor(member: Member, token: string | null = null) {
     this.#client = new MemberClient(member.endpoint);
     this.#stream = this.#client.open("Lease/LeaseKeepAlive", metadataOf(token));
-    this.#stream.on("data", (answer: Fields) => this.#answer.resolve(answer));
-    this.#stream.on("error", (error) => this.#answer.reject(error));
-    this.#answer.promise.catch(() => {}); // the stream may end before the first request
+    // It keeps an error that comes between two requests.
+    this.#answers = on(this.#stream, "data", { close: ["end"] });
   }
 
   /** Resolves with the TTL; 0 if there is no such lease. */
   async renew(id: bigint): Promise<number> {
-    this.#answer = Promise.withResolvers();
     this.#stream.write({ ID: String(id) });
-    return Number((await this.#answer.promise)["TTL"]);
+    const { value } = await this.#answers.next();
+    assert.ok(value !== undefined, "the stream has ended");
+    return Number(value[0]["TTL"]);
   }
 
   async close(): Promise<void> {
-    this.#answer = Promise.withResolvers();
     this.#stream.cancel();
-    await assert.rejects(this.#answer.promise, /CANCELLED/);
+    await assert.rejects(this.#answers.next(), /CANCELLED/);
     this.#client.close();
   }
 }

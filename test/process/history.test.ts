@@ -60,9 +60,12 @@ describe("the history of a key", () => {
     await until("it can be restored", 60_000, () => status().restorableFrom !== null);
   });
   after(async () => {
-    await archiver.stop();
-    for (const client of [root, ann]) client.close();
-    await cluster.stop();
+    try {
+      await archiver.stop();
+      for (const client of [root, ann]) client.close();
+    } finally {
+      await cluster.stop();
+    }
   });
 
   it("has its lives with users, times and diffs", async () => {

@@ -41,7 +41,10 @@ describe("a restore that is killed", async () => {
 
       const child = spawn(process.execPath, [MAIN, ...restore], { stdio: "ignore" });
       const ended = once(child, "exit");
-      while (child.exitCode === null && !existsSync(join(dataDir, "member", entry)))
+      while (
+        (child.exitCode ?? child.signalCode) === null &&
+        !existsSync(join(dataDir, "member", entry))
+      )
         await new Promise((resolve) => setTimeout(resolve, 1));
       child.kill("SIGKILL");
       assert.deepEqual(await ended, [null, "SIGKILL"]);

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { type Fields, MemberClient, statusOf } from "../support/client.ts";
+import { type Fields, MemberClient, pauseAfterFirst, statusOf } from "../support/client.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { SnapshotFile } from "../../node/cli/offline/snapshot-file.ts";
@@ -19,15 +19,9 @@ const VALUE_BYTES = 20_000;
 /** Requests a snapshot, reads its first message, and then stops reading. */
 async function beginSnapshot(client: MemberClient): Promise<{ cancel(): void }> {
   const stream = client.open("Maintenance/Snapshot");
-  stream.on("error", () => {});
   stream.write({});
   stream.end();
-  await new Promise<void>((resolve) => {
-    stream.once("data", () => {
-      stream.pause();
-      resolve();
-    });
-  });
+  await pauseAfterFirst(stream);
   return stream;
 }
 

@@ -135,9 +135,9 @@ describe("three members with mutual TLS", () => {
       flags: STABLE,
       tls: pki,
     });
+    const load = new Load(cluster, pki);
     let keep = true;
     try {
-      const load = new Load(cluster, pki);
       const { puts } = load;
       // New certificates from the same authority.
       pki.renew();
@@ -168,6 +168,7 @@ describe("three members with mutual TLS", () => {
       client.close();
       keep = false;
     } finally {
+      await load.stop();
       await cluster.stop({ keep });
       if (!keep) rmSync(folder, { recursive: true });
     }

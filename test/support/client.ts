@@ -123,6 +123,16 @@ export class MemberClient {
   }
 }
 
+/** Reads one message, and then stops reading. Rejects if the call fails before that; a later error is ignored. */
+export function pauseAfterFirst(stream: ClientDuplexStream<Fields, Fields>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    stream.on("error", reject).once("data", () => {
+      stream.pause();
+      resolve();
+    });
+  });
+}
+
 export function statusOf(thrown: unknown): number {
   return (thrown as ServiceError).code ?? status.UNKNOWN;
 }

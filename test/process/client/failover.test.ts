@@ -235,12 +235,14 @@ describe("a call to members with scripted responses", () => {
   });
 
   it("ends at once when it is aborted, and reports that a write may have been applied", async () => {
-    const member = await ScriptedMember.start(() => null);
+    const controller = new AbortController();
+    const member = await ScriptedMember.start(() => {
+      controller.abort("enough");
+      return null;
+    });
     try {
       await withLibrary({ endpoints: [member.endpoint] }, async (client) => {
-        const controller = new AbortController();
         const { signal } = controller;
-        setTimeout(() => controller.abort("enough"), 100);
         const ms = await timed(() =>
           assert.rejects(client.kv.put("k", "v", { signal }), {
             code: "cancelled",

@@ -99,7 +99,9 @@ describe("a client with a user", () => {
   const anna = { name: "anna", password: "secret" };
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+    // A login has to fit into one attempt, also on a busy machine.
+    const flags = [...QUICK, "--bcrypt-cost=4"];
+    cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     await withLibrary({ endpoints: [cluster.member(0).endpoint] }, async ({ auth }) => {
       await auth.addUser(root.name, root.password);
       await auth.addRole("root");

@@ -43,7 +43,8 @@ export class TcpProxy {
 
   static async open(target: string): Promise<TcpProxy> {
     const proxy = new TcpProxy(target);
-    proxy.#server.listen(0, "127.0.0.1");
+    // A test that fails before it closes the proxy must still end.
+    proxy.#server.listen(0, "127.0.0.1").unref();
     await once(proxy.#server, "listening");
     return proxy;
   }

@@ -1,7 +1,7 @@
 /** KV.RangeStream during writes, and with clients that do not read. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { type Fields, MemberClient } from "../../../support/client.ts";
+import { type Fields, MemberClient, pauseAfterFirst } from "../../../support/client.ts";
 import { until } from "../../../support/tools.ts";
 import { AuthMember } from "../../../unit/node/auth/auth-member.ts";
 
@@ -35,14 +35,8 @@ async function fill(value: number): Promise<void> {
 /** Opens a stream, reads its first message, and then stops reading. */
 async function openUnread(): Promise<{ cancel(): void; resume(): void }> {
   const stream = client.open("KV/RangeStream");
-  stream.on("error", () => {});
   stream.end(ALL);
-  await new Promise<void>((resolve) => {
-    stream.once("data", () => {
-      stream.pause();
-      resolve();
-    });
-  });
+  await pauseAfterFirst(stream);
   return stream;
 }
 

@@ -281,6 +281,7 @@ describe("Wal on files", () => {
         directory.path,
         String(seed + round),
       ]);
+      const exited = once(child, "close");
       let output = "";
       let errors = "";
       child.stderr.on("data", (chunk) => (errors += String(chunk)));
@@ -292,7 +293,6 @@ describe("Wal on files", () => {
         child.once("exit", () => resolve());
       });
       await new Promise((settle) => setTimeout(settle, random.between(0, 120)));
-      const exited = once(child, "close");
       child.kill("SIGKILL");
       await exited;
       assert.equal(errors, "", `seed ${seed} round ${round}`);

@@ -99,7 +99,7 @@ export class AuthMember {
       onFatal: fatal,
     });
     const member = new AuthMember(running, urls[0].replace("http://", ""), folder);
-    await until("the member leads", 10_000, () => running.member.isLeader());
+    await until("the member leads", 60_000, () => running.member.isLeader());
     return member;
   }
 

@@ -14,12 +14,18 @@ export async function command(
   args: readonly string[],
   options: Partial<Pick<CommandIo, "environment" | "signal" | "isTerminal">> & {
     readonly stdin?: string | Buffer;
+    /** Aborts the command, as a signal would, once its output matches. */
+    readonly stopAt?: RegExp | undefined;
   } = {},
 ): Promise<CommandOutcome> {
   const stdout = new PassThrough();
   const stderr = new PassThrough();
   let [out, err] = ["", ""];
-  stdout.setEncoding("utf8").on("data", (text: string) => (out += text));
+  const stop = new AbortController();
+  stdout.setEncoding("utf8").on("data", (text: string) => {
+    out += text;
+    if (options.stopAt?.test(out) === true) stop.abort();
+  });
   stderr.setEncoding("utf8").on("data", (text: string) => (err += text));
   const code = await runCommand(args, {
     stdin: Readable.from(options.stdin === undefined ? [] : [options.stdin]),
@@ -27,7 +33,7 @@ export async function command(
     stderr,
     isTerminal: options.isTerminal ?? false,
     environment: options.environment ?? {},
-    signal: options.signal ?? new AbortController().signal,
+    signal: options.signal ?? stop.signal,
   });
   await new Promise((resolve) => setImmediate(resolve));
   return { code, stdout: out, stderr: err };

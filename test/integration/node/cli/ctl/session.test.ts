@@ -21,10 +21,10 @@ describe("quorate ctl", () => {
     await cluster.stop({ keep: false });
   });
 
-  function ctl(line: string, stdin = "", signal?: AbortSignal): Promise<CommandOutcome> {
+  function ctl(line: string, stdin = "", stopAt?: RegExp): Promise<CommandOutcome> {
     const environment = { ETCDCTL_ENDPOINTS: cluster.member(0).endpoint };
     const words = ["ctl", ...line.split(" ").filter((word) => word !== "")];
-    return command(words, { environment, stdin, ...(signal === undefined ? {} : { signal }) });
+    return command(words, { environment, stdin, stopAt });
   }
 
   async function expectOutput(
@@ -97,9 +97,7 @@ describe("quorate ctl", () => {
   });
 
   it("watches until a signal arrives", async () => {
-    const stop = new AbortController();
-    const watching = ctl("watch w --rev=1 -w json", "", stop.signal);
-    const compacted = await watching;
+    const compacted = await ctl("watch w --rev=1 -w json");
     assert.equal(compacted.code, 5);
     assert.match(
       compacted.stderr,
@@ -107,9 +105,8 @@ describe("quorate ctl", () => {
     );
     const from = (await ctl("put w 1 -w json")).stdout;
     const revision = /"revision":(\d+)/.exec(from)?.[1] ?? "";
-    const second = ctl(`watch w --rev=${revision} -- sh -c env`, "", stop.signal);
-    setTimeout(() => stop.abort(), 700);
-    const { code, stdout } = await second;
+    const line = `watch w --rev=${revision} -- sh -c env`;
+    const { code, stdout } = await ctl(line, "", /^ETCD_WATCH_VALUE=.*\n/m);
     assert.equal(code, ENDED_BY_SIGNAL);
     assert.match(stdout, /^PUT\nw\n1\n/);
     assert.match(stdout, /^ETCD_WATCH_VALUE="1"$/m);
@@ -117,10 +114,7 @@ describe("quorate ctl", () => {
 
   it("holds a lock until a signal arrives, or while a program runs", async () => {
     await expectOutput("lock mutex -- sh -c env", /^ETCD_LOCK_KEY=mutex\//m);
-    const stop = new AbortController();
-    const held = ctl("lock mutex", "", stop.signal);
-    setTimeout(() => stop.abort(), 500);
-    const { code, stdout } = await held;
+    const { code, stdout } = await ctl("lock mutex", "", /^mutex\/.*\n/);
     assert.equal(code, 0);
     assert.match(stdout, /^mutex\/[0-9a-f]+\n\n$/);
     await expectOutput("get mutex/ --prefix", "");

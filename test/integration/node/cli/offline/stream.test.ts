@@ -1,7 +1,7 @@
 /** Maintenance.Snapshot with a client that does not read, and with a damaged store. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { MemberClient, statusOf } from "../../../../support/client.ts";
+import { MemberClient, pauseAfterFirst, statusOf } from "../../../../support/client.ts";
 import { freePorts } from "../../../../support/cluster.ts";
 import { EtcdFile } from "../../../../../node/etcd-database/import.ts";
 import { MemberStats } from "../../../../../node/metrics/stats.ts";
@@ -28,10 +28,12 @@ const DATA_LOSS = 15;
 async function serving(
   fixture: MachineFixture,
   stallMs: number,
-  body: (client: MemberClient) => Promise<void>,
+  body: (client: MemberClient, warnings: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const { machine } = fixture;
-  const host = { machine, logger: silentLogger, stats: new MemberStats() };
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (_: object, text: string) => void warnings.push(text) };
+  const host = { machine, logger, stats: new MemberStats() };
   const streams = new SnapshotStreams(stallMs);
   const server = new GrpcServer({
     router: new Map([
@@ -49,7 +51,7 @@ async function serving(
   await server.listen({ host: "127.0.0.1", port }, null);
   const client = new MemberClient(`127.0.0.1:${port}`);
   try {
-    await body(client);
+    await body(client, warnings);
   } finally {
     client.close();
     await server.close();
@@ -119,18 +121,13 @@ describe("Maintenance.Snapshot", () => {
   it("ends the call of a client that does not read", async () => {
     const fixture = await MachineFixture.open();
     for (let at = 0; at < 200; at++) fixture.put(`key${at}`, "v".repeat(50_000));
-    await serving(fixture, 100, async (client) => {
+    await serving(fixture, 100, async (client, warnings) => {
       const stream = client.open("Maintenance/Snapshot");
       const ended = new Promise((resolve) => stream.once("error", resolve));
       stream.write({});
       stream.end();
-      await new Promise<void>((resolve) =>
-        stream.once("data", () => {
-          stream.pause();
-          resolve();
-        }),
-      );
-      await new Promise((resolve) => setTimeout(resolve, 500));
+      await pauseAfterFirst(stream);
+      await until("the server gives up", 30_000, () => warnings.length > 0);
       stream.resume(); // the status comes after what was sent
       assert.equal(statusOf(await ended), DEADLINE_EXCEEDED);
     });
