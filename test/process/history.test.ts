@@ -98,6 +98,15 @@ created by ann
     );
   });
 
+  it("is found by the name that reports print, unless that is to be taken literally", async () => {
+    const printed = String.raw`app/\xff\x00\\`;
+    await ann.kv.put(Buffer.from("app/\xff\0\\", "latin1"), "binary");
+    await ann.kv.put(printed, "text");
+    const report = await history.report(printed);
+    assert.deepEqual([report.key.text, outline(report)], [printed, ["created binary"]]);
+    assert.deepEqual(outline(await history.report(printed, "--literal")), ["created text"]);
+  });
+
   it("is read in pages, each with all its diffs, whatever the size of the values", async () => {
     for (let at = 0; at < 120; at++) await ann.kv.put("app/count", `${at}`);
     const key = Buffer.from("app/count");

@@ -6,7 +6,7 @@ import { timeText } from "../../../src/base/time-text.ts";
 import type { HistoryPoint, KeyArchive } from "../../../src/insight/archived-changes.ts";
 import type { HistoryReport, KeyVersion } from "../../../src/insight/history-report.ts";
 import type { Change } from "../../../src/insight/key-changes.ts";
-import { printable, shownKey } from "../../../src/insight/report.ts";
+import { fromPrintable, printable, shownKey } from "../../../src/insight/report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
@@ -30,7 +30,10 @@ const FLAGS = {
     min: 1,
     max: Number.MAX_SAFE_INTEGER - 1,
   }),
-  literal: flag.boolean(false, "take KEY as it is, even if it looks like a Kubernetes object"),
+  literal: flag.boolean(
+    false,
+    "take KEY as it is, even if it looks like a Kubernetes object or has \\xNN",
+  ),
   raw: flag.boolean(false, "print that version's stored bytes, even of a Kubernetes object"),
   limit: flag.integer(20, "most versions to list", { min: 1, max: 1_000 }),
   "before-revision": flag.integer(null, "list only versions below this revision", {
@@ -64,7 +67,7 @@ export const HISTORY_COMMAND = command({
     const { resolveKey } = await import("../../../src/insight/object-name.ts");
     const resolved = ctl.flags.literal ? name : await resolveKey(await ctl.client(), name);
     if (resolved !== name) ctl.warn(`Key: ${printable(resolved)} (see --literal)`);
-    const key = Buffer.from(resolved);
+    const key = ctl.flags.literal ? Buffer.from(name) : fromPrintable(resolved);
     if (point === null) await list(ctl, key, archive);
     else await printVersion(ctl, key, point, archive);
   },
