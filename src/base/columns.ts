@@ -33,6 +33,13 @@ export function age(milliseconds: number): string {
   return `${Math.floor(seconds / 86_400)}d`;
 }
 
+/** Like `age`, but precise for short times: "38ms" or "1.9s". */
+export function exactAge(milliseconds: number): string {
+  if (milliseconds < 999.5) return `${Math.max(0, Math.round(milliseconds))}ms`;
+  if (milliseconds < 10_000) return `${Math.round(milliseconds / 100) / 10}s`;
+  return age(milliseconds + 500);
+}
+
 /** A size such as "1.5 MiB". */
 export function size(bytes: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
