@@ -90,16 +90,17 @@ export class ExpiryHeap<T> {
   }
 
   #up(entry: HeapEntry<T>): void {
-    while (entry.position > 0) {
-      const parent = this.#entries[(entry.position - 1) >> 1];
-      if (parent === undefined || parent.at <= entry.at) return;
-      const { position } = parent;
-      this.#moveTo(parent, entry.position);
-      this.#moveTo(entry, position);
+    let { position } = entry;
+    while (position > 0) {
+      const parent = this.#entries[(position - 1) >> 1] as HeapEntry<T>;
+      if (parent.at <= entry.at) break;
+      const freed = parent.position;
+      this.#moveTo(parent, position);
+      position = freed;
     }
+    this.#moveTo(entry, position);
   }
 
-  /** Each renewal sinks its lease to the bottom, so the entry itself is moved only once. */
   #down(entry: HeapEntry<T>): void {
     const entries = this.#entries;
     let { position } = entry;
