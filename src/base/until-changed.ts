@@ -1,9 +1,4 @@
-/**
- * Waits for another thread.
- *
- * V8 can lose a notification: now and then, on a busy machine on which other threads ended, the promise of `Atomics.waitAsync`
- * stayed pending although the number had changed and the thread was notified. So this also looks by itself.
- */
+/** Waits for another thread. It also polls, so that a lost notification delays the threads instead of stopping them for good. */
 const LOOK_EVERY_MS = 50;
 
 interface Wait {

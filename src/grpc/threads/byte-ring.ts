@@ -7,7 +7,10 @@ import { untilChanged } from "../../base/until-changed.ts";
 /** Slots of the control block, an `Int32Array`. Both positions count bytes since the start, and wrap after 2^32. */
 const WRITTEN = 0;
 const READ = 1;
-/** 1 while the receiver waits for records, or the sender for room. */
+/**
+ * 1 while the receiver waits for records, or the sender for room. A thread sets its flag, checks the other's position again, and
+ * then sleeps on the flag. If it slept on the position, a wake-up that came too early could clear the flag and be lost.
+ */
 const RECEIVER_SLEEPS = 2;
 const SENDER_SLEEPS = 3;
 const CONTROL_BYTES = 16;
@@ -30,6 +33,10 @@ export function createRing(): SharedArrayBuffer {
 
 function recordBytes(payloadBytes: number): number {
   return HEADER_BYTES + ((payloadBytes + 3) & ~3);
+}
+
+function wake(control: Int32Array, flag: number): void {
+  if (Atomics.exchange(control, flag, 0) === 1) Atomics.notify(control, flag);
 }
 
 /** A record for which the ring had no room. */
@@ -80,9 +87,8 @@ export class RingSender {
 
   /** Lets the receiver have everything that was sent. Call this once a turn. */
   publish(): void {
-    const control = this.#control;
-    Atomics.store(control, WRITTEN, this.#written);
-    if (Atomics.exchange(control, RECEIVER_SLEEPS, 0) === 1) Atomics.notify(control, WRITTEN);
+    Atomics.store(this.#control, WRITTEN, this.#written);
+    wake(this.#control, RECEIVER_SLEEPS);
   }
 
   /** Whether the receiver has taken all that was sent when `sentBytes` was `mark`. */
@@ -95,10 +101,9 @@ export class RingSender {
     const control = this.#control;
     this.publish();
     for (;;) {
-      const read = Atomics.load(control, READ);
       Atomics.store(control, SENDER_SLEEPS, 1);
       if (this.hasDelivered(mark)) return;
-      await untilChanged(control, READ, read);
+      await untilChanged(control, SENDER_SLEEPS, 1);
     }
   }
 
@@ -135,9 +140,9 @@ export class RingSender {
     const control = this.#control;
     while (this.#waiting.length > 0) {
       this.publish();
-      const read = Atomics.load(control, READ);
       Atomics.store(control, SENDER_SLEEPS, 1);
-      if (read !== this.#written) await untilChanged(control, READ, read);
+      if (Atomics.load(control, READ) !== this.#written)
+        await untilChanged(control, SENDER_SLEEPS, 1);
       let sent = 0;
       for (const { kind, connection, payload } of this.#waiting) {
         if (!this.#put(kind, connection, payload)) break;
@@ -177,13 +182,14 @@ export class RingReceiver {
         continue;
       }
       Atomics.store(control, RECEIVER_SLEEPS, 1);
-      await untilChanged(control, WRITTEN, this.#read);
+      if (Atomics.load(control, WRITTEN) === this.#read)
+        await untilChanged(control, RECEIVER_SLEEPS, 1);
     }
   }
 
   stop(): void {
     this.#stopped = true;
-    Atomics.notify(this.#control, WRITTEN);
+    wake(this.#control, RECEIVER_SLEEPS);
   }
 
   /** Call this in `onRecord` if the payload must stay valid: the next batch then gets new memory. */
@@ -225,9 +231,7 @@ export class RingReceiver {
     }
     this.#read = (this.#read + end) | 0;
     Atomics.store(this.#control, READ, this.#read);
-    if (Atomics.exchange(this.#control, SENDER_SLEEPS, 0) === 1) {
-      Atomics.notify(this.#control, READ);
-    }
+    wake(this.#control, SENDER_SLEEPS);
     return end;
   }
 }

@@ -13,7 +13,14 @@ import { readInPlace } from "../receive/in-place.ts";
 import type { Limits } from "../service.ts";
 import { createTlsListener, HandshakeQueue, setCertificates } from "../tls.ts";
 import { RingReceiver, RingSender } from "./byte-ring.ts";
-import { type Answer, Kind, type Opening, type Order, type Rejection } from "./protocol.ts";
+import {
+  type Answer,
+  Kind,
+  nextConnection,
+  type Opening,
+  type Order,
+  type Rejection,
+} from "./protocol.ts";
 
 /** The event loop learns of taken bytes in steps of this size. */
 const REPORT_BYTES = 65_536;
@@ -166,7 +173,7 @@ class NetworkThread {
 
   /** Passes a connection without TLS to the event loop. */
   #carryPlain(socket: Socket, listener: number, first: Buffer | null, waitedMs: number): void {
-    const connection = this.#lastConnection + 1;
+    const connection = nextConnection(this.#lastConnection, this.#connections);
     const own = readInPlace(socket, (chunk) => this.#onBytes(connection, chunk), true);
     if (own === null) return; // It is closed.
     own.on("error", ignore);
@@ -176,7 +183,8 @@ class NetworkThread {
   }
 
   #carry(socket: Socket, listener: number, tls: TLSSocket | null, waitedMs: number): void {
-    const connection = ++this.#lastConnection;
+    const connection = nextConnection(this.#lastConnection, this.#connections);
+    this.#lastConnection = connection;
     const carried: Carried = {
       socket,
       givenBytes: 0,

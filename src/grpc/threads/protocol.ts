@@ -69,3 +69,11 @@ export type Order =
 
 /** An error's text and code, or null if the thread did as ordered. */
 export type Answer = { readonly message: string; readonly code: string } | null;
+
+/** A record has 32 bits for the number of its connection, so the numbers begin again, and skip those that are still open. */
+export function nextConnection(last: number, open: ReadonlyMap<number, unknown>): number {
+  let next = last;
+  do next = (next % 0x7fff_ffff) + 1;
+  while (open.has(next));
+  return next;
+}

@@ -6,6 +6,7 @@ import {
   RingReceiver,
   RingSender,
 } from "../../../../../src/grpc/threads/byte-ring.ts";
+import { nextConnection } from "../../../../../src/grpc/threads/protocol.ts";
 
 /** A payload whose bytes tell whether any of them was lost or moved. */
 function payloadOf(size: number, seed: number): Buffer {
@@ -88,5 +89,44 @@ describe("a ring of bytes", () => {
     for (const [at, payload] of kept.entries()) assert.ok(payload.equals(payloadOf(1_000, at)));
     receiver.stop();
     await running;
+  });
+
+  it("carries the number of every connection, also after two billion of them", async () => {
+    const memory = createRing();
+    const received: number[] = [];
+    const receiver = new RingReceiver(memory, (_kind, number) => void received.push(number));
+    const running = receiver.run();
+    const sender = new RingSender(memory, () => {});
+    const open = new Map([1, 3].map((number) => [number, "an old connection"]));
+    for (let last = 2 ** 31 - 2; open.size < 5; open.set(last, "a new one")) {
+      last = nextConnection(last, open);
+      sender.send(1, last);
+    }
+    sender.publish();
+    while (received.length < 3) await turns(1);
+    receiver.stop();
+    await running;
+    assert.deepEqual(received, [2 ** 31 - 1, 2, 4]);
+  });
+
+  it("wakes a receiver for the next record, although an empty publication came just before it slept", async (t) => {
+    const memory = createRing();
+    const sender = new RingSender(memory, () => {});
+    const receiver = new RingReceiver(memory, () => {});
+    const waitAsync = Atomics.waitAsync.bind(Atomics);
+    t.mock.method(Atomics, "waitAsync").mock.mockImplementationOnce((slots, slot, seen) => {
+      sender.publish();
+      return waitAsync(slots, slot, seen);
+    });
+    const running = receiver.run();
+    await turns(2);
+    // Delivery alone would prove nothing: a receiver also polls.
+    const notifications = t.mock.method(Atomics, "notify").mock;
+    sender.send(1, 1);
+    sender.publish();
+    const woken = notifications.calls.map(({ result }) => result);
+    receiver.stop();
+    await running;
+    assert.deepEqual(woken, [1]);
   });
 });
