@@ -1,6 +1,7 @@
 /** The condition SpaceLow. It warns, and holds nothing up. */
 import { type ClusterCondition, condition } from "../../api/conditions.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
+import { REMEDIES } from "../model/remedies.ts";
 import { SPACE_LOW } from "../model/space.ts";
 import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/space-repair.ts";
 
@@ -9,8 +10,8 @@ export function buildSpaceLow(view: ClusterView | null): ClusterCondition<"Space
   if (view === null || (!isFull && quotaShare(view) < SPACE_LOW))
     return condition("SpaceLow", false, "None", "no member is known to lack space");
   const what = isFull ? "has reached" : `takes ${SPACE_LOW * 100}% or more of`;
-  const usage = `kubectl quorate usage ${view.observed.cluster.metadata.name}`;
-  const message = `the database ${what} its quota${fillerText(view)}: see ${usage}, and delete keys or ${spaceRemedy(view)}`;
+  const look = `see kubectl quorate usage ${view.observed.cluster.metadata.name}`;
+  const message = `the database ${what} its quota${fillerText(view)}: ${look}, and ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
   return condition("SpaceLow", true, isFull ? "NoSpace" : "NearQuota", message);
 }
 
