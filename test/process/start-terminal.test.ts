@@ -106,8 +106,8 @@ describe("npm start", () => {
   it("shows an example command and a console that work as they are printed", async () => {
     const port = await freePair();
     const shown = startOne(port);
-    const [npx = "", ...words] = (await exampleCommand(shown)).split(" ");
     const page = await fetch(await shown.shows(/http:\S+token=\w+/));
+    const [npx = "", ...words] = (await exampleCommand(shown)).split(" ");
     assert.match(await page.text(), /<title>Quorate/);
     // It must work without a network and with an empty npm cache.
     const environment = { npm_config_cache: join(folder, "npm"), npm_config_offline: "true" };

@@ -73,7 +73,9 @@ describe("a member whose collector", () => {
     const address = `127.0.0.1:${(collector.address() as AddressInfo).port}`;
     await withMember(tracingTo(address), async (member) => {
       await withClient(member, (client) => putMany(client, "k", 1_200));
-      assert.match(logOf(member), /spans were dropped/);
+      await until("the warning", 20_000, () =>
+        /does not keep up.*spans were dropped/.test(logOf(member)),
+      );
       await member.stop("SIGTERM");
       // An export has ten seconds.
       const timeOf = (message: string): number => {
