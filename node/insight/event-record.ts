@@ -23,6 +23,8 @@ export const TEXT_LENGTH_MAX = 64;
 const DETAIL_BYTES_MAX = 512;
 /** After a failed write. The next one is the whole file. */
 const RETRY_MS = 30_000;
+/** A clock that is slewed moves far less in a second. */
+export const JUMP_MS_MIN = 1_000;
 
 export type NewEvent = {
   [Kind in EventKind]: Partial<Omit<MemberEvent, "sequence" | "kind" | "cause">> & {
@@ -132,8 +134,7 @@ export class EventRecord {
   list({ sinceUnixMs = 0, kinds = [], limit = 0 }: EventFilter = {}): readonly MemberEvent[] {
     const wanted = new Set(kinds);
     const found = this.#events.filter(
-      ({ kind, unixMs, durationMs }) =>
-        unixMs + durationMs >= sinceUnixMs && (wanted.size === 0 || wanted.has(kind)),
+      (event) => endOf(event) >= sinceUnixMs && (wanted.size === 0 || wanted.has(event.kind)),
     );
     return found.slice(-limit);
   }
@@ -154,6 +155,8 @@ export class EventRecord {
   async close(): Promise<void> {
     await this.#loading;
     await this.#saving;
+    // There is no later chance, so it does not wait for the time of the next retry.
+    if (this.#savesFromMs < Infinity) this.#savesFromMs = -Infinity;
     this.#maybeSave();
     this.#savesFromMs = Infinity;
     await this.#saving;
@@ -162,7 +165,17 @@ export class EventRecord {
   async #load(): Promise<void> {
     const earlier: Episode[] = await this.#file.read();
     for (const event of earlier) event.isOngoing = false;
-    const last = earlier.at(-1)?.sequence ?? 0;
+    let last = earlier.at(-1)?.sequence ?? 0;
+    // Events from before the last jump are by yet another clock.
+    const lastJump = earlier.findLastIndex(({ kind }) => kind === "clockJump");
+    const worstMs =
+      Math.max(...earlier.slice(Math.max(0, lastJump)).map(endOf)) - this.#clock.unixMs();
+    if (worstMs >= JUMP_MS_MIN) {
+      const jump = this.#build({ kind: "clockJump", cause: "backward", worstMs });
+      jump.sequence = ++last;
+      earlier.push(jump);
+      this.#unsaved.add(jump);
+    }
     for (const event of this.#events) event.sequence += last;
     this.#sequence += last;
     this.#events = [...earlier, ...this.#events];
@@ -229,6 +242,10 @@ export class EventRecord {
       this.#isFailing = true;
     }
   }
+}
+
+export function endOf({ unixMs, durationMs }: MemberEvent): number {
+  return unixMs + durationMs;
 }
 
 function keyOf({ kind, cause, peer, address, user, isSummary }: NewEvent): string {

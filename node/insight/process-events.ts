@@ -2,14 +2,12 @@
 import type { ProcessVitals } from "../../src/api/gen/events.ts";
 import type { ControlGroup, CpuQuota } from "../runtime/control-group.ts";
 import { fromProc, memoryLimitBytes } from "../runtime/process-limits.ts";
-import type { EventRecord } from "./event-record.ts";
+import { type EventRecord, JUMP_MS_MIN } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
 /** Of the scheduler's periods in a second, or of the second itself. */
 const PERCENT_MIN = 10;
 const MEMORY_SHARE_MIN = 0.9;
-/** A clock that is slewed moves far less in a second. */
-const JUMP_MS_MIN = 1_000;
 
 export class ProcessEvents {
   readonly #record: EventRecord;

@@ -8,6 +8,7 @@ import { CallEvents, type Listeners } from "./call-events.ts";
 import { DelayEvents } from "./delay-events.ts";
 import { LeaderEvents } from "./leader-events.ts";
 import { PeerEvents } from "./peer-events.ts";
+import { endOf } from "./event-record.ts";
 import { ProcessEvents } from "./process-events.ts";
 import { SpaceEvents } from "./space-events.ts";
 
@@ -115,10 +116,10 @@ export class Recorder {
     const unixMs = this.#startedUnixMs;
     const markUnixMs = logTimes.last?.unixMs ?? 0;
     await events.load();
-    const lastSeenUnixMs = events
-      .list()
-      .map((event) => event.unixMs + event.durationMs)
-      .reduce((last, end) => (end < unixMs ? Math.max(last, end) : last), markUnixMs);
+    const lastSeenUnixMs = [markUnixMs, ...events.list().map(endOf)].reduce(
+      (last, end) => (end < unixMs ? Math.max(last, end) : last),
+      0,
+    );
     const orderly = isBlank && lastSeenUnixMs === 0 ? "first" : "clean";
     const cause = wasShutDown ? orderly : "unclean";
     events.add({ kind: "start", cause, unixMs, lastSeenUnixMs, version: QUORATE_VERSION });

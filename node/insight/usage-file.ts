@@ -1,6 +1,6 @@
 /**
  * The last count of all keys, and samples of the counts of 30 days, which tell the growth. The older samples are, the further
- * apart: 45 of them at most.
+ * apart: 45 of them at most, and as many again while the clock may be wrong.
  *
  * ```
  * member/usage = version, 1 byte: 1 | StoredUsage of usage.proto | CRC-32C of the bytes before, 4 bytes big-endian
@@ -28,7 +28,9 @@ import { bytesOf } from "../../src/insight/usage-tally.ts";
 const VERSION = 1;
 const CRC_BYTES = 4;
 const SAMPLE_GAP_MS_MIN = 600_000;
-const KEPT_MS = 30 * 86_400_000;
+const DAY_MS = 86_400_000;
+const KEPT_MS = 30 * DAY_MS;
+const SAMPLES_MAX = 45;
 
 export class UsageFile {
   readonly #path: string;
@@ -57,7 +59,7 @@ export class UsageFile {
   /** The sample that is nearest to `unixMs`, of those before `beforeUnixMs`. Its `liveBytes` include the history. */
   earlier(unixMs: number, beforeUnixMs: number): UsageCount | null {
     const [nearest] = this.#stored.samples
-      .filter((sample) => sample.unixMs < beforeUnixMs)
+      .filter((sample) => sample.unixMs < beforeUnixMs && isCurrent(sample, beforeUnixMs))
       .toSorted((a, b) => Math.abs(a.unixMs - unixMs) - Math.abs(b.unixMs - unixMs));
     return nearest === undefined ? null : decodeUsageCount(nearest.count);
   }
@@ -67,12 +69,16 @@ export class UsageFile {
     const { unixMs, total, rows } = count;
     const stored = this.#stored;
     stored.last = count;
-    // The clock may have been set back.
-    stored.samples = stored.samples.filter((sample) => sample.unixMs <= unixMs);
-    if (unixMs - (stored.samples.at(-1)?.unixMs ?? -Infinity) < SAMPLE_GAP_MS_MIN) return false;
+    const current = stored.samples
+      .filter((sample) => isCurrent(sample, unixMs))
+      .toSorted((a, b) => a.unixMs - b.unixMs);
+    if (unixMs - (current.at(-1)?.unixMs ?? -Infinity) < SAMPLE_GAP_MS_MIN) return false;
+    // Either the other samples or the present clock are wrong. A clock that has a day of samples is trusted.
+    const isTrusted = unixMs - (current[0]?.unixMs ?? unixMs) >= DAY_MS;
+    const others = isTrusted ? [] : stored.samples.filter((sample) => !current.includes(sample));
     const sizes = usageCount({ unixMs, total: total && sizeOf(total), rows: rows.map(sizeOf) });
     const sample = { unixMs, count: copyBytes(encodeUsageCount(sizes)) };
-    stored.samples = thinned([...stored.samples, sample], unixMs);
+    stored.samples = [...others.slice(-SAMPLES_MAX), ...thinned([...current, sample], unixMs)];
     return true;
   }
 
@@ -102,6 +108,11 @@ function decodeFile(bytes: Buffer): StoredUsage | null {
 
 function sizeOf(group: UsageGroup): UsageGroup {
   return usageGroup({ kind: group.kind, name: group.name, liveBytes: bytesOf(group) });
+}
+
+/** The oldest sample that `thinned` keeps is somewhat older than `KEPT_MS`. */
+function isCurrent({ unixMs }: StoredUsageSample, nowUnixMs: number): boolean {
+  return unixMs <= nowUnixMs && nowUnixMs - unixMs < 2 * KEPT_MS;
 }
 
 /** Drops a sample if its neighbors are less than half their age apart. */

@@ -15,6 +15,8 @@ import type { EventsOptions, EventsReport, ShownEvent, ShownVitals } from "./eve
 import { askEach, type ReachedMember, type Survey, surveyMembers } from "./members.ts";
 import { idText, printable } from "./report.ts";
 
+const BEHIND_MS_MAX = 1_000;
+
 type NameOf = (id: bigint) => string;
 
 export async function readEvents(
@@ -25,18 +27,24 @@ export async function readEvents(
   const { reached, unreached } = survey ?? (await surveyMembers(client));
   const names = new Map([...reached, ...unreached].map(({ id, label }) => [id, label]));
   const nameOf: NameOf = (id) => names.get(id) ?? shownId(id);
-  const request = { sinceUnixMs: Math.floor(sinceUnixMs), limit, kinds, vitalsOnly };
   // Each member by itself, so that a slow one does not blur the clocks of the others.
-  const ask = async (some: Survey) => {
+  const ask = async (some: Survey, fromUnixMs: number) => {
+    const request = { sinceUnixMs: Math.max(0, Math.floor(fromUnixMs)), limit, kinds, vitalsOnly };
     const askedUnixMs = Date.now();
     const { answers, gaps } = await askEach(client, some, Events.list, request, "its events");
     const clock = { askedUnixMs, answeredUnixMs: Date.now() };
     return { answers: answers.map(({ member, response }) => ({ member, response, clock })), gaps };
   };
-  const results = await Promise.all([
-    ask({ reached: [], unreached }),
-    ...reached.map((member) => ask({ reached: [member], unreached: [] })),
-  ]);
+  const askOne = async (member: ReachedMember) => {
+    const one = { reached: [member], unreached: [] };
+    const result = await ask(one, sinceUnixMs);
+    const [{ clock, response } = {}] = result.answers;
+    // A member filters by its own clock. One that is behind has left out events.
+    const behindMs = clock && response?.vitals ? clock.askedUnixMs - response.vitals.unixMs : 0;
+    const isCut = sinceUnixMs > 0 && behindMs > BEHIND_MS_MAX;
+    return isCut ? await ask(one, sinceUnixMs - behindMs) : result;
+  };
+  const results = await Promise.all([ask({ reached: [], unreached }, 0), ...reached.map(askOne)]);
   const answers = results.flatMap((result) => result.answers);
   const gaps = results.flatMap((result) => result.gaps);
   if (!vitalsOnly && answers.some(({ response }) => response.isRedacted))

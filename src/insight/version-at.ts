@@ -24,6 +24,8 @@ export interface VersionOptions {
 type Answer = Change | null | string;
 
 const PAGE_CHANGES = 50;
+/** Clocks that differ by less count as right. */
+const SKEW_MS_MAX = 5_000;
 
 /** Resolves with a put. Rejects with "notFound", and says why, if there was none or it is not certain which one it was. */
 export async function readVersion(
@@ -70,20 +72,36 @@ async function findByTime(
   first: StoredChanges,
   unixMs: number,
 ): Promise<Answer> {
+  let later: Change | undefined;
   for (
     let page = first;
     ;
     page = await readStored(client, { ...query, before: page.completeFrom })
   ) {
-    for (const change of page.changes) {
-      if (change.unixMs > 0 && change.unixMs <= unixMs) return change;
+    for (const [at, change] of page.changes.entries()) {
+      if (change.unixMs > 0 && change.unixMs <= unixMs) {
+        // Only within a page, since the next one may come from another member.
+        const isMisdated = page.changes.slice(at).some((older) => older.unixMs > change.unixMs);
+        return isMisdated ? wrongClock(change) : (doubtAbout(later) ?? change);
+      }
       if (!isTimed(change) && change.earliestUnixMs <= unixMs)
         return `the member does not know whether revision ${change.kv.modRevision} was written before that. Use --revision, or an archive`;
+      later = change;
     }
-    if (page.completeFrom <= FIRST_WRITE) return null;
+    if (page.completeFrom <= FIRST_WRITE) return doubtAbout(later);
     if (page.changes.length < query.count)
       return "the key did not exist, or that version was compacted. An archive may have it";
   }
+}
+
+/** A change that is dated in the future may have been made at any time. */
+function doubtAbout(change: Change | undefined): string | null {
+  const isAhead = change !== undefined && change.unixMs > Date.now() + SKEW_MS_MAX;
+  return isAhead ? wrongClock(change) : null;
+}
+
+function wrongClock({ kv }: Change): string {
+  return `the member's clock was wrong at or before revision ${kv.modRevision}, or this machine's is. Use --revision`;
 }
 
 function notFound(text: string): QuorateError {

@@ -8,6 +8,7 @@ import { EventFile } from "../../../../node/insight/event-file.ts";
 import { BURST_EVENTS, EventRecord, EVENTS_MAX } from "../../../../node/insight/event-record.ts";
 import { memberEvent } from "../../../../src/api/gen/events.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
+import { until } from "../../../support/tools.ts";
 
 const EPOCH_MS = 1_800_000_000_000;
 const folder = mkdtempSync(join(tmpdir(), "events-"));
@@ -30,7 +31,8 @@ function open(path: string = join(folder, `events${files++}`)) {
 }
 
 async function reopened(path: string): Promise<EventRecord> {
-  const { record } = open(path);
+  const { record, pass } = open(path);
+  pass(365 * 86_400_000);
   await record.load();
   return record;
 }
@@ -126,9 +128,22 @@ describe("the record of events", () => {
     record.add({ kind: "stop", cause: "" });
     while (warnings.length === 0) await new Promise(setImmediate);
     mkdirSync(missing);
-    pass(30_000);
+    await until("it is saved", 10_000, async () => {
+      pass(30_000);
+      return (await reopened(path)).list().length === 1;
+    });
     await record.close();
     assert.deepEqual(warnings, ["cannot save the events"]);
+  });
+
+  it("tries once more at a shutdown, however recent the failure is", async () => {
+    const missing = join(folder, "late");
+    const { record, path, warnings } = open(join(missing, "events"));
+    await record.load();
+    record.add({ kind: "stop", cause: "" });
+    while (warnings.length === 0) await new Promise(setImmediate);
+    mkdirSync(missing);
+    await record.close();
     assert.equal((await reopened(path)).list().length, 1);
   });
 });

@@ -38,7 +38,27 @@ describe("the file of earlier counts", () => {
   it("forgets samples from the future when the clock is set back", async () => {
     const file = await UsageFile.open(join(folder, "clock"), 1n);
     for (const unixMs of [DAY_MS, 9 * DAY_MS, 2 * DAY_MS]) assert.ok(file.add(countAt(unixMs)));
-    assert.equal(file.earlier(9 * DAY_MS, Infinity)?.unixMs, 2 * DAY_MS);
+    assert.equal(file.earlier(9 * DAY_MS, 10 * DAY_MS)?.unixMs, 2 * DAY_MS);
+  });
+
+  it("keeps its samples while the clock is wrong for a while, and does not use them then", async () => {
+    const now = 20_000 * DAY_MS;
+    for (const wrong of [1, now + 365 * DAY_MS]) {
+      const file = await UsageFile.open(join(folder, "wrong"), 1n);
+      for (const unixMs of [now - 3 * DAY_MS, now - DAY_MS]) file.add(countAt(unixMs));
+      for (let minutes = 0; minutes < 120; minutes++) file.add(countAt(wrong + minutes * 60_000));
+      assert.equal(file.earlier(wrong - 400 * DAY_MS, wrong + 1)?.unixMs, wrong);
+      file.add(countAt(now));
+      assert.equal(file.earlier(0, now)?.unixMs, now - 3 * DAY_MS);
+    }
+  });
+
+  it("stays small if the clock is different each time", async () => {
+    const path = join(folder, "erratic");
+    const file = await UsageFile.open(path, 1n);
+    for (let year = 1; year <= 500; year++) file.add(countAt(year * 365 * DAY_MS));
+    await file.save();
+    assert.ok(readFileSync(path).length < 4096);
   });
 
   it("is ignored if it is of another cluster, cut off, or changed in any byte", async () => {
