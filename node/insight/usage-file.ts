@@ -1,6 +1,6 @@
 /**
  * The last count of all keys, and samples of the counts of 30 days, which tell the growth. The older samples are, the further
- * apart: 45 of them at most, and as many again while the clock may be wrong.
+ * apart: 45 of them at most, and more for a day after the clock was set.
  *
  * ```
  * member/usage = version, 1 byte: 1 | StoredUsage of usage.proto | CRC-32C of the bytes before, 4 bytes big-endian
@@ -30,11 +30,14 @@ const CRC_BYTES = 4;
 const SAMPLE_GAP_MS_MIN = 600_000;
 const DAY_MS = 86_400_000;
 const KEPT_MS = 30 * DAY_MS;
-const SAMPLES_MAX = 45;
+/** Counts are at most half an hour apart, unless the member was down or its clock was set. */
+const COUNT_GAP_MS_MAX = 7_200_000;
+const DOUBTED_SAMPLES_MAX = 90;
 
 export class UsageFile {
   readonly #path: string;
   readonly #stored: StoredUsage;
+  #stepUnixMs = -Infinity;
 
   /** Never rejects. */
   static async open(path: string, clusterId: bigint): Promise<UsageFile> {
@@ -68,17 +71,23 @@ export class UsageFile {
   add(count: UsageCount): boolean {
     const { unixMs, total, rows } = count;
     const stored = this.#stored;
+    const gapMs = unixMs - (stored.last?.unixMs ?? unixMs);
+    if (gapMs < 0 || gapMs > COUNT_GAP_MS_MAX) this.#stepUnixMs = unixMs;
     stored.last = count;
+    // The clock may be wrong after a step, so for a day the samples from before it are neither thinned nor dropped.
+    const isInDoubt = unixMs - this.#stepUnixMs < DAY_MS;
+    const fromUnixMs = isInDoubt ? this.#stepUnixMs : 0;
     const current = stored.samples
-      .filter((sample) => isCurrent(sample, unixMs))
+      .filter((sample) => isCurrent(sample, unixMs) && sample.unixMs >= fromUnixMs)
       .toSorted((a, b) => a.unixMs - b.unixMs);
     if (unixMs - (current.at(-1)?.unixMs ?? -Infinity) < SAMPLE_GAP_MS_MIN) return false;
-    // Either the other samples or the present clock are wrong. A clock that has a day of samples is trusted.
-    const isTrusted = unixMs - (current[0]?.unixMs ?? unixMs) >= DAY_MS;
-    const others = isTrusted ? [] : stored.samples.filter((sample) => !current.includes(sample));
+    const others = isInDoubt ? stored.samples.filter((sample) => !current.includes(sample)) : [];
     const sizes = usageCount({ unixMs, total: total && sizeOf(total), rows: rows.map(sizeOf) });
     const sample = { unixMs, count: copyBytes(encodeUsageCount(sizes)) };
-    stored.samples = [...others.slice(-SAMPLES_MAX), ...thinned([...current, sample], unixMs)];
+    stored.samples = [
+      ...others.slice(-DOUBTED_SAMPLES_MAX),
+      ...thinned([...current, sample], unixMs),
+    ];
     return true;
   }
 

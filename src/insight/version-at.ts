@@ -24,7 +24,7 @@ export interface VersionOptions {
 type Answer = Change | null | string;
 
 const PAGE_CHANGES = 50;
-/** Clocks that differ by less count as right. */
+/** Smaller differences are no sign of a wrong clock: members note times a moment late, and not all at the same moment. */
 const SKEW_MS_MAX = 5_000;
 
 /** Resolves with a put. Rejects with "notFound", and says why, if there was none or it is not certain which one it was. */
@@ -80,8 +80,9 @@ async function findByTime(
   ) {
     for (const [at, change] of page.changes.entries()) {
       if (change.unixMs > 0 && change.unixMs <= unixMs) {
-        // Only within a page, since the next one may come from another member.
-        const isMisdated = page.changes.slice(at).some((older) => older.unixMs > change.unixMs);
+        const isMisdated = page.changes
+          .slice(at)
+          .some((older) => older.unixMs > change.unixMs + SKEW_MS_MAX);
         return isMisdated ? wrongClock(change) : (doubtAbout(later) ?? change);
       }
       if (!isTimed(change) && change.earliestUnixMs <= unixMs)

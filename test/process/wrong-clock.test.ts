@@ -53,6 +53,17 @@ async function start(t: TestContext) {
   return { cluster, client, history, file, setClock, put };
 }
 
+describe("a member with a right clock", () => {
+  it("tells the present version, also before it has noted the times of the last writes", async (t) => {
+    const { client, history } = await start(t);
+    for (let count = 0; count < 40; count++) {
+      await client.kv.put("key", `${count}`);
+      const at = `--at=${new Date(Date.now() + HOUR_MS).toISOString()}`;
+      assert.equal(await history.text("key", at), `${count}`);
+    }
+  });
+});
+
 describe("a member with a wrong clock", { concurrency: true }, () => {
   it("does not pass off an old version as the present one", async (t) => {
     const { history, setClock, put } = await start(t);

@@ -35,21 +35,26 @@ describe("the file of earlier counts", () => {
     assert.ok((file.earlier(0, now)?.unixMs ?? 0) > now - 46 * DAY_MS);
   });
 
-  it("forgets samples from the future when the clock is set back", async () => {
+  it("forgets samples from the future a day after the clock was set back", async () => {
     const file = await UsageFile.open(join(folder, "clock"), 1n);
     for (const unixMs of [DAY_MS, 9 * DAY_MS, 2 * DAY_MS]) assert.ok(file.add(countAt(unixMs)));
-    assert.equal(file.earlier(9 * DAY_MS, 10 * DAY_MS)?.unixMs, 2 * DAY_MS);
+    for (let hours = 1; hours <= 24; hours++) file.add(countAt(2 * DAY_MS + hours * HOUR_MS));
+    assert.equal(file.earlier(9 * DAY_MS, 10 * DAY_MS)?.unixMs, 3 * DAY_MS);
   });
 
-  it("keeps its samples while the clock is wrong for a while, and does not use them then", async () => {
+  it("keeps its samples while the clock is wrong for a while", async () => {
     const now = 20_000 * DAY_MS;
-    for (const wrong of [1, now + 365 * DAY_MS]) {
+    for (const days of [-19_999, -5, 35, 365]) {
       const file = await UsageFile.open(join(folder, "wrong"), 1n);
-      for (const unixMs of [now - 3 * DAY_MS, now - DAY_MS]) file.add(countAt(unixMs));
+      for (let hours = 30 * 24; hours > 0; hours--) file.add(countAt(now - hours * HOUR_MS));
+      const found = (): unknown[] =>
+        [1, 12, 25].map((ago) => file.earlier(now - ago * DAY_MS, now)?.unixMs);
+      const before = found();
+      const wrong = now + days * DAY_MS;
       for (let minutes = 0; minutes < 120; minutes++) file.add(countAt(wrong + minutes * 60_000));
-      assert.equal(file.earlier(wrong - 400 * DAY_MS, wrong + 1)?.unixMs, wrong);
       file.add(countAt(now));
-      assert.equal(file.earlier(0, now)?.unixMs, now - 3 * DAY_MS);
+      assert.deepEqual(found(), before, `${days} days`);
+      assert.ok((file.earlier(0, now)?.unixMs ?? 0) > now - 46 * DAY_MS);
     }
   });
 
