@@ -36,7 +36,11 @@ export class Holds {
     if (this.#isIll(seat)) return null;
     const tasks = this.#world.api.store.all(QUORATE_TASK) as unknown as QuorateTask[];
     const isAsked = tasks.some(({ spec }) => spec.replaceMember?.member === seat.name);
-    return this.#known(since, isAsked ? /backup/ : /./);
+    if (isAsked) return this.#known(since, /backup/);
+    // The rollout of a larger quota has to wait for this removal, because a restart would cost two voters their quorum.
+    const { seats = [] } =
+      [...this.#world.lineages.values()].find((one) => one.seats.includes(seat)) ?? {};
+    return seats.length === 2 ? this.ofRoll(seat, since) : this.#known(since, /./);
   }
 
   /** A rollout with a larger quota is allowed during NOSPACE, because it may resolve the alarm. */

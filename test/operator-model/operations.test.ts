@@ -140,6 +140,33 @@ describe("a NOSPACE alarm that could not be resolved", () => {
       await sandbox.time.until("well", 5 * MINUTE, () => sandbox.condition("Stalled") === "False");
     });
   });
+
+  for (const replicas of [3, 5])
+    it(`is resolved by a larger quota, also in the middle of a scale-in from ${replicas}`, async () => {
+      const quota = (quotaBackend: string) => ({ server: { quotaBackend } });
+      await settled(
+        30,
+        async (sandbox) => {
+          sandbox.edit({ replicas: 1 });
+          await sandbox.time.until(
+            "one has left",
+            5 * MINUTE,
+            () => lineageOf(sandbox).seats.length === replicas - 1,
+          );
+          for (const { id } of lineageOf(sandbox).seats) sandbox.world.sizes.set(id, 101);
+          sandbox.world.alarms.add(`NOSPACE ${idOf(sandbox, "kv-0")}`);
+          await sandbox.time.until(
+            "told",
+            5 * MINUTE,
+            () => sandbox.condition("Stalled") === "True",
+          );
+          sandbox.edit(quota("128Mi"));
+          await sandbox.time.until("room", 15 * MINUTE, () => sandbox.world.alarms.size === 0);
+          await sandbox.time.until("one", 5 * MINUTE, () => sandbox.isSettled(1));
+        },
+        { replicas, ...quota("64Mi") },
+      );
+    });
 });
 
 describe("a task", () => {

@@ -3,7 +3,8 @@
  * deletes its disk if the retention policy says so.
  */
 import { type Action, stalled, wait } from "../model/action.ts";
-import { isBackupReading } from "../model/observed-state.ts";
+import type { RaisedAlarm } from "../../members/port.ts";
+import { isBackupReading, valueOf } from "../model/observed-state.ts";
 import { withBootFile, type Operation } from "../model/journal.ts";
 import { isKept, isTerminating } from "../model/kube-types.ts";
 import { finish, isLate, proceed, write } from "../model/step.ts";
@@ -15,6 +16,7 @@ import {
   quorumOf,
 } from "../model/cluster-view.ts";
 import { describePod } from "./pod-diagnosis.ts";
+import { isQuotaRaised } from "./space-repair.ts";
 
 /** After this many attempts to transfer leadership the leader is removed all the same. */
 const TRANSFERS_MAX = 3;
@@ -38,8 +40,8 @@ function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: Me
   if (member === null || member.isLearner) return { kind: "memberRemove", id: member?.id ?? "" };
   const { alarms } = view.observed;
   if (!alarms.known) return wait("AwaitAlarms", `the alarms cannot be read: ${alarms.why}`);
-  const [alarm] = alarms.value;
-  if (alarm !== undefined)
+  const alarm = alarmAgainstRemoval(view);
+  if (alarm !== null)
     return finish(view, "Abandoned", `the alarm ${alarm.alarm} must be handled first`);
   if (isBackupReading(view.observed)) return wait("AwaitBackup", "a backup reads from a member");
   if (!canRemove(view, slot)) {
@@ -50,6 +52,12 @@ function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: Me
     );
   }
   return transferLeadership(view, operation, slot) ?? { kind: "memberRemove", id: member.id };
+}
+
+/** Neither of two voters may restart, so one has to leave before the rollout of a larger quota can end NOSPACE. */
+export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
+  if (view.voters.length === 2 && isQuotaRaised(view)) return null;
+  return valueOf(view.observed.alarms)?.[0] ?? null;
 }
 
 function transferLeadership(

@@ -5,6 +5,7 @@ import { unreadySince } from "../model/kube-types.ts";
 import { neededMembers, unsafeWithout } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";
 import { planAnnouncement } from "./add-member.ts";
+import { alarmAgainstRemoval } from "./remove-member.ts";
 import {
   type MemberSlot,
   type ClusterView,
@@ -96,6 +97,8 @@ export function planScaling(view: ClusterView): Action | null {
   if (neededMembers(view) >= journal.size) return null;
   // It stands in for one that cannot join yet.
   if (slot.member !== null && view.voters.length <= spec.replicas) return null;
+  // The removal would be abandoned and begun again forever, and keep out the rollout that ends the alarm.
+  if (slot.member !== null && alarmAgainstRemoval(view) !== null) return null;
   const isDeleted = spec.storage.retention.onScaleIn === "Delete";
   return begin(view, {
     type: "RemoveMember",
