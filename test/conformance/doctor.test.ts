@@ -299,11 +299,14 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
       await Promise.all(keys.map((key) => put(leader, key, 100)));
     }
 
-    await using _load = repeat(48, () =>
-      at(third).kv.range({ prefix: "many/" }, { timeoutMs: 20_000 }),
-    );
+    const list = (): Promise<unknown> =>
+      at(third).kv.range({ prefix: "many/" }, { timeoutMs: 20_000 });
+    await using load = new AsyncDisposableStack();
+    load.use(repeat(48, list));
+    // A faster machine needs more callers before calls are slow.
+    using _more = setInterval(() => load.use(repeat(48, list)), 3_000);
     const { cause } = await expect("heavyCaller", third);
-    assert.match(cause, /The client at 10\.89\.0\.254 made \d+ calls/);
+    assert.match(cause, /The client at 10\.89\.0\.254 made [\d,]+ calls/);
   });
 
   it("a lost quorum, while it lasts and afterward", async () => {
@@ -334,10 +337,13 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
       await put(leader, `hog/${count++}`, MIB).catch(() => {});
       return (await client.maintenance.alarms()).length > 0;
     });
+    // Any member may be the first to reach its quota.
+    const [alarm] = await client.maintenance.alarms();
+    const members = await client.cluster.list();
     const { cause } = await awaitFinding(
       flags(),
       "quota",
-      leader.name,
+      members.find(({ id }) => id === alarm?.memberId)?.name ?? "",
       ({ severity }) => severity === "problem",
     );
     assert.match(cause, /NOSPACE.* of its quota of 48\.0 MiB\..* largest part is hog\//);

@@ -39,6 +39,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   "npm ci": "is the first stage of .ci/run, in a fresh clone",
   "npm test": "is a stage of .ci/run",
   "npm run": "are stages of .ci/run, and measurements of many minutes",
+  "test/cluster/build": "is a stage of .ci/run, and needs the network",
   docker: "needs Docker's daemon",
   grpcurl: "is not built by test/cluster/build; the unit test of reflection sends its requests",
 };

@@ -21,24 +21,27 @@ export class Normalizer {
       .replace(/\/\/0x[0-9a-f]+\//g, "//<pointer>/")
       .replace(/LocalAddr: '[^']*'/g, "LocalAddr: '<port>'");
     // 64-bit identifiers. Hexadecimal and decimal forms of the same one get the same name.
-    text = text.replace(/\b0x([0-9a-f]{9,16})\b/g, (_, hex: string) =>
-      this.#id(BigInt(`0x${hex}`)),
-    );
-    text = text.replace(/\b-?\d{16,20}\b/g, (digits) =>
-      this.#id(BigInt.asUintN(64, BigInt(digits))),
-    );
-    text = text.replace(/\b[0-9a-f]{12,16}\b/g, (hex) => this.#id(BigInt(`0x${hex}`)));
+    text = text.replace(ID, (found) => this.#id(readingsOf(found)));
     for (const [pattern, to] of VARIABLE) text = text.replace(pattern, to);
     return text;
   }
 
-  #id(value: bigint): string {
-    const known = this.#ids.get(value);
-    if (known !== undefined) return known;
-    const name = `<id ${this.#ids.size + 1}>`;
-    this.#ids.set(value, name);
+  #id(values: readonly bigint[]): string {
+    const known = values.map((value) => this.#ids.get(value)).find((name) => name !== undefined);
+    const name = known ?? `<id ${new Set(this.#ids.values()).size + 1}>`;
+    for (const value of values) this.#ids.set(value, name);
     return name;
   }
+}
+
+const ID = /\b(?:0x[0-9a-f]{9,16}|-?\d{16,20}|[0-9a-f]{12,16})\b/g;
+
+/** One random identifier in 2,000 has only decimal digits in its hexadecimal form. */
+function readingsOf(id: string): bigint[] {
+  return [
+    ...(/^-?\d{16,}$/.test(id) ? [BigInt.asUintN(64, BigInt(id))] : []),
+    ...(/^(0x)?[0-9a-f]{9,16}$/.test(id) ? [BigInt(id.startsWith("0x") ? id : `0x${id}`)] : []),
+  ];
 }
 
 const VARIABLE: readonly (readonly [RegExp, string])[] = [
