@@ -102,7 +102,7 @@ export const WAIT_REASONS = {
   ),
   AwaitResize: info("The kubelet changes CPU and memory of a running pod."),
   AwaitRestarts: info(
-    "The members have to restart before the change of TLS can go on, and update.strategy is Manual.",
+    "The members have to restart for a change of TLS, or for a larger quota during NOSPACE, and update.strategy is Manual.",
     "Delete the pods one at a time.",
   ),
   AwaitRevision: info("The StatefulSet controller has not seen the newest template yet."),

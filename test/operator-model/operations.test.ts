@@ -167,6 +167,23 @@ describe("a NOSPACE alarm that could not be resolved", () => {
         { replicas, ...quota("64Mi") },
       );
     });
+
+  it("asks for restarts if the quota was raised and update.strategy is Manual", async () => {
+    const spec = { server: { quotaBackend: "64Mi" }, update: { strategy: "Manual" as const } };
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      for (const { id } of lineageOf(sandbox).seats) sandbox.world.sizes.set(id, 101);
+      sandbox.world.alarms.add(`NOSPACE ${idOf(sandbox, "kv-0")}`);
+      await sandbox.time.until("told", 5 * MINUTE, () => sandbox.condition("Stalled") === "True");
+      sandbox.edit({ server: { quotaBackend: "128Mi" } });
+      await sandbox.time.run(4 * MINUTE);
+      const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
+      assert.equal(stalled?.status, "True");
+      assert.match(stalled.message, /larger quota.*Manual: delete one pod after the other/);
+      sandbox.edit({ update: { strategy: "Automatic" } });
+      await sandbox.time.until("room", 15 * MINUTE, () => sandbox.world.alarms.size === 0);
+    };
+    await settled(31, act, spec);
+  });
 });
 
 describe("a task", () => {

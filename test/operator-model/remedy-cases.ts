@@ -279,7 +279,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
         follow: edit({ update: { timeZone: "Europe/Berlin" } }),
       },
     ],
-    restartForTls: [
+    restartPods: [
       {
         problem: problems.tlsByHand,
         // The advice comes again for the second restart.

@@ -49,7 +49,7 @@ export const REMEDIES = {
   setVersion: (): string => "set spec.version to it",
   useLayout: (layouts: string): string => `use ${layouts}`,
   correctTimeZone: (): string => "correct the name, until then no window opens",
-  restartForTls: (): string => "delete one pod after the other",
+  restartPods: (): string => "delete one pod after the other",
   refusePlaintext: (url: string): string =>
     `move them to ${url}, then remove unsafe.acceptPlaintext`,
   useOwnCa: (): string => "Use a CA of your own for spec.tls.peer.issuer",

@@ -54,7 +54,7 @@ function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: Me
   return transferLeadership(view, operation, slot) ?? { kind: "memberRemove", id: member.id };
 }
 
-/** Neither of two voters may restart, so one has to leave before the rollout of a larger quota can end NOSPACE. */
+/** A restart would cost two voters their quorum, so one leaves before the rollout of a larger quota ends NOSPACE. */
 export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
   if (view.voters.length === 2 && isQuotaRaised(view)) return null;
   return valueOf(view.observed.alarms)?.[0] ?? null;

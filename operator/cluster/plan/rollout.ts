@@ -8,6 +8,7 @@ import { type Action, stalled, wait } from "../model/action.ts";
 import { isFreeze } from "../model/freeze.ts";
 import { isBackupReading } from "../model/observed-state.ts";
 import { isTerminating } from "../model/kube-types.ts";
+import { REMEDIES } from "../model/remedies.ts";
 import { begin, finish, proceed } from "../model/step.ts";
 import {
   type MemberSlot,
@@ -25,7 +26,7 @@ import { cannotStart, deleteDown, describePod, isFaulty, isOnSilentNode } from "
 import { planTemplateRollback, lastGoodNow } from "./rollout-rollback.ts";
 import { needsReplacement } from "./member-repair.ts";
 import { planResize } from "./resize.ts";
-import { isQuotaRaised } from "./space-repair.ts";
+import { isQuotaRaised, spaceAlarms } from "./space-repair.ts";
 import { isWindowOpen } from "./update-windows.ts";
 
 /** Minimum time between the two observations. */
@@ -44,7 +45,11 @@ export function planRolloutStart(view: ClusterView): Action | null {
   if (revision === null)
     return wait("AwaitRevision", "the StatefulSet controller has not processed the template yet");
   if (outdated.length === 0) return null;
-  if (view.spec.update.strategy === "Manual") return null;
+  if (view.spec.update.strategy === "Manual") {
+    if (spaceAlarms(view).length === 0 || !isQuotaRaised(view)) return null;
+    const why = "the members must restart to get the larger quota, and update.strategy is Manual";
+    return stalled("AwaitRestarts", `${why}: ${REMEDIES.restartPods()}`);
+  }
   const resizeFrom = resizableSlots(view).length === 0 ? null : resizableRevision(view);
   if (resizeFrom === null && !mayRestartNow(view))
     return wait(

@@ -64,7 +64,7 @@ export function planTlsMigrationWait(view: ClusterView): Action | null {
   if ((step.kind === "none" && !isBehind) || view.journal.failed !== null) return null;
   return wait(
     "AwaitRestarts",
-    `the members must restart before the next step to or from TLS, and update.strategy is Manual: ${REMEDIES.restartForTls()}`,
+    `the members must restart before the next step to or from TLS, and update.strategy is Manual: ${REMEDIES.restartPods()}`,
     30_000,
   );
 }
