@@ -270,7 +270,13 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a member is removed while an alarm is raised",
     theme: "volumes",
     first: 52,
-    edits: [["operator/cluster/plan/remove-member.ts", "if (alarm !== undefined)", "if (false)"]],
+    edits: [
+      [
+        "operator/cluster/plan/remove-member.ts",
+        "valueOf(view.observed.alarms)?.[0] ?? null",
+        "null",
+      ],
+    ],
     rule: /operator-9: \S+ was removed while the alarm/,
   },
   {
