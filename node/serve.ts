@@ -392,6 +392,7 @@ function announceWhenReady(options: ServeOptions, member: Member, health: Health
         { urls: member.config.listenClientUrls.map(toPlainUrl) },
         "ready to serve client requests",
       );
+      member.restartGate.onLinearized();
       health.setServing();
       notifyReady(logger);
       onReady?.();

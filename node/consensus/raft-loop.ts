@@ -38,6 +38,8 @@ const BYTES_PER_REPLIES = 98_304;
  * next socket, so each of many clients would seem alone, and get a sync of its own.
  */
 const LONE_PROPOSALS_PER_WAIT = 8;
+/** A commit index is written by itself if no entries have followed it for so long. */
+const IDLE_COMMIT_MS = 500;
 
 const NO_SOFT_STATE: SoftState = { role: "follower", leader: NO_MEMBER, term: 0 as Term };
 
@@ -74,6 +76,7 @@ export class RaftLoop {
   #softState: SoftState = NO_SOFT_STATE;
   /** The newest hard state in which only `commit` moved. It is written together with the next entries. */
   #lazyHardState: HardState | null = null;
+  #lazySinceMs = 0;
   #hardState: HardState;
   /** The highest commit index on disk: a restarted member knows that the entries up to it are committed. */
   #durableCommit: Index;
@@ -237,6 +240,7 @@ export class RaftLoop {
     }
     this.#submit(now);
     this.#drive(now);
+    this.#maybeSaveCommit(now);
     this.#inTurn = false;
     this.#maybeContinue();
     this.#options.events.endOfTurn(this.#applied);
@@ -305,6 +309,7 @@ export class RaftLoop {
     const { append, sendAfterSync } = ready;
     const hardState = ready.hardState ?? this.#lazyHardState;
     if (append.length === 0 && !ready.mustSync && !this.#mustSaveCommit(ready, hardState)) {
+      if (hardState !== this.#lazyHardState) this.#lazySinceMs = now;
       this.#lazyHardState = hardState;
       if (sendAfterSync.length > 0) this.#sendAfterAppends(sendAfterSync);
       return;
@@ -334,6 +339,14 @@ export class RaftLoop {
   #mustSaveCommit({ committed }: Ready, hardState: HardState | null): boolean {
     if (hardState === null) return false;
     return !this.hasDurableMembers || committed.some(({ kind }) => kind === EntryKind.membership);
+  }
+
+  /** With this commit index on disk, a member that crashes while it is idle can apply its whole log without a quorum. */
+  #maybeSaveCommit(now: number): void {
+    const hardState = this.#lazyHardState;
+    if (hardState === null || now - this.#lazySinceMs < IDLE_COMMIT_MS) return;
+    this.#lazyHardState = null;
+    this.#options.log.append([], hardState, () => (this.#durableCommit = hardState.commit));
   }
 
   /** Resolves once everything that was written so far is durable. */
@@ -367,6 +380,7 @@ export class RaftLoop {
     this.#applying = false;
     this.#options.events.installSnapshot(mark);
     this.#applied = mark.index;
+    this.#lazyHardState = null;
     this.#options.log.reset(mark.index, mark.term, this.#hardState, () => {
       if (this.#stopped) return;
       this.#durableCommit = mark.index;

@@ -141,6 +141,7 @@ export async function ready(context: MemberContext): Promise<HttpResponse> {
 
 async function unreadyReason(context: MemberContext): Promise<string | null> {
   if (context.leader() === NO_MEMBER) return "there is no leader";
+  if (!context.restartGate.isOpen) return "this member is catching up after its start";
   if (context.isLearner()) return "this member is a learner";
   if (context.machine.alarms.isCorrupt(context.identity.memberId))
     return "alarm CORRUPT of this member";

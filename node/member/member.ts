@@ -25,6 +25,7 @@ import { isDiskFull } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
 import { SpaceQuota } from "./space-quota.ts";
 import { Freshness } from "../rpc/freshness.ts";
+import { RestartGate } from "../rpc/restart-gate.ts";
 import { SourceReader } from "../follow/source-reader.ts";
 import { SuccessorWatch } from "../follow/successor-watch.ts";
 import { LeaseManager } from "../consensus/lease-manager.ts";
@@ -84,6 +85,7 @@ export class Member {
   readonly sourceReader: SourceReader = new SourceReader(this);
   readonly successor: SuccessorWatch = new SuccessorWatch(this);
   readonly freshness: Freshness = new Freshness(this);
+  readonly restartGate: RestartGate;
   readonly authenticator: Authenticator;
   readonly peers: PeerCalls;
   readonly responses: ResponseBudget;
@@ -140,6 +142,7 @@ export class Member {
     this.#storage = new MemberRaftStorage(opened.wal, () => this.#machine, opened.hardState);
     this.#raft = this.#buildRaft();
     this.loop = this.#buildLoop();
+    this.restartGate = new RestartGate(this, opened);
     this.peers = new PeerCalls(
       (id) => this.#machine.members.get(id),
       options.dial,
@@ -340,6 +343,7 @@ export class Member {
         this.#maybeCampaign(applied);
         if (this.watch.hasUnreadRecords) this.#clients?.flush();
         this.watch.flush();
+        this.restartGate.onTurn();
         this.logReaders.onTurn();
         this.#clients?.flush();
       },

@@ -38,11 +38,24 @@ export function buildRouter(
     reflection: new Reflection(router),
     snapshots: new SnapshotStreams(),
   };
-  for (const rpc of ALL_RPCS) router.set(rpc.spec.path, buildMethod(context, watchdog, parts, rpc));
+  for (const rpc of ALL_RPCS) {
+    const method = buildMethod(context, watchdog, parts, rpc);
+    const isDiagnostic = rpc.row.diagnostic === true;
+    router.set(
+      rpc.spec.path,
+      readsState(rpc) ? context.restartGate.guard(method, isDiagnostic) : method,
+    );
+  }
   return router.set(ALPHA.path, {
     kind: "bidiStream",
     open: (call) => parts.reflection.open(call),
   });
+}
+
+/** Whether the member may answer from its own state. A write is checked and answered when its entry is applied. */
+function readsState({ row }: Rpc): boolean {
+  if (row.proposes !== undefined) return row.proposes === "txn";
+  return row.always === undefined && row.alwaysOpen === undefined;
 }
 
 function buildMethod(

@@ -66,6 +66,8 @@ export type Access<Request> = Permission<Request> | Unchecked;
 export interface Admission<Request> {
   /** Without it, a learner rejects the call. */
   readonly learner?: "served";
+  /** Also served by a member that cannot catch up after a crash, from the state that it has. See `restart-gate.ts`. */
+  readonly diagnostic?: true;
   /** Until all members implement this version, none serves the call: a client could otherwise lose it by reconnecting. */
   readonly since?: MinorVersion;
   /** Runs before the permission is checked, as in etcd: an invalid request gets the same error from every user. */
@@ -104,7 +106,7 @@ type UnaryRow<Request, Response> =
 
 type StreamRow<Request> =
   // Checked before any message, and again when users or roles change. So the check cannot depend on a request.
-  | (Pick<Admission<Request>, "learner" | "since"> & {
+  | (Pick<Admission<Request>, "learner" | "diagnostic" | "since"> & {
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
       readonly open: (
         context: MemberContext,

@@ -73,7 +73,11 @@ const RPCS: {
   Auth: {
     authEnable: { proposes: "authEnable" },
     authDisable: { proposes: "authDisable" },
-    authStatus: { access: { needs: "nothing", check: "token" }, handle: auth.authStatus },
+    authStatus: {
+      access: { needs: "nothing", check: "token" },
+      diagnostic: true,
+      handle: auth.authStatus,
+    },
     authenticate: { access: PUBLIC, handle: auth.authenticate },
     userAdd: { proposes: "authUserAdd", handle: auth.userAdd },
     userGet: {
@@ -111,7 +115,7 @@ const RPCS: {
     },
     memberRemove: { access: ROOT_ONLY, handle: cluster.memberRemove },
     memberUpdate: { access: ROOT_ONLY, handle: cluster.memberUpdate },
-    memberList: { access: ANY_USER, handle: cluster.memberList },
+    memberList: { access: ANY_USER, diagnostic: true, handle: cluster.memberList },
     memberPromote: { access: ROOT_ONLY, onLeader: cluster.memberPromote },
   },
   Election: {
@@ -128,6 +132,7 @@ const RPCS: {
     list: {
       access: { needs: "any user; role `root` for addresses, users, and leases", check: "user" },
       learner: "served",
+      diagnostic: true,
       handle: events.list,
     },
   },
@@ -136,7 +141,7 @@ const RPCS: {
     switch: { access: ROOT_ONLY, onLeader: follow.switchOver },
     promote: { access: ROOT_ONLY, onLeader: follow.promote },
     begin: { access: ROOT_ONLY, onLeader: follow.begin },
-    role: { access: PUBLIC, handle: follow.role },
+    role: { access: PUBLIC, diagnostic: true, handle: follow.role },
   },
   Health: {
     check: { always: ({ health }, call, message) => health.check(call, message) },
@@ -156,10 +161,30 @@ const RPCS: {
     },
   },
   Holders: {
-    listLeases: { access: READ_LISTED, learner: "served", handle: holders.listLeases },
-    listEndedLeases: { access: READ_LISTED, learner: "served", handle: holders.listEndedLeases },
-    listLocks: { access: READ_LISTED, learner: "served", handle: holders.listLocks },
-    listWatchers: { access: READ_LISTED, learner: "served", handle: holders.listWatchers },
+    listLeases: {
+      access: READ_LISTED,
+      learner: "served",
+      diagnostic: true,
+      handle: holders.listLeases,
+    },
+    listEndedLeases: {
+      access: READ_LISTED,
+      learner: "served",
+      diagnostic: true,
+      handle: holders.listEndedLeases,
+    },
+    listLocks: {
+      access: READ_LISTED,
+      learner: "served",
+      diagnostic: true,
+      handle: holders.listLocks,
+    },
+    listWatchers: {
+      access: READ_LISTED,
+      learner: "served",
+      diagnostic: true,
+      handle: holders.listWatchers,
+    },
   },
   KV: {
     range: {
@@ -214,17 +239,23 @@ const RPCS: {
     unlock: { access: checkedLater("`write` on the lock's key"), compose: lock.unlock },
   },
   Log: {
-    read: { access: ROOT_ONLY, learner: "served", open: openLog },
+    read: { access: ROOT_ONLY, learner: "served", diagnostic: true, open: openLog },
   },
   Maintenance: {
     alarm: { proposes: "alarm", handle: maintenance.alarm },
-    status: { access: ANY_USER, learner: "served", handle: maintenance.status },
-    defragment: { access: ROOT_ONLY, handle: maintenance.defragment },
-    hash: { access: ROOT_ONLY, handle: hash },
-    hashKv: { access: ROOT_ONLY, handle: maintenance.hashKv, onCancel: maintenance.cancelHash },
+    status: { access: ANY_USER, learner: "served", diagnostic: true, handle: maintenance.status },
+    defragment: { access: ROOT_ONLY, diagnostic: true, handle: maintenance.defragment },
+    hash: { access: ROOT_ONLY, diagnostic: true, handle: hash },
+    hashKv: {
+      access: ROOT_ONLY,
+      diagnostic: true,
+      handle: maintenance.hashKv,
+      onCancel: maintenance.cancelHash,
+    },
     snapshot: {
       access: ROOT_ONLY,
       learner: "served",
+      diagnostic: true,
       open: (context, call, { snapshots }) => snapshots.open(context, call),
     },
     moveLeader: { access: ROOT_ONLY, handle: maintenance.moveLeader },
@@ -240,6 +271,7 @@ const RPCS: {
         check: "user",
       },
       learner: "served",
+      diagnostic: true,
       handle: usage.count,
       onCancel: usage.cancel,
     },

@@ -15,7 +15,7 @@
  *   usage                   what has filled the store in the last 30 days (node/insight/usage-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
  *   RUNS, SEEN              the runs of this member, and the newest run of each peer (runs.ts)
- *   LIFE                    only while a process runs: tells the next one that this one was not shut down
+ *   LIFE                    tells the next process that this one was not shut down, or had not caught up after a crash
  *   REPAIR                  only while the member is to be rebuilt from its peers: the reason, and its last vote
  *   FORCE                   only while the member is being turned into a new cluster of one: the new identity
  *   FORCED                  only if the last start had --force-new-cluster, which the next one then ignores
@@ -268,8 +268,8 @@ export class DataDir {
   }
 
   /**
-   * Not synced, since the file matters only if the process ends, not if the machine does. Errors are ignored: the
-   * record only helps.
+   * Not synced: after a power cut only its existence matters, and each start syncs the directory with RUNS. Errors are
+   * ignored, so that a member starts on a full disk.
    */
   writeLastRun(text: string | null): void {
     const path = join(this.member, "LIFE");

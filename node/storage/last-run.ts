@@ -11,6 +11,8 @@ import type { DataDir } from "./data-dir.ts";
 const STABLE_MS = 300_000;
 /** Short runs in a row before the checksums are verified. A single one is likely a kill or a power cut. */
 const SHORT_RUNS_MAX = 2;
+/** The record of a process that was shut down before it had made up for an earlier crash. */
+const BEHIND = "behind";
 
 interface PreviousRun {
   /** It ended while it opened the store. */
@@ -24,15 +26,26 @@ export class LastRun {
   readonly wasShutDown: boolean;
   readonly #dataDir: DataDir;
   readonly #previous: PreviousRun;
+  #mayBeBehind: boolean;
   #timer: NodeJS.Timeout | null = null;
 
   /** Records that this process has started. */
   constructor(dataDir: DataDir) {
     this.#dataDir = dataDir;
     const text = dataDir.readLastRun();
-    this.wasShutDown = text === null;
+    this.wasShutDown = text === null || text.trim() === BEHIND;
+    this.#mayBeBehind = text !== null;
     this.#previous = parse(text);
     this.#record("opening", this.#previous.shortRuns + 1);
+  }
+
+  /** Whether the store may lack entries that an earlier process had applied. A shutdown flushes them. */
+  get mayBeBehind(): boolean {
+    return this.#mayBeBehind;
+  }
+
+  onCaughtUp(): void {
+    this.#mayBeBehind = false;
   }
 
   /** Verifies all store files if damage may have ended the previous process. Throws "corruption", naming the file. */
@@ -57,7 +70,7 @@ export class LastRun {
   /** The process is being shut down properly. */
   onShutdown(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#dataDir.writeLastRun(null);
+    this.#dataDir.writeLastRun(this.#mayBeBehind ? BEHIND : null);
   }
 
   #record(phase: "opening" | "serving", shortRuns: number): void {

@@ -22,6 +22,7 @@ import { check } from "../../history/violation.ts";
 import type { Machine } from "../machines/machine.ts";
 import { exponential, pick } from "../random.ts";
 import { SimulatedClient } from "./client.ts";
+import type { Member } from "./member.ts";
 import { User } from "./user.ts";
 
 const TIMEOUT_MS = 3_000;
@@ -54,7 +55,7 @@ export interface AuthenticationParts {
   readonly machine: Machine;
   readonly random: Prng;
   readonly history: History;
-  readonly members: () => readonly Endpoint[];
+  readonly members: () => readonly Member[];
   /** Changes come so many times as fast. */
   readonly pace: number;
 }
@@ -73,6 +74,8 @@ export class Authentication {
   #prefix = "guest/0/";
   #changes = 0;
   #values = 0;
+  /** The value of `#changes` when each member last showed that it had applied a revocation. */
+  readonly #revokedAt = new Map<Endpoint, number>();
   readonly counts: Map<string, number> = new Map();
 
   constructor(parts: AuthenticationParts) {
@@ -108,6 +111,25 @@ export class Authentication {
       }
     }
     await using;
+  }
+
+  /** A serializable read may miss a revocation, but not one that its member has applied before. */
+  async readRevoked(member: Member): Promise<void> {
+    const changes = this.#changes;
+    if (this.#isPermitted !== false || this.#revokedAt.get(member) !== changes) return;
+    const range = rangeRequest({ key: bytes(`${this.#prefix}0`), serializable: true });
+    const options = { timeoutMs: TIMEOUT_MS, token: this.#guest.token };
+    // Without the member's past, so that the permission is judged before the revision.
+    const { name, address, port } = member;
+    const answer = await this.#anonymous.callOnce(
+      { name, address, port },
+      KV.range,
+      range,
+      options,
+    );
+    if (changes !== this.#changes || !member.past.isBinding) return;
+    check(answer.kind === "error", "a restart brings back no permission", () => name);
+    this.#count("guest refused after a restart");
   }
 
   async #enable(): Promise<void> {
@@ -197,6 +219,7 @@ export class Authentication {
     check(answer.kind === "error" || isPermitted, "nobody is served without permission", facts);
     const isDenied = answer.kind === "error" && answer.text === API_ERRORS.permissionDenied.text;
     check(!isDenied || !isPermitted, "nobody is refused with permission", facts);
+    if (isDenied) this.#revokedAt.set(to, changes);
     this.#count(isPermitted ? "guest served" : "guest refused");
   }
 

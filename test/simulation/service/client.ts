@@ -5,6 +5,7 @@ import type { Answer, Client, Endpoint, StreamEvents } from "../../history/clien
 import { check } from "../../history/violation.ts";
 import { openCall } from "../machines/calls.ts";
 import type { Machine } from "../machines/machine.ts";
+import { Member } from "./member.ts";
 import { needsNewToken, type User } from "./user.ts";
 
 const DENIED = API_ERRORS.permissionDenied.text;
@@ -74,8 +75,9 @@ export class SimulatedClient implements Client {
     let response: Response | null = null;
     const message = Uint8Array.from(method.encodeRequest(request));
     const opening = { path: method.path, headers: headersOf(token), message };
+    const decode = checkingDecoder(to, method);
     const call = openCall(this.#machine, to, opening, {
-      onMessage: (reply) => (response = method.decodeResponse(reply)),
+      onMessage: (reply) => (response = decode(reply)),
       onEnd: (code, text) => {
         late.isCanceled = true;
         if (code === "ok" && response !== null) resolve({ kind: "ok", response });
@@ -120,13 +122,27 @@ export class SimulatedClient implements Client {
     token: string | null,
   ): { cancel(): void } {
     const opening = { path: method.path, headers: headersOf(token), message: null };
+    const decode = checkingDecoder(to, method);
     const call = openCall(this.#machine, to, opening, {
-      onMessage: (message) => events.onMessage(method.decodeResponse(message)),
+      onMessage: (message) => events.onMessage(decode(message)),
       onEnd: () => events.onEnd(),
     });
     call.write(method.encodeRequest(first));
     return call;
   }
+}
+
+/** Decodes the responses to a request that is sent now, and compares them with the member's earlier ones. */
+function checkingDecoder<Request, Response>(
+  to: Endpoint,
+  method: MethodSpec<Request, Response>,
+): (message: Uint8Array) => Response {
+  const onResponse = to instanceof Member ? to.past.onRequest(to.name, method.path) : null;
+  return (message) => {
+    const response = method.decodeResponse(message);
+    onResponse?.(response);
+    return response;
+  };
 }
 
 function headersOf(token: string | null): Readonly<Record<string, string>> {

@@ -19,6 +19,7 @@ import { Faults, type FaultTarget } from "./faults.ts";
 import { HungTransfers, type ScenarioParts } from "./hung-transfers.ts";
 import { JWT_FLAG, Member, type MemberProgram } from "./member.ts";
 import { Mistakes } from "./mistakes.ts";
+import { askAfterStart } from "./restarts.ts";
 import { drawSettings, type Part, type Settings } from "./settings.ts";
 import { Snapshots } from "./snapshots.ts";
 import { Standby } from "./standby.ts";
@@ -210,6 +211,10 @@ class Cluster implements FaultTarget {
     const initial = this.#initialCluster(this.#members.map(({ peerUrl }) => peerUrl));
     const mistakes = this.#planMistakes();
     for (const member of this.#members) member.join(initial, "new");
+    for (const member of this.#members) {
+      const asGuest = (): void => void this.#authentication?.readRevoked(member);
+      member.onStart = () => void askAfterStart(this.#client, member, asGuest);
+    }
     const working = this.#workload.run();
     if (this.#settings.changesMembers) void this.#administrator.run(() => this.#isQuiet);
     await this.world.run(1_000);

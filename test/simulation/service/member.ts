@@ -7,6 +7,7 @@ import type * as MemberMain from "../machines/parts/main.ts";
 import type { ProcessOwner } from "../machines/process.ts";
 import type { Program } from "../machines/program.ts";
 import type { World } from "../machines/world.ts";
+import { MemberPast } from "./member-past.ts";
 
 export type MemberProgram = Program<typeof MemberMain>;
 
@@ -31,6 +32,9 @@ export class Member implements ProcessOwner, Endpoint {
   readonly port: number = CLIENT_PORT;
   readonly name: string;
   readonly machine: Machine;
+  readonly past: MemberPast = new MemberPast();
+  /** Called when a process of the member begins. */
+  onStart: () => void = () => {};
   #program: MemberProgram;
   /** The program from the next start on; null for the same one. */
   #next: MemberProgram | null;
@@ -100,6 +104,7 @@ export class Member implements ProcessOwner, Endpoint {
   /** Ends the process, and mounts another data directory. Returns the one before; null if there was none. */
   swapDataDirectory(directory: Directory): Directory | null {
     this.#log(`${this.name} gets another data directory`);
+    this.past.isBinding = false;
     this.machine.end(true);
     const before = this.machine.disk.find(DATA_DIR) as Directory | null;
     this.machine.disk.root.entries.set(DATA_DIR.slice(1), directory);
@@ -174,6 +179,7 @@ export class Member implements ProcessOwner, Endpoint {
   #begin(flags: readonly string[]): void {
     this.#isRestarting = false;
     this.args = flags;
+    this.onStart();
     this.machine.begin(() => {
       const { main } = this.#program.load();
       main(flags).catch((error: unknown) => this.machine.onThrown(error));
@@ -189,6 +195,7 @@ export class Member implements ProcessOwner, Endpoint {
   /** Changes a bit or a sector of the log, and ends the process, which then has to notice it. */
   damageLog(kind: "bit" | "sector"): void {
     this.#log(`${this.name} has a damaged log`);
+    this.past.isBinding = false;
     this.#isDamaged = true;
     this.machine.disk.damage(/^\/data\/member\/wal\//, kind);
     this.kill(true);

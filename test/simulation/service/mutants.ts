@@ -98,6 +98,18 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "an acknowledged write is never lost",
     needs: ["mistakes"],
   },
+  "a member answers once it has applied what it knows to be committed": {
+    file: "node/rpc/restart-gate.ts",
+    find: "lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit",
+    replace: "hardState.commit",
+    claim: "a member does not go back in time",
+  },
+  "a watch begins before its member has caught up": {
+    file: "node/rpc/restart-gate.ts",
+    find: "return { kind: method.kind, open };",
+    replace: "return method;",
+    claim: "a member does not go back in time",
+  },
   "a token survives its password": {
     file: "src/auth/auth.ts",
     find: "this.users.setPassword(name, user, password);\n    this.tokens.forgetUser(name);",

@@ -277,6 +277,7 @@ describe("the record of the last run", () => {
     await assert.rejects(third.checkStore(place.dir.storePath(), silentLogger), {
       code: "corruption",
     });
+    third.onCaughtUp();
     third.onShutdown();
     assert.equal(place.dir.readLastRun(), null);
     await new LastRun(place.dir).checkStore(place.dir.storePath(), silentLogger);
