@@ -18,10 +18,12 @@ export function logMetadata({ clusterId, memberId }: Identity): Buffer {
 
 /**
  * Throws "logCorruption", naming file and offset, or "configuration" if the log does not belong to `identity`. With
- * null, the log may belong to any member.
+ * null, the log may belong to any member. A gap counts as damage, since only the store could show that it is harmless.
  */
 export function recoverReadOnly(device: ReadOnlyDevice, identity: Identity | null): Recovered {
-  return recover(device, identity === null ? null : logMetadata(identity));
+  const found = recover(device, identity === null ? null : logMetadata(identity));
+  if (found.gap !== null) throw found.gap.error;
+  return found;
 }
 
 /** The entries of a stopped member's log. */
@@ -29,10 +31,10 @@ export class ReadOnlyLog {
   readonly #device: ReadOnlyDevice;
   readonly #recovered: Recovered;
 
-  /** Throws as `recoverReadOnly` does. */
+  /** Throws as `recoverReadOnly` does, but begins after a gap. */
   constructor(directory: string, identity: Identity) {
     this.#device = new ReadOnlyDevice(directory);
-    this.#recovered = recoverReadOnly(this.#device, identity);
+    this.#recovered = recover(this.#device, logMetadata(identity));
   }
 
   /** The highest term that the member has seen. */

@@ -30,6 +30,17 @@ export interface LastBatch {
   readonly crc: number;
 }
 
+/**
+ * Batches are missing before a segment, so the log begins with that one. A copy in two passes that deletes nothing looks like this.
+ * It is harmless if the store has all entries before the log, which the caller must check in any case.
+ */
+export interface Gap {
+  /** The segments before it, oldest first. */
+  readonly before: readonly string[];
+  /** The damage that it is otherwise. */
+  readonly error: QuorateError;
+}
+
 export interface Recovered {
   readonly map: LogMap;
   readonly hardState: HardState;
@@ -44,6 +55,7 @@ export interface Recovered {
   /** The newest valid record of the vote file; null if there is none. */
   readonly vote: VoteRecord | null;
   readonly tornBytes: number;
+  readonly gap: Gap | null;
 }
 
 const WINDOW_BYTES = 4 * 1024 * 1024;
@@ -54,8 +66,7 @@ const WINDOW_BYTES = 4 * 1024 * 1024;
  */
 export function recover(device: LogDevice, metadata: Uint8Array | null): Recovered {
   const vote = readVote(device);
-  const scan = new Scan(device, metadata, vote?.salt ?? null);
-  scan.run();
+  const { scan, gap } = scanLog(device, metadata, vote?.salt ?? null);
   const end = scan.endPlace();
   if (vote !== null && vote.sequence > scan.sequence) {
     const missing = `batches ${scan.sequence} to ${vote.sequence - 1}, once durable, are missing`;
@@ -70,7 +81,37 @@ export function recover(device: LogDevice, metadata: Uint8Array | null): Recover
     empty: scan.empty,
     vote,
     tornBytes: scan.tornBytes,
+    gap,
   };
+}
+
+function scanLog(
+  device: LogDevice,
+  metadata: Uint8Array | null,
+  salt: number | null,
+): { readonly scan: Scan; readonly gap: Gap | null } {
+  const readers = device.list().flatMap((name) => {
+    const generation = generationOf(name);
+    return generation === null ? [] : [new SegmentReader(device, name, generation, WINDOW_BYTES)];
+  });
+  const scanOf = (some: readonly SegmentReader[]): Scan => new Scan(metadata, salt).run(some);
+  const followsGap = (reader: SegmentReader, at: number): boolean => {
+    const [before, opening] = [readers[at - 1], reader.batch(0, salt)];
+    if (before === undefined || opening === null) return false;
+    if (before.generation + 1 < reader.generation) return true;
+    // A segment that was copied before it was full ends early, but has no damaged batch.
+    const { sequence, tornBytes } = scanOf([before]);
+    return tornBytes === 0 && sequence < opening.head.sequence;
+  };
+  try {
+    return { scan: scanOf(readers), gap: null };
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code !== "logCorruption") throw error;
+    const first = readers.findLastIndex(followsGap);
+    if (first < 0) throw error;
+    const before = readers.slice(0, first).map(({ name }) => name);
+    return { scan: scanOf(readers.slice(first)), gap: { before, error } };
+  }
 }
 
 function readVote(device: LogDevice): VoteRecord | null {
@@ -102,7 +143,6 @@ function reconcile(logged: HardState, vote: VoteRecord | null): HardState {
 }
 
 class Scan {
-  readonly #device: LogDevice;
   readonly #metadata: Uint8Array | null;
   readonly map: LogMap = new LogMap();
   hardState: HardState = { term: 0 as Term, vote: 0n as MemberId, commit: 0 as Index };
@@ -112,14 +152,17 @@ class Scan {
   empty: EmptySegment[] = [];
   tornBytes = 0;
 
-  constructor(device: LogDevice, metadata: Uint8Array | null, salt: number | null) {
-    this.#device = device;
+  constructor(metadata: Uint8Array | null, salt: number | null) {
     this.#metadata = metadata;
     this.salt = salt;
   }
 
-  run(): void {
-    const readers = this.#readers();
+  run(readers: readonly SegmentReader[]): this {
+    for (const [at, { name, generation }] of readers.entries()) {
+      const previous = readers[at - 1]?.generation ?? generation - 1;
+      if (generation === previous + 1) continue;
+      throw corruptionAt(name, 0, `the log file before it is missing, the last is ${previous}`);
+    }
     let at = 0;
     for (; at < readers.length; at++) {
       const reader = readers[at];
@@ -128,20 +171,7 @@ class Scan {
     const rest = readers.slice(at);
     this.empty = rest.map(({ name, generation, size }) => ({ name, generation, size }));
     this.#assertEnd(readers[at - 1] ?? null, rest);
-  }
-
-  #readers(): readonly SegmentReader[] {
-    const readers: SegmentReader[] = [];
-    for (const name of this.#device.list()) {
-      const generation = generationOf(name);
-      if (generation === null) continue;
-      const previous = readers.at(-1)?.generation ?? generation - 1;
-      if (generation !== previous + 1) {
-        throw corruptionAt(name, 0, `the log file before it is missing, the last is ${previous}`);
-      }
-      readers.push(new SegmentReader(this.#device, name, generation, WINDOW_BYTES));
-    }
-    return readers;
+    return this;
   }
 
   /** Reads the batches of a segment. Returns false if there is none at its start. */

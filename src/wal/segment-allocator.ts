@@ -103,6 +103,11 @@ export class SegmentAllocator {
     });
   }
 
+  /** Removes a file that is not part of the log. */
+  remove(name: string): void {
+    this.#enqueue(async () => this.#options.device.remove(name));
+  }
+
   /** Resolves once all operations requested so far are done. */
   async settled(): Promise<void> {
     await this.#work;

@@ -17,7 +17,7 @@ import {
   type QueuedAppend,
 } from "./queue.ts";
 import { type EntryMemory, readRange } from "./reader.ts";
-import { recover, type Recovered } from "./recover.ts";
+import { type Gap, recover, type Recovered } from "./recover.ts";
 import { SegmentAllocator } from "./segment-allocator.ts";
 import type { LogExtent } from "./verify.ts";
 import { encodeVote, voteOffset } from "./vote.ts";
@@ -72,6 +72,7 @@ export class Wal {
   /** Resets that are not durable yet. */
   #resets = 0;
   #inFlight: InFlight | null = null;
+  #gap: Gap | null;
   #failed = false;
   #idle: Deferred<void> | null = null;
   #closing = false;
@@ -112,6 +113,10 @@ export class Wal {
       const at = { file: wal.#tail?.name, offset: wal.#tail?.offset, bytes: found.tornBytes };
       logger.warn(at, "discarded the last batch of the log, which is incomplete");
     }
+    if (found.gap !== null) {
+      const fields = { files: found.gap.before, reason: found.gap.error.message };
+      logger.warn(fields, "ignoring old log files that the later ones do not continue");
+    }
     return { wal, recovery };
   }
 
@@ -120,6 +125,7 @@ export class Wal {
     this.#device = options.device;
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     this.#map = found.map;
+    this.#gap = found.gap;
     this.#salt = salt;
     this.#sequence = found.sequence;
     this.#previousCrc = found.last?.crc ?? 0;
@@ -176,6 +182,11 @@ export class Wal {
   /** Index of the first entry held; one more than lastIndex() if there is none. */
   firstIndex(): Index {
     return this.#map.first;
+  }
+
+  /** Why entries before the first are missing; null if they were released. It is damage only if the store lacks them. */
+  get gapError(): QuorateError | null {
+    return this.#gap?.error ?? null;
   }
 
   /** Index of the last durable entry. */
@@ -292,6 +303,10 @@ export class Wal {
 
   /** Releases the segments whose entries are all below `index`; only the oldest ones, until the files have `bytesMax` or less. */
   release(index: Index, bytesMax = 0): void {
+    if (this.#gap !== null && index >= this.#map.first) {
+      for (const name of this.#gap.before) this.#allocator.remove(name);
+      this.#gap = null;
+    }
     while (this.bytesOnDisk > bytesMax) {
       const segment = this.#map.shift(index);
       if (segment === null) return;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertDefined } from "../../../../src/base/assert.ts";
+import type { Index } from "../../../../src/raft/types.ts";
 import { BLOCK, toBlocks } from "../../../../src/wal/format.ts";
 import { LogDisk } from "../../../simulation/log-device.ts";
 import {
@@ -150,7 +151,33 @@ describe("recovery", () => {
     await assert.rejects(openOn(opening), { code: "logCorruption" });
     const gone = disk.clone();
     gone.files.delete(SECOND);
-    await assert.rejects(openOn(gone), { code: "logCorruption", message: /is missing/ });
+    assert.match(String((await openOn(gone)).wal.gapError), /is missing/);
+    const noTail = disk.clone();
+    noTail.files.delete(assertDefined(wal.extent().segments.at(-1), "a segment").name);
+    await assert.rejects(openOn(noTail), { code: "logCorruption", message: /is missing/ });
+  });
+
+  it("begins after the released segments that an earlier pass of a copy has left, and removes them only when told", async () => {
+    for (const released of [12, 20, 28, 36]) {
+      const disk = new LogDisk();
+      const { wal } = await openOn(disk);
+      for (let i = 1; i <= 3; i++) await append(wal, run(i, i + 1, 1));
+      const copy = disk.clone();
+      for (let i = 4; i <= 50; i++) {
+        await append(wal, run(i, i + 1, 1));
+        if (i === 40) wal.release(released as Index);
+      }
+      const expected = contents(wal);
+      await wal.close();
+      for (const [name, bytes] of disk.files) copy.files.set(name, bytes);
+      const { wal: moved } = await openOn(copy);
+      assert.deepEqual(contents(moved), expected);
+      assert.ok(copy.files.has(FIRST));
+      moved.release(moved.firstIndex());
+      for (let i = 51; i <= 60; i++) await append(moved, run(i, i + 1, 1));
+      await moved.close();
+      assert.equal((await openOn(copy)).wal.gapError, null);
+    }
   });
 
   it("names the end of the log if batches are missing that were durable before a vote", async () => {
