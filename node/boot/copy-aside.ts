@@ -1,8 +1,9 @@
 /** Copies the data of a member that does not run. */
 import { constants, existsSync } from "node:fs";
-import { copyFile, link, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { copyFile, link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
+import { diskSizeOf } from "../../src/process/free-space.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { syncDirectory } from "../../src/process/sync-directory.ts";
 
@@ -41,12 +42,12 @@ export async function copyAside(dataDir: DataDir, label: string): Promise<string
     ...(await itemsOf(dataDir.wal, "wal", () => true)),
   ];
   const bytes = items.reduce((sum, item) => sum + (item.writtenOnce ? 0 : item.bytes), 0);
-  const { bavail, bsize } = await statfs(dataDir.root);
-  if (bavail * bsize < bytes + RESERVE_BYTES) {
+  const { free } = diskSizeOf(dataDir.root);
+  if (free < bytes + RESERVE_BYTES) {
     await rm(partial, { recursive: true });
     throw new QuorateError(
       "resourceExhausted",
-      `no disk space for a copy of the data: ${bytes + RESERVE_BYTES} bytes are needed below ${dataDir.root}, ${bavail * bsize} are free`,
+      `no disk space for a copy of the data: ${bytes + RESERVE_BYTES} bytes are needed below ${dataDir.root}, ${free} are free`,
     );
   }
   await copyItems(items, partial);

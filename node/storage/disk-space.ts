@@ -11,10 +11,11 @@
  * ```
  */
 import { randomBytes } from "node:crypto";
-import { rmSync, statfsSync, statSync, truncateSync } from "node:fs";
+import { rmSync, statSync, truncateSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { diskSizeOf } from "../../src/process/free-space.ts";
 
 const MIB = 1024 * 1024;
 /** Two write buffers of LevelDB, as logs and as tables. */
@@ -99,6 +100,11 @@ export class DiskSpace {
     return sizeOf(this.#directory).free;
   }
 
+  /** Whether the store can grow by this much before the disk counts as full. */
+  fits(bytes: number): boolean {
+    return this.size.free - bytes >= this.#workBytes() * FULL_UNTIL;
+  }
+
   /** Resolves once there is room for this step of the store. */
   async roomFor(step: keyof typeof STEP_NEEDS): Promise<void> {
     while (this.#store !== null && this.measure() < this.#workBytes() * STEP_NEEDS[step]) {
@@ -169,8 +175,8 @@ export class DiskSpace {
 /** In bytes. Unlimited if the file system does not tell. */
 function sizeOf(directory: string): { readonly free: number; readonly total: number } {
   try {
-    const { bavail, blocks, bsize } = statfsSync(directory);
-    if (blocks > 0) return { free: bavail * bsize, total: blocks * bsize };
+    const found = diskSizeOf(directory);
+    if (found.total > 0) return found;
   } catch {
     // The store and the log report a disk that fails.
   }

@@ -1,0 +1,64 @@
+/** How much this process can still write to a file system, including the blocks that ext4 reserves for it: by default, 5% for root. */
+import {
+  closeSync,
+  constants,
+  openSync,
+  readFileSync,
+  statfsSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+
+/** The type of ext2, ext3, and ext4 in statfs(2). On other file systems, `bfree` may count blocks that no user gets. */
+const EXT4 = 0xef53;
+/** ext4 keeps this much for its own metadata, even from root (`ext4_set_resv_clusters` in fs/ext4/super.c). */
+const METADATA_SHARE = 1 / 50;
+const METADATA_BLOCKS_MAX = 4096;
+/** Linux's flag for a file without a name, which Node does not export. It goes with O_DIRECTORY. */
+const O_TMPFILE = 0o20_000_000;
+const TRIAL_BYTES = 64 * 1024;
+
+/** The result of `ownsReserve` for each directory. */
+const owned = new Map<string, boolean>();
+
+/** In bytes. Throws what `statfs` throws. */
+export function diskSizeOf(directory: string): { readonly free: number; readonly total: number } {
+  const { type, blocks, bfree, bavail, bsize } = statfsSync(directory);
+  const withReserve = bfree - Math.min(Math.ceil(blocks * METADATA_SHARE), METADATA_BLOCKS_MAX);
+  const hasReserve = type === EXT4 && withReserve > bavail;
+  if (hasReserve && !owned.has(directory)) owned.set(directory, ownsReserve(directory));
+  // A group or a capability can grant the reserve too. A write proves that, but only when no other block is left.
+  const isUsable =
+    hasReserve && (owned.get(directory) === true || (bavail === 0 && canWrite(directory)));
+  return { free: (isUsable ? withReserve : bavail) * bsize, total: blocks * bsize };
+}
+
+/** Whether the blocks are reserved for this process's user. The mount names that user unless it is root. */
+function ownsReserve(directory: string): boolean {
+  try {
+    // In a user namespace, as in a rootless container, the file system sees another user.
+    if (!/^\s*0\s+0\s+4294967295$/m.test(readFileSync("/proc/self/uid_map", "utf8"))) return false;
+    const { dev } = statSync(directory);
+    const device = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 20) << 8)}`;
+    const mounts = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
+    const mount = mounts.find((line) => line.split(" ")[2] === device);
+    if (mount === undefined) return false;
+    return Number(/,resuid=(\d+)/.exec(mount)?.[1] ?? 0) === process.geteuid?.();
+  } catch {
+    return false;
+  }
+}
+
+function canWrite(directory: string): boolean {
+  try {
+    const file = openSync(directory, O_TMPFILE | constants.O_DIRECTORY | constants.O_WRONLY, 0o600);
+    try {
+      writeFileSync(file, Buffer.alloc(TRIAL_BYTES));
+    } finally {
+      closeSync(file);
+    }
+    return true;
+  } catch {
+    return false;
+  }
+}
