@@ -27,7 +27,7 @@ import type { MemberLogger } from "./runtime/logger.ts";
 import { Authenticator } from "./auth/authenticator.ts";
 import { Member } from "./member/member.ts";
 import { Stalls } from "./member/stalls.ts";
-import { connectionsFor } from "./runtime/process-limits.ts";
+import { connectionsFor, descriptorsFor, limitOf } from "./runtime/process-limits.ts";
 import { RECLAIMER_TICK_MS, MemoryReclaimer, processMemory } from "./runtime/memory-reclaimer.ts";
 import { MemberStats } from "./metrics/stats.ts";
 import { notifyReady } from "./runtime/systemd-notify.ts";
@@ -101,6 +101,7 @@ async function refuseBesideEtcd({ config, logger }: ServeOptions): Promise<void>
 
 async function start(options: ServeOptions, tls: MemberTls): Promise<Running> {
   const { config } = options;
+  warnOfFewDescriptors(options);
   const status = new BootStatus(config.name, tls);
   const probes = new ProbeServer(config, status, clientLimits(config), errorHandler(options));
   await probes.listen(config, tls.client);
@@ -345,10 +346,23 @@ function buildListeners(
   return { clients, plain, http, observer: calls };
 }
 
+function warnOfFewDescriptors({ config, logger }: ServeOptions): void {
+  const [limit, needed] = [limitOf("Max open files"), descriptorsFor(config.quotaBytes)];
+  if (limit === 0 || limit >= needed || needed === Infinity) return;
+  logger.warn(
+    { limit, needed },
+    "the limit on open files is low for this quota: raise it (ulimit -n; LimitNOFILE= of systemd)",
+  );
+}
+
 function clientLimits(config: Config): Limits {
   return {
     ...defaultLimits,
-    connectionsMax: connectionsFor(defaultLimits.connectionsMax),
+    connectionsMax: connectionsFor(
+      defaultLimits.connectionsMax,
+      limitOf("Max open files"),
+      config.quotaBytes,
+    ),
     messageBytesMax: config.maxRequestBytes + REQUEST_OVERHEAD_BYTES,
     backpressureBytes: config.connectionBacklogBytes,
     heldBytesMax: config.incompleteRequestBytes,

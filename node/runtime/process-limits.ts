@@ -6,6 +6,10 @@ import { totalmem } from "node:os";
 const UNLIMITED = 2 ** 64;
 /** File descriptors that connections leave for files, threads and other members, as in etcd. */
 const RESERVED_DESCRIPTORS = 150;
+/** Each value file stays open. A rewritten one has about half of the full 16 MiB. */
+const QUOTA_BYTES_PER_FILE = 8 * 1024 * 1024;
+/** Value files get at most this share of the other descriptors, since the store may never reach its quota. */
+const VALUE_FILE_SHARE_MAX = 1 / 4;
 
 /** Reads a soft limit of the process; 0 on systems without /proc. */
 export function limitOf(name: string): number {
@@ -19,15 +23,18 @@ export function limitOf(name: string): number {
 
 /**
  * How many connections a server may have: `most`, or fewer if the process may open few files. Without descriptors for its files,
- * a member has to end.
+ * a member has to end. Value files count before they exist, because connections do not make way when the store grows.
  */
-export function connectionsFor(
-  most: number,
-  descriptors: number = limitOf("Max open files"),
-): number {
+export function connectionsFor(most: number, descriptors: number, quotaBytes: number): number {
   if (descriptors === 0) return most;
-  const left = Math.max(descriptors - RESERVED_DESCRIPTORS, Math.floor(descriptors / 2));
-  return Math.min(most, left);
+  const shared = descriptors - RESERVED_DESCRIPTORS;
+  const valueFiles = Math.min(quotaBytes / QUOTA_BYTES_PER_FILE, shared * VALUE_FILE_SHARE_MAX);
+  return Math.min(most, Math.floor(Math.max(shared - valueFiles, descriptors / 2)));
+}
+
+/** The lowest limit on open files at which `connectionsFor` leaves enough for a store that fills its quota. */
+export function descriptorsFor(quotaBytes: number): number {
+  return RESERVED_DESCRIPTORS + Math.ceil(quotaBytes / QUOTA_BYTES_PER_FILE / VALUE_FILE_SHARE_MAX);
 }
 
 /**
