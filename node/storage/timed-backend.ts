@@ -107,8 +107,11 @@ export class TimedBackend implements Backend {
     return this.#inner.scan(bucket, visit, from);
   }
 
-  verify(pause: () => Promise<void>): AsyncGenerator<number, void> {
-    return this.#inner.verify(pause);
+  verify(
+    pause: () => Promise<void>,
+    onHarmless?: (damage: Error) => void,
+  ): AsyncGenerator<number, void> {
+    return this.#inner.verify(pause, onHarmless);
   }
 
   fileBytes(): Promise<number> {

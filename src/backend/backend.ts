@@ -54,6 +54,8 @@ export interface Values {
   readonly isConverted: boolean;
   /** Whether the page cache has answered the last reads. If not, `readInto` would make the event loop wait for the disk. */
   readonly isFast: boolean;
+  /** While paused, no stored record moves to a value file, which would take more space. Files are still reclaimed. */
+  pauseConversion(isPaused: boolean): void;
   /** Size of the payload of a committed put if that is in a value file, else -1. Needs no disk. */
   sizeOf(main: number, sub: number): number;
   /** Reads a payload whose size `sizeOf` has returned, and that was not deleted since. Blocks the event loop. */
@@ -68,7 +70,8 @@ export interface Backend extends Store<BackendView> {
   readonly values: Values;
   /**
    * Frees the space of deleted records in value files where that is worth it, and converts records as `values.separates` says.
-   * `pause` is awaited before each step. On the way back to format 1, it must wait until no earlier view is open.
+   * `pause` is awaited before each step. On the way back to format 1, it must wait until no earlier view is open. A file that
+   * cannot be read is left alone for a while, and its error is thrown after the other files are done.
    */
   tidy(pause?: () => Promise<void>): Promise<void>;
 }
@@ -118,9 +121,13 @@ interface Store<View> {
   /**
    * Reads the store's files while they are in use, and compares every checksum in them. Yields the size of each part after it
    * was checked, so that the caller sets the speed. `pause` resolves after a time in which a write that has begun certainly
-   * ends. Throws "corruption" with the name of the file.
+   * ends. Throws "corruption" with the name of the file. Damage in a value file that has spared all live records goes to
+   * `onHarmless` instead, and the next `tidy` replaces the file.
    */
-  verify(pause: () => Promise<void>): AsyncGenerator<number, void>;
+  verify(
+    pause: () => Promise<void>,
+    onHarmless?: (damage: Error) => void,
+  ): AsyncGenerator<number, void>;
   /** Total size of the store's files. */
   fileBytes(): Promise<number>;
   close(): Promise<void>;

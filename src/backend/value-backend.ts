@@ -15,7 +15,7 @@ import {
   type Values,
 } from "./backend.ts";
 import type { Bucket } from "./buckets.ts";
-import { withStorageErrors } from "./level/errors.ts";
+import { isReadError, withStorageErrors } from "./level/errors.ts";
 import { CRC_BYTES, requiredPayload } from "./record.ts";
 import { positionOf } from "./values/file-index.ts";
 import { FILE_BYTES, placeOf, type ValueFiles } from "./values/files.ts";
@@ -25,6 +25,7 @@ import type { Parts } from "./values/rewrite.ts";
 import { isPutKey, summaryOf } from "./values/summary.ts";
 import { TaskQueue } from "./values/task-queue.ts";
 import { type Effort, SEPARATED, Tidier } from "./values/tidy.ts";
+import { verifyValues } from "./values/verify.ts";
 import { ValueView } from "./values/view.ts";
 import { ValueWriter } from "./values/writer.ts";
 
@@ -36,6 +37,7 @@ export interface ValueOptions {
 
 export class ValueBackend implements Backend, Values {
   readonly values: Values = this;
+  readonly #parts: Parts;
   readonly #records: Records;
   readonly #files: ValueFiles;
   readonly #writer: ValueWriter;
@@ -65,7 +67,9 @@ export class ValueBackend implements Backend, Values {
     }
   }
 
-  private constructor({ files, records, reader, writer }: Parts, tidier: Tidier) {
+  private constructor(parts: Parts, tidier: Tidier) {
+    const { files, records, reader, writer } = parts;
+    this.#parts = parts;
     this.#records = records;
     this.#files = files;
     this.#writer = writer;
@@ -79,6 +83,10 @@ export class ValueBackend implements Backend, Values {
 
   set separates(separates: boolean) {
     this.#writer.separates = separates;
+  }
+
+  pauseConversion(isPaused: boolean): void {
+    this.#tidier.isPaused = isPaused;
   }
 
   get isUsed(): boolean {
@@ -195,8 +203,13 @@ export class ValueBackend implements Backend, Values {
     end: Uint8Array | null,
     pause?: () => Promise<void>,
   ): Promise<void> {
-    await this.#tidy("thorough", pause);
+    const tidied = this.#tidy("thorough", pause);
+    // An unreadable value file is reported last, so that LevelDB still returns its space.
+    await tidied.catch((error: unknown) => {
+      if (!isReadError(error)) throw error;
+    });
     await this.#writer.flushing(async () => this.#records.compact(from, end, pause));
+    await tidied;
   }
 
   async #tidy(effort: Effort, pause: () => Promise<void> = async () => {}): Promise<void> {
@@ -232,14 +245,13 @@ export class ValueBackend implements Backend, Values {
     await this.#records.scan(bucket, checking, from);
   }
 
-  async *verify(pause: () => Promise<void>): AsyncGenerator<number, void> {
+  async *verify(
+    pause: () => Promise<void>,
+    onHarmless: (damage: QuorateError) => void = () => {},
+  ): AsyncGenerator<number, void> {
     yield* this.#records.verify(pause);
     await withStorageErrors("list the store", async () => this.#files.checkNames());
-    for (const file of this.#files.all) {
-      if (this.#closed.signal.aborted || !this.#files.all.includes(file)) continue;
-      await using _ = file.hold();
-      yield* file.verify();
-    }
+    yield* verifyValues(this.#parts, onHarmless);
   }
 
   /** Leaves out the second copy of records that are being converted, which must not exhaust the quota. */

@@ -34,6 +34,7 @@ export class MemoryBackend implements Backend {
     isUsed: false,
     isConverted: true,
     isFast: true,
+    pauseConversion: () => {},
     sizeOf: () => -1,
   };
   readonly #disk: (work: "commit" | "flush") => Promise<void>;

@@ -33,6 +33,13 @@ export function isInconsistent(error: unknown): boolean {
   return code === "LEVEL_CORRUPTION" || text.endsWith(": No such file or directory");
 }
 
+/** Whether the disk could not deliver a part of an open file. Only repeated reads show whether that lasts. */
+export function isReadError(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { syscall, code, cause } = error as NodeJS.ErrnoException;
+  return (syscall === "read" && code === "EIO") || isReadError(cause);
+}
+
 export function storageError(action: string, error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
   const { code, text } = levelError(error);

@@ -9,6 +9,7 @@ import { crc32 } from "../../base/checksum.ts";
 import { QuorateError } from "../../base/errors.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";
+import { isReadError, storageError } from "../level/errors.ts";
 import { CRC_BYTES, corruption, crcOf, crcOfKey } from "../record.ts";
 import {
   encodeHeader,
@@ -45,6 +46,8 @@ export class ValueFile {
   deadBytes = 0;
   /** Whether `deadBytes` has all of them. It is not stored, so it must be counted again after a start. */
   isCounted = false;
+  /** A part of the file was unreadable or damaged, so its live records should move to a new one. */
+  isFaulty = false;
   readonly #salt: Uint8Array;
   #handle: FileHandle;
   /** The store, and each view that may need the file. */
@@ -152,8 +155,12 @@ export class ValueFile {
   readSync(at: number, into: Uint8Array): void {
     const from = this.index.offsetOf(at) + HEADER_BYTES;
     let done = 0;
-    for (let more = -1; more !== 0 && done < into.length; done += more) {
-      more = readSync(this.#handle.fd, into, done, into.length - done, from + done);
+    try {
+      for (let more = -1; more !== 0 && done < into.length; done += more) {
+        more = readSync(this.#handle.fd, into, done, into.length - done, from + done);
+      }
+    } catch (error) {
+      this.#onReadFailed(error);
     }
     if (done < into.length) this.check(at, null);
   }
@@ -161,7 +168,8 @@ export class ValueFile {
   /** Like `readSync`, in the thread pool. */
   async read(at: number, into: Uint8Array): Promise<void> {
     await using _ = this.hold();
-    const done = await readInto(this.#handle, this.index.offsetOf(at) + HEADER_BYTES, into);
+    const from = this.index.offsetOf(at) + HEADER_BYTES;
+    const done = await readInto(this.#handle, from, into).catch(this.#onReadFailed);
     if (done < into.length) this.check(at, null);
   }
 
@@ -220,10 +228,15 @@ export class ValueFile {
     await using _ = this.hold();
     const origin = this.index.offsetOf(from);
     const size = this.index.offsetOf(end) - origin;
-    const bytes = await readAt(this.#handle, origin, size);
+    const bytes = await readAt(this.#handle, origin, size).catch(this.#onReadFailed);
     if (bytes.length < size) throw this.#damaged("it is shorter than its records");
     return bytes;
   }
+
+  readonly #onReadFailed = (error: unknown): never => {
+    if (isReadError(error)) this.isFaulty = true;
+    throw storageError(`read ${this.path}`, error);
+  };
 
   #damaged(how: string): QuorateError {
     return new QuorateError("corruption", `${this.path} is damaged: ${how}`);

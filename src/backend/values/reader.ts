@@ -7,7 +7,6 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { assert } from "../../base/assert.ts";
 import type { Records, ValueRead } from "../backend.ts";
-import { storageError, withStorageErrors } from "../level/errors.ts";
 import { requiredPayload } from "../record.ts";
 import { recordKeyAt } from "./file-index.ts";
 import type { ValueFile } from "./file.ts";
@@ -73,11 +72,7 @@ export class ValueReader {
     const payload = new Uint8Array(into.buffer, into.byteOffset + at, file.index.sizeOf(number));
     assert(at + payload.length <= into.length, "a payload fits into its buffer");
     const beganMs = performance.now();
-    try {
-      file.readSync(number, payload);
-    } catch (error) {
-      throw storageError("read a value file", error);
-    }
+    file.readSync(number, payload);
     this.#onRead(beganMs, payload.length);
     file.check(number, payload);
   }
@@ -104,7 +99,7 @@ export class ValueReader {
         if (run === null) this.#readConverted(reads[next++] as ValueRead);
         else {
           next += run.count;
-          await withStorageErrors("read a value file", async () => run.read());
+          await run.read();
         }
       }
     };
@@ -138,14 +133,10 @@ export class ValueReader {
       return from + 1;
     }
     let done = 0;
-    try {
-      while (done < runs.length && this.#slowUntilMs === 0) {
-        const run = runs[done++] as Run;
-        run.readSync();
-        this.#onRead(this.#lastReadMs, run.bytes);
-      }
-    } catch (error) {
-      throw storageError("read a value file", error);
+    while (done < runs.length && this.#slowUntilMs === 0) {
+      const run = runs[done++] as Run;
+      run.readSync();
+      this.#onRead(this.#lastReadMs, run.bytes);
     }
     let end = from;
     for (const run of runs.slice(0, done)) {

@@ -2,9 +2,11 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { isReadError } from "../level/errors.ts";
+import type { BucketTotals } from "../record.ts";
 import { positionOf } from "./file-index.ts";
 import type { ValueFile } from "./file.ts";
-import { fileUpTo } from "./files.ts";
+import { FILE_BYTES, fileUpTo } from "./files.ts";
 import {
   copyBack,
   countDead,
@@ -17,7 +19,7 @@ import {
   rewrite,
   slicesOf,
 } from "./rewrite.ts";
-import { isLarge } from "./summary.ts";
+import { isLarge, LARGE_VALUE_BYTES } from "./summary.ts";
 
 /** This file says that LevelDB holds no large record, so that a start need not look for one. No data depends on it. */
 export const SEPARATED = "SEPARATED";
@@ -29,15 +31,44 @@ const SMALL_SHARE = 1 / 4;
 const UNCOMPACTED_FILES = 4;
 /** Slices that one step of a conversion looks through. */
 const SEARCH_SLICES = 32;
+/** An unreadable file is left alone for this many runs, since a disk can take seconds to give up on a sector. */
+const SKIPPED_RUNS = 60;
+/** What a record takes more in format 2: a header, an index entry, and a summary with a key of up to about 150 bytes. */
+const SEPARATION_BYTES = 256;
 
 export type Effort = keyof typeof DEAD_SHARE;
+
+interface Step {
+  /** The file that the step replaces; null if it converts records of LevelDB. */
+  readonly file: ValueFile | null;
+  readonly work: () => Promise<void>;
+}
+
+/** Estimates how much a store with these revisions grows by a conversion to format 2: for good, and at most while it runs. */
+export function conversionGrowth({ count, bytes }: Pick<BucketTotals, "count" | "bytes">): {
+  readonly finalBytes: number;
+  readonly peakBytes: number;
+} {
+  const finalBytes = Math.min(count, Math.floor(bytes / LARGE_VALUE_BYTES)) * SEPARATION_BYTES;
+  return {
+    finalBytes,
+    peakBytes: finalBytes + Math.min(bytes, (UNCOMPACTED_FILES + 1) * FILE_BYTES),
+  };
+}
 
 export class Tidier {
   /** Size of converted records that LevelDB still holds, too. */
   duplicateBytes = 0;
   /** Whether a step is in progress, which may create a file. */
   isWorking = false;
+  /** See `Values.pauseConversion`. */
+  isPaused = false;
   readonly #parts: Parts;
+  #runs = 0;
+  /** The run in which each unreadable file is tried again. */
+  readonly #skippedUntil = new WeakMap<ValueFile, number>();
+  /** The files that a thorough run began with. If it took later ones too, steady compactions would keep it from ending. */
+  #thorough = new WeakSet<ValueFile>();
   /** No large record below this key is whole in LevelDB; null if none is. Valid for this count of `ValueWriter.wholeRecords`. */
   #wholeFrom: Uint8Array | null;
   #wholeRecords = 0;
@@ -62,59 +93,83 @@ export class Tidier {
   /** Works until nothing is due. `pause` is awaited before each step. Calls must not overlap. */
   async run(effort: Effort, pause: () => Promise<void>): Promise<void> {
     const { files } = this.#parts;
+    const isThorough = effort === "thorough";
+    // A thorough run tries every file.
+    this.#runs += isThorough ? SKIPPED_RUNS : 1;
+    this.#thorough = new WeakSet(isThorough ? files.all : []);
     await files.deleteReplaced();
     await this.#mark();
     const uncounted = files.all.filter(({ isCounted }) => !isCounted);
-    for (const file of effort === "thorough" ? uncounted : uncounted.slice(0, 1)) {
+    for (const file of isThorough ? uncounted : uncounted.slice(0, 1)) {
       await countDead(this.#parts, file);
     }
-    while (this.#next(effort, pause) !== null) {
+    const readErrors: unknown[] = [];
+    while (this.#next(pause) !== null) {
       await pause();
       // `separates` may have changed during the pause.
-      this.isWorking = true;
-      try {
-        await this.#next(effort, pause)?.();
-      } finally {
-        this.isWorking = false;
-      }
+      const step = this.#next(pause);
+      if (step !== null) await this.#take(step, readErrors);
     }
     files.shrinking = null;
     await this.#mark();
+    if (readErrors.length > 0) throw readErrors[0];
   }
 
-  #next(effort: Effort, pause: () => Promise<void>): (() => Promise<void>) | null {
+  /** A read error concerns one file. Any other error, such as a full disk, would fail the next step too. */
+  async #take({ file, work }: Step, readErrors: unknown[]): Promise<void> {
+    const sound = this.#parts.files.all.filter(({ isFaulty }) => !isFaulty);
+    this.isWorking = true;
+    try {
+      await work();
+    } catch (error) {
+      if (file === null || !isReadError(error)) throw error;
+      // The next attempt takes the faulty file alone, and reads none of its dead records.
+      if (sound.some(({ isFaulty }) => isFaulty)) return;
+      this.#skippedUntil.set(file, this.#runs + SKIPPED_RUNS);
+      readErrors.push(error);
+    } finally {
+      this.isWorking = false;
+    }
+  }
+
+  #next(pause: () => Promise<void>): Step | null {
     const { files, writer } = this.#parts;
+    const usable = files.all.filter((file) => (this.#skippedUntil.get(file) ?? 0) <= this.#runs);
     if (!writer.separates) {
       // On the way back these are the only copies.
       this.duplicateBytes = 0;
-      return this.#nextBack(pause);
+      return usable[0] === undefined ? null : this.#nextBack(usable[0], pause);
     }
-    const due = files.all.find((file) => this.#isDue(file, effort));
-    if (due !== undefined) return async () => this.#reclaim(await this.#closed(due), effort);
-    return this.isConverted ? null : async () => this.#convertSome();
+    const file = usable.find((each) => this.#isDue(each));
+    if (file !== undefined)
+      return { file, work: async () => this.#reclaim(await this.#closed(file)) };
+    if (this.isConverted || (this.isPaused && this.duplicateBytes === 0)) return null;
+    return { file: null, work: async () => this.#convertSome() };
   }
 
-  #nextBack(pause: () => Promise<void>): (() => Promise<void>) | null {
+  #nextBack(file: ValueFile, pause: () => Promise<void>): Step | null {
     const { files, reader } = this.#parts;
-    const [file, another] = files.all;
-    if (file === undefined) return null;
     if (this.#copied?.file !== file) {
-      return async () => {
+      const copy = async (): Promise<void> => {
         await copyBack(this.#parts, await this.#closed(file));
         this.#copied = { file, views: [...reader.views] };
       };
+      return { file, work: copy };
     }
     // The final compaction of LevelDB would keep what they see.
-    if (another === undefined && this.#copied.views.some((view) => reader.views.has(view)))
+    if (files.all.length === 1 && this.#copied.views.some((view) => reader.views.has(view)))
       return null;
-    return async () => {
+    const drop = async (): Promise<void> => {
       await dropCopied(this.#parts, file, pause);
       this.#copied = null;
     };
+    return { file, work: drop };
   }
 
-  #isDue(file: ValueFile, effort: Effort): boolean {
+  #isDue(file: ValueFile): boolean {
+    if (file.isFaulty) return true;
     const { active, fileBytes, shrinking } = this.#parts.files;
+    const effort = this.#thorough.has(file) ? "thorough" : "routine";
     const isRoutine = effort === "routine";
     // A compaction that is in the middle of a file may soon leave nothing to copy.
     if (isRoutine && file === shrinking) return false;
@@ -134,7 +189,7 @@ export class Tidier {
   }
 
   /** Rewrites a file together with neighbors that are due or small, as many as fit into one. */
-  async #reclaim(file: ValueFile, effort: Effort): Promise<void> {
+  async #reclaim(file: ValueFile): Promise<void> {
     const { all, active, fileBytes } = this.#parts.files;
     const group = [file];
     let room = fileBytes - file.liveBytes;
@@ -142,7 +197,8 @@ export class Tidier {
       // Before that, any number of whole records may lie between two files.
       if (!this.isConverted) return false;
       if (other === undefined || other === active || other.liveBytes > room) return false;
-      if (other.liveBytes > fileBytes * SMALL_SHARE && !this.#isDue(other, effort)) return false;
+      if (file.isFaulty || other.isFaulty) return false;
+      if (other.liveBytes > fileBytes * SMALL_SHARE && !this.#isDue(other)) return false;
       room -= other.liveBytes;
       return true;
     };
@@ -159,7 +215,8 @@ export class Tidier {
       this.#wholeFrom = this.#uncompactedFrom = KEYS.from;
     }
     const from = this.#wholeFrom;
-    if (from !== null && this.duplicateBytes < UNCOMPACTED_FILES * files.fileBytes) {
+    const hasRoom = !this.isPaused && this.duplicateBytes < UNCOMPACTED_FILES * files.fileBytes;
+    if (from !== null && hasRoom) {
       this.#wholeFrom = await this.#convertFrom(from);
       return;
     }

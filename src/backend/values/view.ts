@@ -7,7 +7,6 @@ import type {
   RecordsView,
   ValueRead,
 } from "../backend.ts";
-import { withStorageErrors } from "../level/errors.ts";
 import { CHUNK_BYTES, type ValueFile } from "./file.ts";
 import { type Place, placeOf } from "./files.ts";
 import type { ValueReader } from "./reader.ts";
@@ -123,12 +122,13 @@ async function readPlaces(
       values[slots[at] as number] = value;
     }
   });
-  await withStorageErrors("read a value file", async () => Promise.all(reads));
+  await Promise.all(reads);
   return values;
 }
 
-function continues(numbers: readonly number[], { file: { index }, at }: Place): boolean {
+function continues(numbers: readonly number[], { file: { index, isFaulty }, at }: Place): boolean {
   const gap = index.offsetOf(at) - index.offsetOf((numbers.at(-1) as number) + 1);
   const span = index.offsetOf(at) - index.offsetOf(numbers[0] as number);
-  return gap >= 0 && gap <= GAP_BYTES_MAX && span < CHUNK_BYTES;
+  // A bad sector in a dead record must not fail the live ones around it.
+  return gap >= 0 && gap <= (isFaulty ? 0 : GAP_BYTES_MAX) && span < CHUNK_BYTES;
 }

@@ -28,6 +28,7 @@ import { toKey } from "../../../../src/base/bytes.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { encodeRecord } from "../../../../src/mvcc/record.ts";
+import { failReads } from "../../../support/bad-sector.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 
 const root = mkdtempSync(join(tmpdir(), "value-files-"));
@@ -110,8 +111,12 @@ async function assertHolds(store: Backend, model: Model): Promise<void> {
   );
 }
 
-async function verify(store: Backend): Promise<void> {
-  await Array.fromAsync(store.verify(async () => {}));
+/** By default, it rejects for harmless damage too. */
+async function verify(
+  store: Backend,
+  onHarmless: (damage: Error) => void = assert.fail,
+): Promise<void> {
+  await Array.fromAsync(store.verify(async () => {}, onHarmless));
 }
 
 function flip(path: string, at: number): void {
@@ -324,6 +329,70 @@ describe("value files", () => {
       else await assertHolds(again, model);
       await again.close();
     }
+  });
+
+  for (const fault of ["a changed byte", "a bad sector"]) {
+    it(`are replaced without a loss after ${fault} in a dead record`, async () => {
+      const directory = fresh();
+      const store = await open(directory);
+      const model = await fill(store, 30);
+      await store.commit([del(model, 2)]);
+      const [path] = filesOf(directory);
+      if (fault === "a changed byte") flip(path, 4096);
+      using _ = await failReads(() => (fault === "a bad sector" ? { path, offset: 4096 } : null));
+      const found: Error[] = [];
+      await verify(store, (damage) => found.push(damage));
+      assert.match(found.join(), /000001\.values/);
+      await store.tidy();
+      await verify(store);
+      await assertHolds(store, model);
+      await store.close();
+    });
+  }
+
+  for (const separates of [true, false]) {
+    it(`are ${separates ? "reclaimed" : "converted back"} and verified although one of them cannot be read`, async () => {
+      const directory = fresh();
+      const store = await open(directory);
+      const model = await fill(store, 44);
+      const before = filesOf(directory);
+      const dead = [...model.keys()].filter((main) => main % 11 !== 2 && main <= 33);
+      await store.commit([...dead, 44].map((main) => del(model, main)));
+      store.values.separates = separates;
+      {
+        using _ = await failReads(() => ({ path: before[0], offset: 4096 }));
+        flip(before[3], 4096);
+        await assert.rejects(
+          verify(store, () => {}),
+          { code: "corruption", message: /000004/ },
+        );
+        flip(before[3], 4096);
+        await assert.rejects(store.tidy(), { code: "storage", message: /000001\.values: EIO/ });
+        assert.deepEqual(
+          before.filter((path) => filesOf(directory).includes(path)),
+          [before[0]],
+        );
+        await store.tidy();
+      }
+      await store.compact(Uint8Array.of(), null);
+      assert.ok(!filesOf(directory).includes(before[0]));
+      await assertHolds(store, model);
+      await store.close();
+    });
+  }
+
+  it("get no further records from LevelDB while the conversion is paused", async () => {
+    const directory = fresh();
+    const store = await open(directory, false);
+    const model = await fill(store, 100);
+    store.values.separates = true;
+    await store.tidy(async () => store.values.pauseConversion(filesOf(directory).length > 0));
+    assert.deepEqual([store.values.isConverted, filesOf(directory).length], [false, 1]);
+    store.values.pauseConversion(false);
+    await store.tidy();
+    assert.ok(store.values.isConverted);
+    await assertHolds(store, model);
+    await store.close();
   });
 
   it("do not take the end of a client's value for their index", async () => {
