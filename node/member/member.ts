@@ -149,7 +149,7 @@ export class Member {
       (id) => this.links.routeTo(id),
     );
     this.snapshots = new SnapshotTransfer(this);
-    this.space = new StoreSpace(() => this.#machine);
+    this.space = new StoreSpace(() => this.#machine, config.quotaBytes);
     this.storeFormat = new FormatKeeper(this);
     this.#selfRemoval = new SelfRemoval(this, options.onEnd);
     this.admission = new Admission(this, opened.recollection, options.dial, options.onFatal);

@@ -17,7 +17,7 @@ export class SpaceQuota {
   errorFor(bytes: number): ApiError | null {
     const context = this.#context;
     if (lacksDiskSpace(context)) return API_ERRORS.noSpace;
-    if (context.dbSize() + bytes < context.config.quotaBytes) return null;
+    if (bytes < context.space.roomBytes) return null;
     void this.#raiseNoSpace();
     return API_ERRORS.noSpace;
   }
@@ -28,7 +28,11 @@ export class SpaceQuota {
     this.#raisingAlarm = true;
     const { quotaBytes } = context.config;
     context.logger.warn(
-      { dbSize: context.dbSize(), quota: quotaBytes },
+      {
+        dbSize: context.dbSize(),
+        dbSizeInUse: context.machine.buffer.liveBytes,
+        quota: quotaBytes,
+      },
       "store has reached its quota",
     );
     try {

@@ -2,6 +2,8 @@
  * Decides which format the store has, and keeps the file FORMAT in step with it. Older releases cannot read format 2, so a member
  * adopts it only once a rollback is no longer expected. Each member decides for itself: nothing of this is in the log.
  */
+import { Bucket } from "../../src/backend/buckets.ts";
+import { conversionGrowth } from "../../src/backend/values/tidy.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Config } from "../config/config.ts";
@@ -44,6 +46,7 @@ export class FormatKeeper {
   /** The format to which records are being converted; null if there is nothing to do. */
   #target: StoreFormat | null = null;
   #settledSinceMs: number | null = null;
+  #hadRoom = true;
 
   constructor(context: FormatContext) {
     this.#context = context;
@@ -64,7 +67,10 @@ export class FormatKeeper {
     const { dataDir, machine } = this.#context;
     const { values } = machine.backend;
     const before = this.#format;
-    const wanted = planStoreFormat(this.#observe(nowMs));
+    const facts = this.#observe(nowMs);
+    const planned = planStoreFormat(facts);
+    const wanted = planned > facts.current && !this.#hasRoom() ? facts.current : planned;
+    values.pauseConversion(dataDir.space.isFull);
     // FORMAT says 2 before the first value file exists, and until the last one is gone.
     values.separates = wanted === 2 && this.#record(2);
     if (wanted === 1) {
@@ -94,6 +100,24 @@ export class FormatKeeper {
     // A conversion goes on in its direction, also if the member that caused it has left.
     const current = this.#target ?? this.#format;
     return { flag: config.storeFormat, current, isDowngrading, hasOlderMember, settledMs };
+  }
+
+  /** Whether format 2, which is larger, fits into the quota and on the disk. The way back frees space, so it never waits. */
+  #hasRoom(): boolean {
+    const { config, dataDir, logger, machine } = this.#context;
+    const { finalBytes, peakBytes } = conversionGrowth(machine.buffer.totals(Bucket.keys));
+    const fitsQuota = machine.buffer.liveBytes + finalBytes < config.quotaBytes;
+    const hasRoom = fitsQuota && dataDir.space.fits(peakBytes);
+    if (!hasRoom && this.#hadRoom) {
+      logger.warn(
+        fitsQuota
+          ? { limit: "disk", extraBytes: peakBytes }
+          : { limit: "quota", extraBytes: finalBytes },
+        "the store stays in format 1 until there is room for format 2",
+      );
+    }
+    this.#hadRoom = hasRoom;
+    return hasRoom;
   }
 
   /** False if the disk is full. The next tick tries again. */

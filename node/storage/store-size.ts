@@ -1,5 +1,6 @@
-/** Measures the store's size on disk, and releases unused space. */
+/** Measures the store's size on disk, decides what counts toward the quota, and releases unused space. */
 import { systemScheduler } from "../runtime/scheduler.ts";
+import type { BackendBuffer } from "../../src/backend/buffer.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { DiskSpace } from "./disk-space.ts";
 
@@ -7,6 +8,10 @@ const POLL_MS = 10;
 /** Less unused space is not worth rewriting the store, unless it is this share of the disk's free space. */
 const UNUSED_BYTES_MIN = 16 * 1024 * 1024;
 const UNUSED_SHARE_MIN = 1 / 256;
+/** However short space is, a rewrite must free this share of what it copies. */
+const FREED_SHARE_MIN = 1 / 8;
+/** The files may exceed a small quota by this much, which a burst of writes can leave behind before it is reclaimed. */
+const EXCESS_BYTES_MIN = 256 * 1024 * 1024;
 
 /** The size of the store's files, and how many bytes had been written to the store at that time. */
 interface Sample {
@@ -16,13 +21,17 @@ interface Sample {
 
 export class StoreSpace {
   readonly #machine: () => StateMachine;
+  readonly #quotaBytes: number;
   #sample: Sample = { fileBytes: 1, committedBytes: 0 };
   #isTidying = false;
   #compacting: Promise<void> | null = null;
   /** Records that compactions of the history had removed when the store was last rewritten. */
   #removedBefore = 0;
+  /** The result of `deletedBytesOf` at that time. It has no entry for a store that a snapshot has brought since. */
+  readonly #deletedBefore = new WeakMap<BackendBuffer, number>();
 
-  constructor(machine: () => StateMachine) {
+  constructor(machine: () => StateMachine, quotaBytes: number = Infinity) {
+    this.#quotaBytes = quotaBytes;
     this.#machine = machine;
   }
 
@@ -35,6 +44,16 @@ export class StoreSpace {
     // After a snapshot was installed, the count starts again at 0.
     const since = Math.max(0, buffer.committedBytes - this.#sample.committedBytes);
     return Math.max(this.#sample.fileBytes + since + buffer.pendingBytes, buffer.liveBytes);
+  }
+
+  /**
+   * What the quota leaves for writes. It limits the records, which take less than in etcd's file, and the same on every member and
+   * in both formats. Space that waits to be reclaimed counts only if reclaiming is so far behind that the files have twice the quota.
+   */
+  get roomBytes(): number {
+    const quota = this.#quotaBytes;
+    const fileBytesMax = quota + Math.max(quota, EXCESS_BYTES_MIN);
+    return Math.min(quota - this.#machine().buffer.liveBytes, fileBytesMax - this.bytes);
   }
 
   /** Called once a second. */
@@ -51,7 +70,8 @@ export class StoreSpace {
 
   /**
    * Returns the space of removed records if it is more than the others take, so that the work stays in proportion to the writes.
-   * Value files come first, each on its own. LevelDB would keep its share until enough new data follow.
+   * That happens sooner near the quota and on a full disk. Value files come first, each on its own. LevelDB would keep its share
+   * until enough new data follow.
    */
   async maybeReclaim(disk: DiskSpace): Promise<void> {
     if (this.#isTidying) return;
@@ -64,8 +84,20 @@ export class StoreSpace {
     if (this.#compacting !== null || store.counts.compactedRecords === this.#removedBefore) return;
     const unused = this.#sample.fileBytes - buffer.liveBytes;
     const least = Math.min(UNUSED_BYTES_MIN, disk.measure() * UNUSED_SHARE_MIN);
-    const worth = disk.isFull ? buffer.liveBytes / 8 : Math.max(buffer.liveBytes, least);
-    if (unused > worth) await this.#compactOnce();
+    const worth = disk.isFull
+      ? buffer.liveBytes * FREED_SHARE_MIN
+      : Math.max(buffer.liveBytes, least);
+    if (unused > worth || this.#crowdsQuota(unused)) await this.#compactOnce();
+  }
+
+  /** Whether removed records take more than half of the room that the others leave in the quota. */
+  #crowdsQuota(unusedBytes: number): boolean {
+    const { buffer } = this.#machine();
+    const deleted = deletedBytesOf(buffer) - (this.#deletedBefore.get(buffer) ?? -Infinity);
+    // The rest of the unused space is the overhead of the format, which no rewrite frees.
+    const freed = Math.min(unusedBytes, deleted);
+    const needed = this.#sample.fileBytes - freed;
+    return freed > Math.max((this.#quotaBytes - needed) / 2, needed * FREED_SHARE_MIN);
   }
 
   /** Compacts the whole store while it stays in use. Calls at the same time share the work. */
@@ -87,8 +119,14 @@ export class StoreSpace {
   async #compact(): Promise<void> {
     const { backend, buffer, store } = this.#machine();
     this.#removedBefore = store.counts.compactedRecords;
+    this.#deletedBefore.set(buffer, deletedBytesOf(buffer));
     await buffer.drain();
     await backend.compact(new Uint8Array(0), null);
     await this.sample();
   }
+}
+
+/** Grows by about the size of each record that is deleted or overwritten. */
+function deletedBytesOf({ committedBytes, pendingBytes, liveBytes }: BackendBuffer): number {
+  return committedBytes + pendingBytes - liveBytes;
 }

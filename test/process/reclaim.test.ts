@@ -1,7 +1,11 @@
-/** The quota applies to the store's files, so they must shrink when the history does. */
+/** The store's files shrink when the history does, and only its records count toward the quota. */
+import assert from "node:assert/strict";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
+import { assertFormat1, awaitFormat } from "../support/store-format.ts";
 import { until } from "../support/tools.ts";
-import { putMany, withClient, withMembers } from "./support.ts";
+import { mountSmall } from "./small-disk.ts";
+import { putMany, statusFields, withClient, withMembers } from "./support.ts";
 
 const MIB = 1024 * 1024;
 
@@ -17,4 +21,67 @@ it("a member returns the space of a compacted history without a defragmentation"
       });
     }),
   );
+});
+
+for (const format of [1, 2]) {
+  it(`compacted history does not use up the quota in format ${format}`, async () => {
+    const flags = [`--store-format=${format}`, `--quota-backend-bytes=${8 * MIB}`];
+    await withMembers(1, flags, (cluster) =>
+      withClient(cluster.member(0), async (client) => {
+        await putMany(client, "kept", 80, MIB / 16);
+        for (let round = 0; round < 5; round++) {
+          await putMany(client, "changed", 16, MIB / 16);
+          const { header } = await statusFields(cluster.member(0));
+          const { revision } = header as { revision: string };
+          await client.call("KV/Compact", { revision, physical: true }, 10_000);
+        }
+        await until("the files fit into the quota", 30_000, async () => {
+          const { dbSize } = await statusFields(cluster.member(0));
+          return Number(dbSize) < 8 * MIB;
+        });
+      }),
+    );
+  });
+}
+
+it("a store is converted to format 2 only once the result fits into the quota", async () => {
+  await withMembers(1, ["--store-format=1"], async (cluster) => {
+    const member = cluster.member(0);
+    await withClient(member, (client) => putMany(client, "k", 500, 1_100));
+    const quota = Math.round(Number((await statusFields(member))["dbSizeInUse"]) * 1.05);
+    await member.stop("SIGTERM");
+    member.start(cluster.initialCluster, "new", [
+      "--store-format=2",
+      `--quota-backend-bytes=${quota}`,
+    ]);
+    await member.awaitHealthy();
+    assertFormat1(member.dataDir);
+    assert.match(readFileSync(member.logFile, "utf8"), /"limit":"quota".*stays in format 1/);
+    await withClient(member, async (client) => {
+      const { header } = await client.call(
+        "KV/DeleteRange",
+        { key: Buffer.from("k1"), rangeEnd: Buffer.from("k4") },
+        10_000,
+      );
+      await client.call("KV/Compact", { revision: (header as { revision: string }).revision });
+    });
+    await awaitFormat(member.clientUrl, 2);
+  });
+});
+
+it("a store is converted to format 2 only once the disk has room", async (context) => {
+  const small = mountSmall(80);
+  if (typeof small === "string") return context.skip(small);
+  using disk = small;
+  const [dataDir, ballast] = [`${disk.path}/data`, `${disk.path}/ballast`];
+  writeFileSync(ballast, Buffer.alloc(50 * MIB));
+  await withMembers(1, ["--store-format=1", `--data-dir=${dataDir}`], async (cluster) => {
+    const member = cluster.member(0);
+    await member.stop("SIGTERM");
+    member.start(cluster.initialCluster, "new", ["--store-format=2", `--data-dir=${dataDir}`]);
+    await member.awaitHealthy();
+    assertFormat1(dataDir);
+    rmSync(ballast);
+    await awaitFormat(member.clientUrl, 2);
+  });
 });
