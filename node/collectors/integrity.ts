@@ -14,6 +14,11 @@ export function exposeIntegrity(registry: Registry, integrity: Integrity): void 
     "Duration of the last complete scrub; 0 before the first.",
     () => scrub.lastSeconds,
   );
+  gauge(
+    "damaged",
+    "1 if the last scrub found damage, and the member still serves because it cannot be rebuilt now.",
+    () => Number(scrub.hasDamage),
+  );
   counter("scrubs_total", "Complete scrubs that found no damage.", () => scrub.completed);
   counter("scrub_bytes_total", "Bytes of log and store that scrubs have read.", () => scrub.bytes);
   counter(

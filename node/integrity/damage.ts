@@ -11,12 +11,13 @@ import {
   readRebuildRequest,
   writeRebuildRequest,
 } from "../storage/rebuild-request.ts";
-import { readPeers } from "../storage/peers-file.ts";
+import { isAlone, readPeers } from "../storage/peers-file.ts";
 
 /** What the administrator can do about a damaged member of a cluster. */
 export const RECOVERY_HINT =
-  "start it with --corruption-repair to rebuild it from its peers, or remove the member and add a new one";
-const HINT_WITHOUT_PEERS = "there is no peer to rebuild it from: restore a snapshot";
+  "start it with --corruption-repair to rebuild it from its peers, or, if the others have a quorum without it, remove the member and add a new one";
+const HINT_WITHOUT_PEERS =
+  "there is no peer to rebuild it from: keep a copy of the data directory, and restore a snapshot";
 /** After more restarts, the process ends, and its supervisor decides when to try again. */
 const RESTARTS_MAX = 8;
 
@@ -45,8 +46,10 @@ function hasIdentity(dataDir: DataDir): boolean {
 }
 
 function hasPeers(config: Config): boolean {
-  const known = readPeers(new DataDir(config.dataDir, config.walDir));
-  return known.length > 0 || config.initialCluster.size > 1;
+  const dataDir = new DataDir(config.dataDir, config.walDir);
+  // The flags still name the first members after the cluster was reduced to this one, which then has the only copy.
+  if (isAlone(dataDir)) return false;
+  return readPeers(dataDir).length > 0 || config.initialCluster.size > 1;
 }
 
 /** The damage and its remedy, in one line. */

@@ -1,5 +1,6 @@
 /** Looks for damage while a member runs, and reacts to it. */
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
+import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
@@ -38,11 +39,13 @@ export class Integrity {
     this.#context = context;
     this.rebuilt = rebuilt;
     this.#onFatal = onFatal;
-    this.scrub = new Scrub(context, context.config.integrity.scrubMs, onFatal);
+    this.scrub = new Scrub(context, context.config.integrity.scrubMs, (damage) =>
+      this.#onScrubbed(damage),
+    );
     this.checks = new HashCheck(context);
   }
 
-  /** Runs before this member serves clients. Rejects with "corruption" if it must not. */
+  /** Runs before this member serves clients. Rejects if it must not: with "corruption" if the majority has other data. */
   async checkAtStart(): Promise<void> {
     const { config, logger, identity } = this.#context;
     if (!config.integrity.initialCheck) return;
@@ -55,8 +58,16 @@ export class Integrity {
     const isOwn = verdict.kind === "split" || verdict.divergent.includes(identity.memberId);
     logger.error({ reason, verdict: verdict.kind }, "the members' histories differ");
     if (!isOwn) return;
-    if (verdict.kind === "minority") this.#rebuildSelf(difference);
-    throw new QuorateError("corruption", `${reason}: found data inconsistency with peers`);
+    const found = `${reason}: found data inconsistency with peers`;
+    if (verdict.kind === "split") {
+      // As "corruption", this would have the member rebuilt, although it may be the one with the right data.
+      throw new QuorateError(
+        "failedPrecondition",
+        `${found}, and no majority shows which data is right: keep the data directory, and start the other members, or start without InitialCorruptCheck to compare them`,
+      );
+    }
+    this.#rebuildSelf(difference);
+    throw new QuorateError("corruption", found);
   }
 
   start(): void {
@@ -88,6 +99,32 @@ export class Integrity {
       }, REPORT_GRACE_MS);
     }, this.#onFatal);
     return true;
+  }
+
+  /**
+   * A member can serve with an unreadable sector or a damaged old log file, but it may not start again. So these stop it only if
+   * the cluster can do without it, and a read error only if it will be rebuilt.
+   */
+  #onScrubbed(damage: QuorateError): void {
+    const { config, logger } = this.#context;
+    const stops = isReadError(damage)
+      ? this.#isDispensable() && canRebuild(config)
+      : damage.code === "corruption" || this.#isDispensable();
+    if (stops) return this.#onFatal(damage);
+    logger.error(
+      { reason: damage.message },
+      "damaged, but still serving: this member cannot be rebuilt now and may not start again, so back up the cluster before you stop it",
+    );
+  }
+
+  /** Whether the other voters that are connected form a quorum. */
+  #isDispensable(): boolean {
+    const { identity, links, machine } = this.#context;
+    const { voters } = machine.membership();
+    const others = voters.filter(
+      (id) => id !== identity.memberId && links.activeSinceMs(id as MemberId) !== null,
+    );
+    return others.length > voters.length / 2;
   }
 
   #every(milliseconds: number, check: () => Promise<Difference | null>): void {

@@ -5,8 +5,9 @@
  */
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { QuorateError } from "../../src/base/errors.ts";
+import { type ErrorCode, QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
+import { isReadError, withStorageErrors } from "../../src/backend/level/errors.ts";
 import { verifyRecords } from "../../src/backend/verify.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { VOTE_FILE, VOTE_FILE_SIZE } from "../../src/wal/format.ts";
@@ -15,6 +16,7 @@ import { areVotesValid } from "../../src/wal/vote.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 import type { DataDir } from "../storage/data-dir.ts";
+import { findingOf } from "./damage.ts";
 
 export interface ScrubContext {
   readonly logger: Logger;
@@ -36,14 +38,25 @@ const APPEND_MS = 1_000;
  * together.
  */
 const FIRST_MS_MAX = 600_000;
+/** A read error is damage if this many further scrubs have one too. Their pauses let a network disk reconnect. */
+const REREADS = 2;
+const REREAD_MS = 30_000;
+/** Damage that did not stop the member is checked again after this time. It may be gone, or a rebuild may be possible. */
+const DAMAGED_MS = 600_000;
 
 export class Scrub {
   readonly #context: ScrubContext;
   readonly #intervalMs: number;
-  readonly #onDamage: (error: unknown) => void;
+  readonly #onDamage: (error: QuorateError) => void;
   readonly #share: number;
   readonly #stop = new AbortController();
   #timer: NodeJS.Timeout | null = null;
+  /** Scrubs in a row that had a read error. */
+  #unreadableRuns = 0;
+  /** A read has failed, and it is not yet known whether that lasts. */
+  #isSuspicious = false;
+  /** Whether the last scrub found damage. */
+  hasDamage = false;
   bytes = 0;
   completed = 0;
   /** How many times a damaged copy of the vote was rewritten. */
@@ -52,7 +65,7 @@ export class Scrub {
   lastSeconds = 0;
 
   /** `intervalMs` is the time from the start of one scrub to that of the next; 0 turns it off. */
-  constructor(context: ScrubContext, intervalMs: number, onDamage: (error: unknown) => void) {
+  constructor(context: ScrubContext, intervalMs: number, onDamage: (error: QuorateError) => void) {
     this.#context = context;
     this.#intervalMs = intervalMs;
     this.#onDamage = onDamage;
@@ -69,8 +82,16 @@ export class Scrub {
     if (this.#timer !== null) clearTimeout(this.#timer);
   }
 
+  /** Called when a read has failed elsewhere. A scrub finds out soon whether that lasts. */
+  onReadError(): void {
+    if (this.#isSuspicious || this.hasDamage) return;
+    this.#isSuspicious = true;
+    if (!this.isRunning) this.#schedule(0);
+  }
+
   #schedule(afterMs: number): void {
     if (this.#intervalMs === 0 || this.#stop.signal.aborted) return;
+    if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = setTimeout(() => void this.#scheduled(), afterMs);
     this.#timer.unref();
   }
@@ -78,7 +99,9 @@ export class Scrub {
   async #scheduled(): Promise<void> {
     const began = performance.now();
     await this.run();
-    this.#schedule(Math.max(0, began + this.#intervalMs - performance.now()));
+    if (this.#isSuspicious) this.#schedule(Math.min(this.#intervalMs, REREAD_MS));
+    else if (this.hasDamage) this.#schedule(Math.min(this.#intervalMs, DAMAGED_MS));
+    else this.#schedule(Math.max(0, began + this.#intervalMs - performance.now()));
   }
 
   /** Reads everything once. Damage is passed to `onDamage`, other errors are logged. */
@@ -86,29 +109,60 @@ export class Scrub {
     const { logger, machine } = this.#context;
     const began = performance.now();
     const before = this.bytes;
+    const parts = [
+      ["logCorruption", () => this.#log()],
+      ["corruption", () => this.#files()],
+      ["corruption", () => this.#records()],
+    ] as const;
+    const errors: QuorateError[] = [];
     this.isRunning = true;
     try {
-      await this.#all();
-      this.completed++;
-      this.lastSeconds = (performance.now() - began) / 1000;
-      const bytes = this.bytes - before;
-      logger.info({ bytes, seconds: Math.round(this.lastSeconds) }, "scrubbed log and store");
-    } catch (error) {
-      // The store was closed during the scrub, because a snapshot has replaced it.
-      if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
-      const known = QuorateError.from(error);
-      if (known.code === "corruption" || known.code === "logCorruption") this.#onDamage(error);
-      else logger.warn({ reason: known.message }, "scrub failed");
+      for (const [code, read] of parts) {
+        const error = await read().then(
+          () => null,
+          (thrown: unknown) => QuorateError.from(thrown),
+        );
+        // The store was closed during the scrub, because a snapshot has replaced it.
+        if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
+        if (error !== null) errors.push(this.#report(error, code));
+      }
     } finally {
       this.isRunning = false;
     }
+    this.#unreadableRuns = errors.some(isReadError) ? this.#unreadableRuns + 1 : 0;
+    this.#isSuspicious = this.#unreadableRuns > 0 && this.#unreadableRuns <= REREADS;
+    this.hasDamage = errors.some((error) => findingOf(error) !== null);
+    if (errors.length > 0) return;
+    this.completed++;
+    this.lastSeconds = (performance.now() - began) / 1000;
+    const bytes = this.bytes - before;
+    logger.info({ bytes, seconds: Math.round(this.lastSeconds) }, "scrubbed log and store");
   }
 
-  async #all(): Promise<void> {
-    await this.#log();
-    const { machine } = this.#context;
-    await this.#throttled(machine.backend.verify(() => this.#sleep(APPEND_MS)));
-    const sealed = await machine.buffer.sealedView();
+  /** Returns the error as it was reported: a read error that has lasted becomes damage with `code`. */
+  #report(error: QuorateError, code: ErrorCode): QuorateError {
+    const isLasting = isReadError(error) && this.#unreadableRuns >= REREADS;
+    const judged = isLasting
+      ? new QuorateError(
+          code,
+          `${error.message} (in ${this.#unreadableRuns + 1} scrubs in a row)`,
+          error,
+        )
+      : error;
+    if (findingOf(judged) !== null) this.#onDamage(judged);
+    else this.#context.logger.warn({ reason: error.message }, "scrub failed");
+    return judged;
+  }
+
+  async #files(): Promise<void> {
+    const { logger, machine } = this.#context;
+    const onHarmless = ({ message: reason }: Error): void =>
+      logger.warn({ reason }, "a value file is damaged, but its live data is intact: rewriting it");
+    await this.#throttled(machine.backend.verify(() => this.#sleep(APPEND_MS), onHarmless));
+  }
+
+  async #records(): Promise<void> {
+    const sealed = await this.#context.machine.buffer.sealedView();
     try {
       await this.#throttled(verifyRecords(sealed));
     } finally {
@@ -127,9 +181,9 @@ export class Scrub {
         const step = await work.next();
         if (step.done === true) return;
         this.bytes += step.value;
-        // A defragmentation and a conversion to format 1 wait for the scrub's view of the store.
-        const isAwaited = stats.defragmenting > 0 || (!values.separates && values.isUsed);
-        const share = isAwaited ? FAST_SHARE : this.#share;
+        // A defragmentation and a conversion wait for the scrub's view of the store.
+        const isAwaited = stats.defragmenting > 0 || !values.isConverted;
+        const share = isAwaited || this.#isSuspicious ? FAST_SHARE : this.#share;
         await this.#sleep((performance.now() - began) * (1 / share - 1));
       }
     } finally {
@@ -150,7 +204,9 @@ export class Scrub {
         files.set(name, (file = await open(join(dataDir.wal, name), "r")));
       }
       const bytes = Buffer.allocUnsafe(length);
-      const { bytesRead } = await file.read(bytes, 0, length, offset);
+      const { bytesRead } = await withStorageErrors(`read log file ${name}`, () =>
+        file.read(bytes, 0, length, offset),
+      );
       return bytes.subarray(0, bytesRead);
     };
     try {

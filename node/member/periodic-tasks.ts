@@ -1,5 +1,6 @@
 /** Tasks that run at each heartbeat or once a second. */
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
+import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
@@ -10,11 +11,14 @@ import type { LogRetention } from "./log-retention.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
+import type { Integrity } from "../integrity/integrity.ts";
+
+type TaskContext = MemberContext & { readonly integrity: Integrity };
 
 const SECOND_MS = 1_000;
 
 export class PeriodicTasks {
-  readonly #context: MemberContext;
+  readonly #context: TaskContext;
   readonly #selfRemoval: SelfRemoval;
   readonly #retention: LogRetention;
   readonly #autoCompaction: AutoCompaction;
@@ -25,7 +29,7 @@ export class PeriodicTasks {
   #lastTickMs = 0;
 
   constructor(
-    context: MemberContext,
+    context: TaskContext,
     version: ClusterVersion,
     selfRemoval: SelfRemoval,
     retention: LogRetention,
@@ -42,11 +46,11 @@ export class PeriodicTasks {
   start(): void {
     const { config, space, storeFormat } = this.#context;
     this.#lastTickMs = performance.now();
+    this.#disk.start();
     storeFormat.tick(this.#lastTickMs);
     this.#timers.push(setInterval(() => this.#tick(), config.heartbeatMs));
     this.#timers.push(setInterval(() => this.#everySecond(), SECOND_MS));
     void space.sample();
-    this.#disk.start();
   }
 
   stop(): void {
@@ -103,6 +107,7 @@ export class PeriodicTasks {
     await space.maybeReclaim(dataDir.space).catch((error: unknown) => {
       const { code, message: reason } = QuorateError.from(error);
       if (code === "corruption") throw error;
+      if (isReadError(error)) this.#context.integrity.scrub.onReadError();
       logger.warn({ reason }, "cannot return the unused space of the store");
     });
   }

@@ -10,6 +10,11 @@ export function readPeers(dataDir: DataDir): readonly string[] {
   return text.split("\n").filter((line) => parseHostUrl(line) !== null);
 }
 
+/** Whether the saved member list has no other member. False if the file is missing or damaged. */
+export function isAlone(dataDir: DataDir): boolean {
+  return dataDir.readText("PEERS") === "\n";
+}
+
 /** Saves the URLs of all `members` except `self`, one a line. Writes only if they have changed. */
 export function savePeers(dataDir: DataDir, members: readonly Member[], self: bigint): void {
   const others = members.filter(({ id }) => id !== self);

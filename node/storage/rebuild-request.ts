@@ -56,7 +56,7 @@ export function readRebuildRequest(dataDir: DataDir): RebuildRequest | null {
   } catch (error) {
     throw new QuorateError(
       "configuration",
-      `${dataDir.member}/REPAIR cannot be read: remove the member and add a new one`,
+      `${dataDir.member}/REPAIR cannot be read: keep the data directory until the other members have a quorum, then remove the member and add a new one`,
       error,
     );
   }

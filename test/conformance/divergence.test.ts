@@ -121,6 +121,13 @@ describe("a member with divergent data", () => {
     });
   });
 
+  it("is not rebuilt at its start if no majority shows that it is the wrong one", async () => {
+    await withDivergent({ members: 2, flags: [GATES, REPAIR] }, async (_, divergent) => {
+      await until("it ends", 20_000, () => !divergent.running);
+      assert.match(divergent.logTail(), /no majority shows which data is right: keep the data/);
+    });
+  });
+
   it("does not start without --corruption-repair, if members compare their data at start", async () => {
     await withDivergent({ members: 3, flags: [GATES] }, async (_, divergent) => {
       await until("it ends", 20_000, () => !divergent.running);

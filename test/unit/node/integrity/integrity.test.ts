@@ -160,6 +160,23 @@ describe("damaged data", () => {
     writeFileSync(join(place.dir.member, "IDENTITY"), "{");
     assert.equal(canRebuild(alone), false, "a member without an identity cannot be rebuilt");
   });
+
+  it("is not repaired from members that only the flags still name", () => {
+    using place = scratch();
+    const initialCluster = new Map([
+      ["a", ["http://127.0.0.1:1"]],
+      ["b", ["http://127.0.0.1:2"]],
+    ]);
+    const last = {
+      ...config({ "data-dir": place.dir.root, "corruption-repair": "true" }),
+      initialCluster,
+    };
+    place.dir.writeIdentity({ clusterId: 1n, memberId: one, incarnation: 1n, ...NO_FENCE });
+    assert.equal(canRebuild(last), true);
+    savePeers(place.dir, [storedMember({ id: one })], one);
+    assert.equal(canRebuild(last), false);
+    assert.match(describeFinding(last, { reason: "bad", log: false, avoid: [] }), /keep a copy/);
+  });
 });
 
 describe("a damaged member whose disk is full", () => {

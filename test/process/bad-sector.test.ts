@@ -1,0 +1,76 @@
+/** A lasting read error is damage, but it stops no member that the cluster needs. */
+import assert from "node:assert/strict";
+import { readFileSync, rmSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { it, type TestContext } from "node:test";
+import { Cluster, commandOf, type Member } from "../support/cluster.ts";
+import { until } from "../support/tools.ts";
+import { firstValueFile, flip, storeOf } from "./damage.ts";
+import { putMany, readAll, withClient } from "./support.ts";
+
+const PRELOAD = `--import=${import.meta.resolve("../support/bad-sector-preload.ts")}`;
+const SERVING = "damaged, but still serving";
+
+async function start(context: TestContext, members: number, interval: string) {
+  const command = commandOf("quorate").toSpliced(1, 0, PRELOAD);
+  const flags = ["--corruption-repair", `--scrub-interval=${interval}`, "--value-cache-bytes=0"];
+  const cluster = await Cluster.start({ product: "quorate", members, command, flags });
+  context.after(async () => cluster.stop());
+  const member = cluster.member(0);
+  const written = await withClient(member, (client) => putMany(client, "k", 20, 3_000));
+  await withClient(member, (client) => client.call("Maintenance/Defragment", {}, 20_000));
+  const breakSector = () => symlinkSync(firstValueFile(storeOf(member)), `${member.dataDir}.bad`);
+  return { cluster, member, written, breakSector };
+}
+
+async function awaitLine({ logFile }: Member, text: string): Promise<void> {
+  await until(text, 60_000, () => readFileSync(logFile, "utf8").includes(text));
+}
+
+it("a member with a bad sector serves while the quorum needs it, and is rebuilt afterward", async (context) => {
+  const { cluster, member, written, breakSector } = await start(context, 3, "300ms");
+  await cluster.member(2).stop("SIGTERM");
+  breakSector();
+  await awaitLine(member, SERVING);
+  await member.awaitHealthy();
+  const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
+  assert.match(metrics, /^quorate_integrity_damaged 1$/m);
+  cluster.restart(cluster.member(2));
+  await awaitLine(member, "rebuilt this member from its peers");
+  await member.awaitHealthy();
+  assert.deepEqual(await withClient(member, readAll), written);
+});
+
+it("a client's failed read starts a scrub, for which one read error is not yet damage", async (context) => {
+  const { member, written, breakSector } = await start(context, 1, "24h");
+  breakSector();
+  await assert.rejects(withClient(member, readAll));
+  await awaitLine(member, "scrub failed");
+  rmSync(`${member.dataDir}.bad`);
+  assert.deepEqual(await withClient(member, readAll), written);
+  assert.doesNotMatch(member.logTail(), /damaged/);
+});
+
+it("a single member keeps serving with a damaged log, from which it could not start again", async (context) => {
+  const { member, written } = await start(context, 1, "300ms");
+  flip(join(member.dataDir, "member", "wal", "0000000000000001.wal"), 4096 + 50);
+  await awaitLine(member, SERVING);
+  assert.deepEqual(await withClient(member, readAll), written);
+});
+
+it("a single member is whole again once its unreadable value is deleted and compacted", async (context) => {
+  const { member, written, breakSector } = await start(context, 1, "300ms");
+  breakSector();
+  await awaitLine(member, SERVING);
+  await withClient(member, async (client) => {
+    for (const name of written.keys()) {
+      const key = Buffer.from(name);
+      if (await client.call("KV/Range", { key }).then(Boolean, () => false)) continue;
+      const { header } = await client.call("KV/DeleteRange", { key }, 10_000);
+      const { revision } = header as { revision: string };
+      await client.call("KV/Compact", { revision, physical: true }, 10_000);
+    }
+    await client.call("Maintenance/Defragment", {}, 20_000);
+    assert.equal((await readAll(client)).size, written.size - 1);
+  });
+});
