@@ -3,7 +3,7 @@ import { constants, existsSync } from "node:fs";
 import { copyFile, link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
-import { diskSizeOf } from "../../src/process/free-space.ts";
+import { diskSizeOf } from "../storage/free-space.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { syncDirectory } from "../../src/process/sync-directory.ts";
 

@@ -15,7 +15,7 @@ import { rmSync, statSync, truncateSync } from "node:fs";
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { diskSizeOf } from "../../src/process/free-space.ts";
+import { diskSizeOf } from "./free-space.ts";
 
 const MIB = 1024 * 1024;
 /** Two write buffers of LevelDB, as logs and as tables. */

@@ -47,8 +47,8 @@ export class StoreSpace {
   }
 
   /**
-   * What the quota leaves for writes. It limits the records, which take less than in etcd's file, and the same on every member and
-   * in both formats. Space that waits to be reclaimed counts only if reclaiming is so far behind that the files have twice the quota.
+   * What the quota leaves for writes. It limits the records, which take less than in etcd's file, and the same on every member
+   * and in both formats. Space that waits to be reclaimed counts only once the files have twice the quota.
    */
   get roomBytes(): number {
     const quota = this.#quotaBytes;

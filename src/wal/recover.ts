@@ -31,8 +31,8 @@ export interface LastBatch {
 }
 
 /**
- * Batches are missing before a segment, so the log begins with that one. A copy in two passes that deletes nothing looks like this.
- * It is harmless if the store has all entries before the log, which the caller must check in any case.
+ * Batches are missing before a segment, so the log begins with that one. A copy in two passes that deletes nothing looks like
+ * this. It is harmless if the store has all entries before the log, which the caller must check in any case.
  */
 export interface Gap {
   /** The segments before it, oldest first. */

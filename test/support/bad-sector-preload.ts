@@ -1,4 +1,4 @@
-/** Preloaded into a member with `node --import`. While the link `<data-dir>.bad` exists, its target is unreadable at offset 4096. */
+/** Preloaded into a member with `node --import`. While the link `<data-dir>.bad` exists, its target has a bad sector. */
 import { readlinkSync } from "node:fs";
 import { failReads } from "./bad-sector.ts";
 
