@@ -134,6 +134,7 @@ interface Store<View> {
 }
 
 export interface IterateOptions {
+  /** Only in the turn of the event loop in which the view was taken. */
   readonly reverse?: boolean;
   /** Size of one read, each of which waits for a turn of the event loop. */
   readonly readBytes?: number;
@@ -141,9 +142,12 @@ export interface IterateOptions {
   readonly summaries?: boolean;
   /**
    * Faster for thousands of revisions, with `summaries`, forward, and with an `end`. Until the iterator is closed, no record may
-   * be deleted that it has yet to return. A record that is converted meanwhile appears in either form.
+   * be deleted that it has yet to return. A record that is converted meanwhile appears in either form. The view gives up its
+   * moment, so all its further reads need this option, and no record may be added to their ranges.
    */
   readonly fromTables?: boolean;
+  /** With `fromTables`: the range has too few records to be worth opening the tables. */
+  readonly isShort?: boolean;
 }
 
 export interface BackendView extends RecordsView {

@@ -1,5 +1,5 @@
 /**
- * The engine of the store on disk: LevelDB through classic-level, which no other file imports.
+ * The engine of the store on disk: LevelDB through classic-level, which no other file loads.
  *
  * LevelDB holds a copy of the applied state that can be rebuilt from the WAL. LevelDB's own log is not reliable enough: a crash
  * loses its last pages, and a reader skips a damaged block but keeps later batches. So these logs are deleted before every open.
@@ -13,11 +13,9 @@ import { ClassicLevel } from "classic-level";
 
 import { assert } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
+import { type Logger, silentLogger } from "../base/ports.ts";
 import {
-  type BackendIterator,
   type BackendOperation,
-  type BackendRow,
-  type IterateOptions,
   keyAt,
   type PackedFields,
   type PackedKeys,
@@ -28,23 +26,18 @@ import {
 import { Bucket } from "./buckets.ts";
 import { TableLookup } from "./level/lookup.ts";
 import { isInconsistent, isLockHeld, storageError, withStorageErrors } from "./level/errors.ts";
-import { Flusher } from "./level/flush.ts";
+import { Flusher, newestLog, waitForNextLog } from "./level/flush.ts";
+import { markChecked, planHealing } from "./level/heal.ts";
 import { manifestPath, readRuns } from "./level/manifest.ts";
 import { scanTables } from "./level/scan.ts";
-import { TableRows } from "./level/table-rows.ts";
+import type { Level } from "./level/snapshot.ts";
 import { verifyFiles } from "./level/verify.ts";
+import { LevelView } from "./level/view.ts";
+import { WriteGate } from "./level/write-gate.ts";
 import { requiredPayload } from "./record.ts";
 import { scanView } from "./scan.ts";
 import { DRAFT } from "./values/file.ts";
 import { VALUE_FILE } from "./values/files.ts";
-
-type Level = ClassicLevel<Uint8Array, Uint8Array>;
-type Snapshot = ReturnType<Level["snapshot"]>;
-/** The part of classic-level's iterator that is used here. */
-interface RowIterator {
-  nextv(size: number): Promise<[Uint8Array, Uint8Array][]>;
-  close(): Promise<void>;
-}
 
 /**
  * The internal methods of classic-level's chained batch. They allow one native batch to be filled, written and cleared again and
@@ -72,8 +65,6 @@ const PROBE: Uint8Array = Uint8Array.of(0xfe);
 const OPERATIONS_PER_TURN = 8_000;
 /** Keys in one call into LevelDB. Several calls run in parallel. */
 const KEYS_PER_READ = 256;
-/** Size of one read of an iterator: large, because each read waits for a turn of the event loop. */
-const ROW_BYTES_DEFAULT = 256 * 1024;
 /** Size of the ranges into which a requested compaction is divided. */
 const SLICE_BYTES = 64 * 1024 * 1024;
 /** Bucket and main revision: the part of a record key at which ranges are divided. */
@@ -97,6 +88,7 @@ export const CACHE_BYTES: number = 32 * 1024 * 1024;
 export interface LevelOptions {
   readonly blockCacheBytes?: number;
   readonly sliceBytes?: number;
+  readonly logger?: Logger;
 }
 
 /** Chosen by measurement; see DESIGN.md. */
@@ -117,10 +109,8 @@ export class LevelBackend implements Records {
   readonly #sliceBytes: number;
   readonly #lookup: TableLookup;
   readonly #flusher: Flusher;
+  readonly #gate = new WriteGate();
   #committing = false;
-  /** Numbers of the writes to LevelDB that have begun, and of those that have ended. */
-  #writesBegun = 0;
-  #writesEnded = 0;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
   #written = false;
   /** Upper bounds of the memory that all batches have taken in memtables, and those up to the last flush. */
@@ -134,23 +124,31 @@ export class LevelBackend implements Records {
    * files are inconsistent, and "storage" if the disk fails or another process has the store open.
    */
   static async open(directory: string, options: LevelOptions = {}): Promise<LevelBackend> {
-    const { blockCacheBytes: cacheSize = CACHE_BYTES, sliceBytes = SLICE_BYTES } = options;
+    const {
+      blockCacheBytes: cacheSize = CACHE_BYTES,
+      sliceBytes = SLICE_BYTES,
+      logger = silentLogger,
+    } = options;
     return await withStorageErrors(`open the store in ${directory}`, async () => {
       await mkdir(directory, { recursive: true, mode: 0o700 });
       // LevelDB takes any error in looking for CURRENT for its absence, and would then replace the store with an empty one.
       const createIfMissing = !(await hasStore(directory));
       await removeFiles(directory, (name) => name.endsWith(".log"));
+      // LevelDB begins to merge tables as soon as it is open.
+      const healing = createIfMissing ? [] : await planHealing(directory, logger);
       const level: Level = new ClassicLevel(directory, { ...OPTIONS, cacheSize, createIfMissing });
       await level.open();
       try {
         // LevelDB has written a new manifest, but has not synced the change of CURRENT that makes it valid.
         await using handle = await open(directory, "r");
         await handle.sync();
+        const backend = new LevelBackend(level, directory, sliceBytes);
+        if (healing !== null) await backend.#heal(healing);
+        return backend;
       } catch (error) {
         await level.close();
         throw error;
       }
-      return new LevelBackend(level, directory, sliceBytes);
     });
   }
 
@@ -161,6 +159,16 @@ export class LevelBackend implements Records {
     this.#lookup = new TableLookup(directory);
     this.#flusher = new Flusher(directory, async () => this.#attemptFlush());
     this.#batch = level.batch() as unknown as NativeBatch;
+  }
+
+  /** One batch, so a crash leaves all of it or nothing. The next start then checks the tables again. */
+  async #heal(operations: readonly BackendOperation[]): Promise<void> {
+    if (operations.length > 0) {
+      await this.commit(operations);
+      await this.flush();
+      this.#written = false;
+    }
+    await markChecked(this.#directory);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -174,7 +182,7 @@ export class LevelBackend implements Records {
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     // classic-level does not change the array.
     return await withStorageErrors("read the store", async () =>
-      this.#level.getMany(keys as Uint8Array[]),
+      this.#gate.read(this.#level.getMany(keys as Uint8Array[])),
     );
   }
 
@@ -209,7 +217,7 @@ export class LevelBackend implements Records {
 
   view(): RecordsView {
     const areTablesCurrent = this.#deletedAtBytes <= this.#flushedBytes;
-    return new LevelView(this.#level, areTablesCurrent ? this.#directory : null);
+    return new LevelView(this.#level, this.#gate, areTablesCurrent ? this.#directory : null);
   }
 
   /** LevelDB writes a memtable to a table when the next write finds it full (`MakeRoomForWrite` in db/db_impl.cc). */
@@ -231,7 +239,7 @@ export class LevelBackend implements Records {
       fill(batch, operations, from, Math.min(from + OPERATIONS_PER_TURN, operations.length));
     }
     await withStorageErrors("write to the store", async () =>
-      this.#counted(batch._write({ sync: false })),
+      this.#gate.write(async () => batch._write({ sync: false })),
     );
     batch._clear();
     this.#memtableBytes = bytesAfter;
@@ -244,26 +252,25 @@ export class LevelBackend implements Records {
     this.#flushedBytes = Math.max(this.#flushedBytes, bytes);
   }
 
-  async #attemptFlush(): Promise<boolean> {
-    const ended = this.#writesEnded;
-    await this.#level.compactRange(BEYOND, BEYOND);
-    const disturbed = this.#writesBegun > ended;
+  async #attemptFlush(): Promise<void> {
+    await this.#compactRange(BEYOND, BEYOND);
     await this.#probe();
-    return disturbed;
+  }
+
+  /** `compactRange` begins by replacing the memtable. Writes wait only for that, not for the merges that follow. */
+  async #compactRange(from: Uint8Array, end: Uint8Array): Promise<void> {
+    const { merged } = await this.#gate.write(async () => {
+      const log = await newestLog(this.#directory);
+      const call = this.#level.compactRange(from, end);
+      await waitForNextLog(this.#directory, log, call);
+      return { merged: call };
+    });
+    await merged;
   }
 
   /** `compactRange` hides errors. After one in writing a table or the manifest, LevelDB rejects every write with it. */
   async #probe(): Promise<void> {
-    await this.#counted(this.#level.del(PROBE));
-  }
-
-  async #counted(write: Promise<void>): Promise<void> {
-    this.#writesBegun++;
-    try {
-      await write;
-    } finally {
-      this.#writesEnded++;
-    }
+    await this.#gate.write(async () => this.#level.del(PROBE));
   }
 
   async compact(
@@ -290,7 +297,7 @@ export class LevelBackend implements Records {
     if (middle === null) {
       await pause?.();
       await this.#markTables(from, end);
-      await this.#level.compactRange(from, end);
+      await this.#compactRange(from, end);
       return;
     }
     await this.#compactSlices(from, middle, pause);
@@ -298,15 +305,17 @@ export class LevelBackend implements Records {
   }
 
   /**
-   * LevelDB rewrites a table of its last level only if a newer table overlaps it, and would keep the deleted records that it has
-   * moved there while a view was open. So a revision that cannot exist is deleted in each table.
+   * LevelDB rewrites a table of its last level only if a newer table overlaps it, and would keep the deleted records that came
+   * there in one table with their deletes. So a revision that cannot exist is deleted in each table.
    */
   async #markTables(from: Uint8Array, end: Uint8Array): Promise<void> {
     const marks = (await readRuns(this.#directory))
       .flat()
       .map(({ smallest }) => Buffer.concat([smallest.subarray(0, SPLIT_BYTES), NO_SUB_REVISION]))
       .filter((key) => key[0] === Bucket.keys && key.compare(from) >= 0 && key.compare(end) < 0);
-    await this.#counted(this.#level.batch(marks.map((key) => ({ type: "del", key }))));
+    await this.#gate.write(async () =>
+      this.#level.batch(marks.map((key) => ({ type: "del", key }))),
+    );
   }
 
   async scan(
@@ -336,7 +345,9 @@ export class LevelBackend implements Records {
 
   async close(): Promise<void> {
     await this.#lookup.close();
-    await withStorageErrors("close the store", async () => this.#level.close());
+    await withStorageErrors("close the store", async () =>
+      this.#gate.write(async () => this.#level.close()),
+    );
   }
 }
 
@@ -389,75 +400,6 @@ function fill(
     if (operation === undefined) continue;
     if (operation.type === "put") batch._put(operation.key, operation.value);
     else batch._del(operation.key);
-  }
-}
-
-class LevelView implements RecordsView {
-  readonly #level: Level;
-  readonly #snapshot: Snapshot;
-  /** The directory of the tables; null if they may have revisions that are deleted. */
-  readonly #tables: string | null;
-
-  constructor(level: Level, tables: string | null) {
-    this.#level = level;
-    this.#snapshot = level.snapshot();
-    this.#tables = tables;
-  }
-
-  iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
-    if (options.fromTables === true && this.#tables !== null && end !== null) {
-      const plain = { ...options, fromTables: false };
-      return new TableRows(this.#tables, from, end, (rest) => this.iterate(rest, end, plain));
-    }
-    const rows = this.#level.iterator({
-      gte: from,
-      ...(end === null ? {} : { lt: end }),
-      reverse: options.reverse === true,
-      snapshot: this.#snapshot,
-      fillCache: false,
-      highWaterMarkBytes: options.readBytes ?? ROW_BYTES_DEFAULT,
-    });
-    return new LevelIterator(rows);
-  }
-
-  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return await withStorageErrors("read the store", async () =>
-      this.#level.getMany(keys as Uint8Array[], { snapshot: this.#snapshot, fillCache: false }),
-    );
-  }
-
-  async close(): Promise<void> {
-    await this.#snapshot.close();
-  }
-}
-
-class LevelIterator implements BackendIterator {
-  readonly #rows: RowIterator;
-
-  constructor(rows: RowIterator) {
-    this.#rows = rows;
-  }
-
-  async next(
-    rowsMax: number,
-    bytesMax: number = ROW_BYTES_DEFAULT,
-  ): Promise<readonly BackendRow[]> {
-    const rows: BackendRow[] = [];
-    let bytes = 0;
-    while (rows.length < rowsMax && bytes < bytesMax) {
-      const size = rowsMax - rows.length;
-      const more = await withStorageErrors("read the store", async () => this.#rows.nextv(size));
-      if (more.length === 0) break;
-      for (const row of more) {
-        rows.push(row);
-        bytes += row[0].length + row[1].length;
-      }
-    }
-    return rows;
-  }
-
-  async close(): Promise<void> {
-    await this.#rows.close();
   }
 }
 

@@ -58,7 +58,7 @@ export function encodeState(appliedIndex: number, term: number, totals: Totals):
 }
 
 /** Throws QuorateError "corruption" if the record is malformed or its version unknown. */
-function decodeState(payload: Uint8Array): StoreState {
+export function decodeState(payload: Uint8Array): StoreState {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
   const count = bytes.length < HEAD_BYTES ? 0 : (bytes[17] ?? 0);
   if (bytes[0] !== VERSION || bytes.length !== HEAD_BYTES + count * BUCKET_BYTES) {

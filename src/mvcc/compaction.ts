@@ -227,8 +227,8 @@ export class Compactor {
       let runs = 0;
       for (const step of steps) {
         if ("end" in step) {
-          const fromTables = step.end - step.from >= TABLE_REVISIONS_MIN;
-          const options = { readBytes: SLICE_BYTES, summaries: true, fromTables };
+          const isShort = step.end - step.from < TABLE_REVISIONS_MIN;
+          const options = { readBytes: SLICE_BYTES, summaries: true, fromTables: true, isShort };
           const rows = view.iterate(recordKeyOf(step.from), recordKeyOf(step.end), options);
           if (!(await this.#removeRows(rows, pass).finally(async () => rows.close()))) return false;
         } else {

@@ -44,6 +44,7 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
     "node:path",
   ],
   "src/backend/level/": ["src/base/", "node:fs/promises", "node:path"],
+  "src/backend/level/snapshot.ts": ["classic-level"],
   "src/backend/value-backend.ts": ["src/base/", "node:fs/promises"],
   "src/backend/values/": ["src/base/", "src/process/sync-directory.ts", "node:*"],
   "src/bbolt/": ["src/base/"],

@@ -12,8 +12,8 @@ export interface Mutant extends SourceChange {
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "unproven-flush": {
     file: "src/backend/level/flush.ts",
-    find: "const disturbed = await this.#attempt();",
-    replace: "const disturbed = await this.#attempt(); return;",
+    find: "await this.#attempt();",
+    replace: "await this.#attempt(); return;",
     phase: "log-release",
     cases: /:create:.*:1:EMFILE$/,
     failure: /the store ends at entry \d+, but the log starts at/,

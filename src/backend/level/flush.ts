@@ -1,7 +1,6 @@
 /**
- * Proves that a flush has happened. LevelDB's `compactRange` reports nothing, and in two cases it leaves the memtable in memory
- * without any later error (see db/db_impl.cc of LevelDB): `MakeRoomForWrite` cannot create the next log file, or
- * `BuildBatchGroup` merges the request into a write that is waiting ahead of it.
+ * Proves that a flush has happened. LevelDB's `compactRange` reports nothing, and it leaves the memtable in memory without any
+ * later error if it cannot create the next log file (see `MakeRoomForWrite` in db/db_impl.cc of LevelDB).
  */
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,11 +11,13 @@ import { ManifestReader } from "./manifest.ts";
 
 /** After this many attempts the disk counts as failed. */
 const ATTEMPTS_MAX = 3;
+/** Longest pause between two looks for a new log file. */
+const POLL_MS_MAX = 32;
 /** LevelDB deletes files with such a name if they are left behind. */
 const TRIAL_FILE = "000000.dbtmp";
 
-/** Asks LevelDB to write its memtable to a table. Resolves to whether another write ran meanwhile. */
-export type FlushAttempt = () => Promise<boolean>;
+/** Asks LevelDB to write its memtable to a table. */
+export type FlushAttempt = () => Promise<void>;
 
 export class Flusher {
   readonly #directory: string;
@@ -35,34 +36,19 @@ export class Flusher {
     await this.#queue.run(async () => this.#flush());
   }
 
-  /** Disturbed attempts do not count. They end anyway: once the memtable is full, LevelDB flushes it or rejects the writes. */
   async #flush(): Promise<void> {
     // Each memtable has a log file, so all earlier writes belong to this one or to an older one.
-    const log = Math.max(...(await this.#logs()));
-    for (let attempts = 0; attempts < ATTEMPTS_MAX;) {
-      const disturbed = await this.#attempt();
+    const log = await newestLog(this.#directory);
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+      await this.#attempt();
       const isRecorded = (await this.#manifest.logNumber()) > log;
       // The manifest can be read before it is synced, but LevelDB deletes a log file only afterwards.
-      if (isRecorded && Math.min(...(await this.#logs())) > log) return;
-      if (isRecorded || !disturbed) attempts++;
+      if (isRecorded && Math.min(...(await logsIn(this.#directory))) > log) return;
     }
     await this.#tryToCreateFile();
     throw new QuorateError(
       "storage",
       `Could not flush the store: LevelDB did not move its newest writes into a table in ${this.#directory}`,
-    );
-  }
-
-  /** The numbers of the log files. An open store has at least one. */
-  async #logs(): Promise<number[]> {
-    // A listing can miss both the file that is created and the one that is deleted meanwhile.
-    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-      const logs = (await readdir(this.#directory)).filter((name) => /^\d+\.log$/.test(name));
-      if (logs.length > 0) return logs.map((name) => Number.parseInt(name, 10));
-    }
-    throw new QuorateError(
-      "storage",
-      `Could not flush the store: its files in ${this.#directory} were deleted`,
     );
   }
 
@@ -72,4 +58,36 @@ export class Flusher {
     await (await open(path, "w")).close();
     await rm(path, { force: true });
   }
+}
+
+/** The number of the log file that belongs to the current memtable. */
+export async function newestLog(directory: string): Promise<number> {
+  return Math.max(...(await logsIn(directory)));
+}
+
+/** Resolves once LevelDB has replaced the memtable whose log file has the number `log`, or `call` has ended. */
+export async function waitForNextLog(
+  directory: string,
+  log: number,
+  call: Promise<void>,
+): Promise<void> {
+  const ended = Promise.allSettled([call]).then(() => true);
+  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+    if ((await newestLog(directory).catch(() => log)) > log) return;
+    const paused = new Promise<boolean>((resolve) => setTimeout(resolve, pauseMs, false));
+    if (await Promise.race([ended, paused])) return;
+  }
+}
+
+/** The numbers of the log files. An open store has at least one. */
+async function logsIn(directory: string): Promise<number[]> {
+  // A listing can miss both the file that is created and the one that is deleted meanwhile.
+  for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+    const logs = (await readdir(directory)).filter((name) => /^\d+\.log$/.test(name));
+    if (logs.length > 0) return logs.map((name) => Number.parseInt(name, 10));
+  }
+  throw new QuorateError(
+    "storage",
+    `Could not flush the store: its files in ${directory} were deleted`,
+  );
 }

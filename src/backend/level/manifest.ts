@@ -43,7 +43,8 @@ export interface LiveTable {
 
 /**
  * Returns the sorted runs of the store: lists of tables that do not overlap, in key order. Every table of level 0 is a run, and
- * so is every other level. Throws QuorateError "corruption" if the manifest is damaged.
+ * so is every other level. They are in the order in which LevelDB searches them for a key.
+ * Throws QuorateError "corruption" if the manifest is damaged.
  */
 export async function readRuns(directory: string): Promise<readonly (readonly LiveTable[])[]> {
   return await new ManifestReader(directory).read();
@@ -100,10 +101,11 @@ function runsOf(
   files: ReadonlyMap<number, ReadonlyMap<number, LiveTable>>,
 ): readonly (readonly LiveTable[])[] {
   const runs: (readonly LiveTable[])[] = [];
-  for (const [level, tables] of files) {
-    const sorted = [...tables.values()].toSorted((a, b) => Buffer.compare(a.smallest, b.smallest));
-    if (level === 0) runs.push(...sorted.map((table) => [table]));
-    else if (sorted.length > 0) runs.push(sorted);
+  for (const [level, tables] of [...files].toSorted(([a], [b]) => a - b)) {
+    const oldestFirst = [...tables].toSorted(([a], [b]) => a - b).map(([, table]) => table);
+    if (level === 0) runs.push(...oldestFirst.toReversed().map((table) => [table]));
+    else if (tables.size > 0)
+      runs.push(oldestFirst.toSorted((a, b) => Buffer.compare(a.smallest, b.smallest)));
   }
   return runs;
 }

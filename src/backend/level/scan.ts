@@ -41,6 +41,10 @@ export class TableScan {
   #lastKeyLength = 0;
   /** Views of `#lastKey`, indexed by length. */
   #keys: Uint8Array[] = [];
+  /** The run with the newest record of `#lastKey`. */
+  #lastRun: RunReader | null = null;
+  /** Gets each key for which LevelDB's `Get` would find an older record first. The key is valid until it returns. */
+  onShadowed: ((key: Uint8Array) => void) | null = null;
 
   /** The key that `visit` gets is valid until it returns. The value is never overwritten. */
   constructor(directory: string, from: Uint8Array, end: Uint8Array, visit: RecordVisitor) {
@@ -107,7 +111,9 @@ export class TableScan {
 
   #visitIfNewest(run: RunReader): void {
     const { key, keyLength } = run;
-    if (keyLength === this.#lastKeyLength && isSame(key, this.#lastKey, keyLength)) return;
+    if (keyLength === this.#lastKeyLength && isSame(key, this.#lastKey, keyLength))
+      return this.#checkOlder(run);
+    this.#lastRun = run;
     if (keyLength > this.#lastKey.length) {
       this.#lastKey = Buffer.alloc(2 * keyLength);
       this.#keys = [];
@@ -117,6 +123,12 @@ export class TableScan {
     if (run.deleted) return;
     const view = (this.#keys[keyLength] ??= this.#lastKey.subarray(0, keyLength));
     this.#visit(view, run.bytes.subarray(run.valueFrom, run.valueEnd));
+  }
+
+  #checkOlder(run: RunReader): void {
+    if (this.onShadowed === null || this.#all === null || this.#lastRun === null) return;
+    if (this.#all.indexOf(run) < this.#all.indexOf(this.#lastRun))
+      this.onShadowed(run.key.subarray(0, run.keyLength));
   }
 }
 

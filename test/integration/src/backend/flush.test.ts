@@ -49,17 +49,37 @@ describe("a flush", () => {
     await backend.close();
   });
 
-  it("is repeated as long as other writes displace it, and otherwise only a few times", async () => {
-    const directory = join(root, "displaced");
+  it("is repeated if it had no effect, but only a few times", async () => {
+    const directory = join(root, "repeated");
     const level = new ClassicLevel(directory);
     await level.put("a", "1");
-    await assert.rejects(new Flusher(directory, async () => false).flush(), /did not move/);
-    let displaced = 20;
+    await assert.rejects(new Flusher(directory, async () => {}).flush(), /did not move/);
+    let failures = 2;
     await new Flusher(directory, async () => {
-      if (displaced-- <= 0) await level.compactRange("z", "z");
-      return true;
+      if (failures-- <= 0) await level.compactRange("z", "z");
     }).flush();
     assert.ok(readdirSync(directory).some((name) => name.endsWith(".ldb")));
     await level.close();
+  });
+
+  it("is not displaced by other writes", async () => {
+    const directory = join(root, "displaced");
+    const backend = await LevelBackend.open(directory);
+    const stop = new AbortController();
+    let [committed, flushed] = [0, 0];
+    const writing = (async () => {
+      for (; !stop.signal.aborted; committed++)
+        await backend.commit([put("a", `${committed + 1}`)]);
+    })();
+    for (let round = 0; round < 20; round++) {
+      flushed = committed;
+      await Promise.all([backend.flush(), backend.compact(new Uint8Array(0), null)]);
+    }
+    stop.abort();
+    await writing;
+    await backend.close();
+    const again = await LevelBackend.open(directory);
+    assert.ok(Number(Buffer.from(again.getSync(Buffer.from("a")) ?? []).toString()) >= flushed);
+    await again.close();
   });
 });

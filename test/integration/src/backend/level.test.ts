@@ -129,17 +129,16 @@ describe("LevelBackend", () => {
     await backend.close();
   });
 
-  it("a compaction frees deleted records that LevelDB has kept in its last level for a view", async () => {
+  it("a compaction frees deleted records that LevelDB has moved to its last level while a view was open", async () => {
     const backend = await openStore(fresh(), { sliceBytes: 512 * 1024 });
     const keys = Array.from({ length: 200 }, (_, at) => String.fromCharCode(Bucket.keys, 0, at));
     await backend.commit(keys.map((key) => put(key, "v".repeat(10_000))));
     const view = backend.view();
     await backend.commit(keys.filter((_, at) => at % 4 > 0).map(del));
     await backend.compact(new Uint8Array(0), null);
-    const kept = await backend.fileBytes();
     await view.close();
     await backend.compact(new Uint8Array(0), null);
-    assert.ok((await backend.fileBytes()) < kept / 2, "the space is free");
+    assert.ok((await backend.fileBytes()) < (keys.length * 10_000) / 2, "the space is free");
     assert.equal((await scan(backend, {}, 2000)).length, 50);
     await backend.close();
   });

@@ -1,0 +1,140 @@
+/**
+ * Serves the reads of a view after its snapshot was released, from iterators that were opened just before. There is one for each
+ * bucket, since only an iterator's first seek runs in the thread pool, and a bucket may begin with millions of deleted records.
+ */
+import { assert, assertDefined } from "../../base/assert.ts";
+import { compareBytes, EMPTY, equalBytes } from "../../base/bytes.ts";
+import type { BackendRow, IterateOptions } from "../backend.ts";
+import { BUCKETS } from "../state.ts";
+import { TaskQueue } from "../values/task-queue.ts";
+import type { NativeIterator, RowSource, Snapshot } from "./snapshot.ts";
+
+/** The first cursor has no lower bound, and the last one no upper bound. */
+const STARTS: readonly Uint8Array[] = BUCKETS.map((bucket, at) =>
+  at === 0 ? EMPTY : Uint8Array.of(bucket),
+);
+/** Rows that are read to look up a key. The next keys are often among them. */
+const LOOKUP_ROWS = 32;
+
+export class Cursors {
+  readonly #cursors: readonly Cursor[];
+  readonly #queue = new TaskQueue();
+
+  constructor(snapshot: Snapshot) {
+    this.#cursors = STARTS.map((from, at) => new Cursor(snapshot, from, STARTS[at + 1] ?? null));
+  }
+
+  iterator(from: Uint8Array, end: Uint8Array | null, options: IterateOptions): RowSource {
+    assert(options.reverse !== true, "a reverse iterator is opened as soon as its view is taken");
+    let rest: Uint8Array | null = from;
+    const next = async (size: number): Promise<readonly BackendRow[]> => {
+      while (rest !== null && isBelow(rest, end)) {
+        const cursor = this.#cursorOf(rest);
+        const read = await cursor.read(rest, size);
+        const last = read.at(-1);
+        rest = last === undefined ? cursor.end : keyAfter(last);
+        if (last === undefined) continue;
+        if (isBelow(keyAfter(last), end)) return read;
+        await cursor.check();
+        return read.filter(([key]) => isBelow(key, end));
+      }
+      return [];
+    };
+    return {
+      nextv: async (size) => this.#queue.run(async () => next(size)),
+      close: async () => {
+        rest = null;
+      },
+    };
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return await this.#queue.run(async () => {
+      const values: (Uint8Array | undefined)[] = [];
+      const used = new Set<Cursor>();
+      for (const key of keys) {
+        const cursor = this.#cursorOf(key);
+        used.add(cursor);
+        const [row] = await cursor.read(key, LOOKUP_ROWS);
+        values.push(row !== undefined && equalBytes(row[0], key) ? row[1] : undefined);
+      }
+      for (const cursor of used) await cursor.check();
+      return values;
+    });
+  }
+
+  async close(): Promise<void> {
+    await this.#queue.run(async () => Promise.all(this.#cursors.map((cursor) => cursor.close())));
+  }
+
+  #cursorOf(key: Uint8Array): Cursor {
+    const cursor = this.#cursors.find(({ end }) => isBelow(key, end));
+    return assertDefined(cursor, "the last cursor has no upper bound");
+  }
+}
+
+/** The result of one read: the first rows at or above `from`. Without rows, there are none up to the cursor's end. */
+interface Page {
+  readonly from: Uint8Array;
+  readonly rows: readonly BackendRow[];
+}
+
+/** Reads from any key of a range with one iterator. Calls must not overlap. */
+class Cursor {
+  readonly end: Uint8Array | null;
+  readonly #from: Uint8Array;
+  readonly #iterator: NativeIterator;
+  /** Kept so that reading the range again needs no seek through the deleted records at its start. */
+  #firstPage: Page | null = null;
+  #lastPage: Page | null = null;
+  /** Where the iterator continues without a seek; null if unknown. */
+  #position: Uint8Array | null;
+
+  constructor(snapshot: Snapshot, from: Uint8Array, end: Uint8Array | null) {
+    this.end = end;
+    this.#from = this.#position = from;
+    this.#iterator = snapshot.iterator(from, end);
+  }
+
+  /** Up to `size` rows at or above `from`; none only at the end of the range. */
+  async read(from: Uint8Array, size: number): Promise<readonly BackendRow[]> {
+    this.#firstPage ??= await this.#load(this.#from, size);
+    const { rows } =
+      [this.#firstPage, this.#lastPage].find((page) => page !== null && covers(page, from)) ??
+      (this.#lastPage = await this.#load(from, size));
+    const at = rows.findIndex(([key]) => compareBytes(key, from) >= 0);
+    return rows.slice(at, at + size);
+  }
+
+  /** Throws if LevelDB has skipped a block that it could not read, which classic-level reports only outside the range. */
+  async check(): Promise<void> {
+    // An empty range was read to its end. In an empty store, this seek would break an assertion of LevelDB.
+    if (this.#firstPage?.rows.length !== 0) await this.#load(this.end ?? EMPTY, 1);
+  }
+
+  async close(): Promise<void> {
+    await this.#iterator.close();
+  }
+
+  async #load(from: Uint8Array, size: number): Promise<Page> {
+    if (this.#position === null || !equalBytes(this.#position, from)) this.#iterator.seek(from);
+    this.#position = null;
+    const rows = await this.#iterator.nextv(size);
+    const last = rows.at(-1);
+    if (last !== undefined) this.#position = keyAfter(last);
+    return { from, rows };
+  }
+}
+
+function covers({ from, rows }: Page, key: Uint8Array): boolean {
+  const last = rows.at(-1);
+  return compareBytes(from, key) <= 0 && (last === undefined || compareBytes(key, last[0]) <= 0);
+}
+
+function isBelow(key: Uint8Array, end: Uint8Array | null): boolean {
+  return end === null || compareBytes(key, end) < 0;
+}
+
+function keyAfter([key]: BackendRow): Uint8Array {
+  return Buffer.concat([key], key.length + 1);
+}

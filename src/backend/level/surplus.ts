@@ -1,0 +1,103 @@
+/**
+ * Finds the records that a bucket has too many. Totals are sums, so the shares of these records add up to the difference between
+ * the totals that were found and the expected ones. The search tries sets that lack one record, and looks that one up.
+ */
+import type { BucketTotals } from "../record.ts";
+
+/** Sets that are tried in one search: a few seconds of work. */
+const TRIES_MAX = 2 ** 24;
+/** Tries times records. With a digest of 64 bits, a wrong set matches in fewer than one of 65,536 such searches. */
+const COMPARISONS_MAX = 2 ** 48;
+
+/** What the records that are not chosen yet must add up to. */
+type Rest = Pick<BucketTotals, "count" | "bytes" | "low" | "high">;
+
+export class SurplusSearch {
+  readonly #surplus: Rest;
+  /** The share of each record, indexed by its place in the order of `add`. */
+  readonly #bytes: Uint32Array;
+  readonly #lows: Uint32Array;
+  readonly #highs: Uint32Array;
+  /** A hash table of places by `low`, with chains that go to lower places and end with -1. */
+  readonly #heads: Int32Array;
+  readonly #links: Int32Array;
+  readonly #suspects: number[] = [];
+  #count = 0;
+
+  /** `found` must count more records than `expected`. */
+  constructor(found: BucketTotals, expected: BucketTotals) {
+    this.#surplus = minus(found, expected);
+    this.#bytes = new Uint32Array(found.count);
+    this.#lows = new Uint32Array(found.count);
+    this.#highs = new Uint32Array(found.count);
+    this.#heads = new Int32Array(found.count).fill(-1);
+    this.#links = new Int32Array(found.count);
+  }
+
+  /** Must be called for each record that was found, with the totals of that record alone. */
+  add({ bytes, low, high }: BucketTotals, isSuspect: boolean): void {
+    const place = this.#count++;
+    this.#bytes[place] = bytes;
+    this.#lows[place] = low;
+    this.#highs[place] = high;
+    const slot = low % this.#heads.length;
+    this.#links[place] = this.#heads[slot] as number;
+    this.#heads[slot] = place;
+    if (isSuspect) this.#suspects.push(place);
+  }
+
+  /** The places of the surplus records; null if there is no such set, or there are too many sets to try. */
+  find(): number[] | null {
+    return this.#search(this.#suspects) ?? this.#search(this.#links.map((_, place) => place));
+  }
+
+  /** Looks for a set of which all records but one are in `pool`. */
+  #search(pool: ArrayLike<number>): number[] | null {
+    const triesMax = Math.min(TRIES_MAX, COMPARISONS_MAX / this.#count);
+    for (let size = 1, sets = 1; size < this.#surplus.count; size++) {
+      sets *= (pool.length - size + 1) / size;
+      if (sets > triesMax) return null;
+    }
+    return this.#complete([], this.#surplus, pool, 0);
+  }
+
+  #complete(chosen: number[], rest: Rest, pool: ArrayLike<number>, from: number): number[] | null {
+    if (rest.count === 1) return this.#lookUp(chosen, rest);
+    for (let at = from; at < pool.length; at++) {
+      const place = pool[at] as number;
+      chosen.push(place);
+      const found = this.#complete(chosen, minus(rest, this.#shareOf(place)), pool, at + 1);
+      if (found !== null) return found;
+      chosen.pop();
+    }
+    return null;
+  }
+
+  #lookUp(chosen: readonly number[], rest: Rest): number[] | null {
+    const head = this.#heads[rest.low % this.#heads.length] as number;
+    for (let place = head; place >= 0; place = this.#links[place] as number) {
+      const { bytes, low, high } = minus(rest, this.#shareOf(place));
+      if (bytes === 0 && low === 0 && high === 0 && !chosen.includes(place))
+        return [...chosen, place];
+    }
+    return null;
+  }
+
+  #shareOf(place: number): Rest {
+    return {
+      count: 1,
+      bytes: this.#bytes[place] as number,
+      low: this.#lows[place] as number,
+      high: this.#highs[place] as number,
+    };
+  }
+}
+
+function minus(a: Rest, b: Rest): Rest {
+  return {
+    count: a.count - b.count,
+    bytes: a.bytes - b.bytes,
+    low: (a.low - b.low) >>> 0,
+    high: (a.high - b.high) >>> 0,
+  };
+}

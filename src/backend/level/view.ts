@@ -1,0 +1,93 @@
+/** A view of LevelDB. It reads from a snapshot until a write needs that to end, and from cursors afterwards. */
+import type { BackendIterator, BackendRow, IterateOptions, RecordsView } from "../backend.ts";
+import { Cursors } from "./cursors.ts";
+import { withStorageErrors } from "./errors.ts";
+import { type Level, ROW_BYTES_DEFAULT, type RowSource, Snapshot } from "./snapshot.ts";
+import { TableRows } from "./table-rows.ts";
+import type { WriteGate } from "./write-gate.ts";
+
+export class LevelView implements RecordsView {
+  readonly #level: Level;
+  readonly #gate: WriteGate;
+  /** The directory of the tables; null if they may have revisions that are deleted. */
+  readonly #tables: string | null;
+  readonly #snapshot: Snapshot;
+  #cursors: Cursors | null = null;
+  /** Whether further reads of the view's moment may begin. */
+  #keepsMoment = true;
+
+  constructor(level: Level, gate: WriteGate, tables: string | null) {
+    this.#level = level;
+    this.#gate = gate;
+    this.#tables = tables;
+    this.#snapshot = new Snapshot(level, gate, async () => {
+      if (this.#keepsMoment) this.#cursors ??= new Cursors(this.#snapshot);
+      await this.#snapshot.close();
+    });
+  }
+
+  iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
+    if (options.fromTables !== true)
+      return new LevelIterator((this.#cursors ?? this.#snapshot).iterator(from, end, options));
+    // Cursors would keep every table on disk that LevelDB replaces while the caller deletes its records.
+    this.#keepsMoment = false;
+    if (this.#tables === null || end === null || options.isShort === true)
+      return this.#iterateCurrent(from, end, options);
+    return new TableRows(this.#tables, from, end, (rest) =>
+      this.#iterateCurrent(rest, end, options),
+    );
+  }
+
+  #iterateCurrent(
+    from: Uint8Array,
+    end: Uint8Array | null,
+    options: IterateOptions,
+  ): BackendIterator {
+    const snapshot = new Snapshot(this.#level, this.#gate);
+    const rows = new LevelIterator(snapshot.iterator(from, end, options));
+    void snapshot.close(); // It cannot fail, and has no read to wait for.
+    return rows;
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return await withStorageErrors("read the store", async () =>
+      (this.#cursors ?? this.#snapshot).getMany(keys),
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#keepsMoment = false;
+    await this.#snapshot.close();
+    await this.#cursors?.close();
+  }
+}
+
+class LevelIterator implements BackendIterator {
+  readonly #rows: RowSource;
+
+  constructor(rows: RowSource) {
+    this.#rows = rows;
+  }
+
+  async next(
+    rowsMax: number,
+    bytesMax: number = ROW_BYTES_DEFAULT,
+  ): Promise<readonly BackendRow[]> {
+    const rows: BackendRow[] = [];
+    let bytes = 0;
+    while (rows.length < rowsMax && bytes < bytesMax) {
+      const size = rowsMax - rows.length;
+      const more = await withStorageErrors("read the store", async () => this.#rows.nextv(size));
+      if (more.length === 0) break;
+      for (const row of more) {
+        rows.push(row);
+        bytes += row[0].length + row[1].length;
+      }
+    }
+    return rows;
+  }
+
+  async close(): Promise<void> {
+    await this.#rows.close();
+  }
+}

@@ -1,0 +1,46 @@
+/**
+ * Keeps LevelDB's merges from seeing a snapshot that is older than one of their records (backend-10 in DESIGN.md).
+ *
+ * A write stays in the memtable until a later write, or `compactRange`, replaces that. So these run one at a time, and each first
+ * ends the snapshots that may lack the write before it. Reads never wait.
+ */
+import { TaskQueue } from "../values/task-queue.ts";
+
+/** Resolves once a snapshot is released. */
+export type Release = () => Promise<unknown>;
+
+export class WriteGate {
+  readonly #queue = new TaskQueue();
+  /** The open snapshots, each with the number of writes that had ended when it was taken. */
+  readonly #snapshots = new Map<Release, number>();
+  #writes = 0;
+
+  /** Registers a snapshot that was just taken. Call the returned function once it is released. */
+  register(release: Release): () => void {
+    this.#snapshots.set(release, this.#writes);
+    return () => this.#snapshots.delete(release);
+  }
+
+  /** Awaits a read that has just begun, and for which classic-level holds a snapshot of its own. */
+  async read<T>(reading: Promise<T>): Promise<T> {
+    const unregister = this.register(async () => reading.catch(() => {}));
+    try {
+      return await reading;
+    } finally {
+      unregister();
+    }
+  }
+
+  /** Runs a call that may write to the memtable or replace it. */
+  async write<T>(call: () => Promise<T>): Promise<T> {
+    return await this.#queue.run(async () => {
+      const outdated = [...this.#snapshots].filter(([, writes]) => writes < this.#writes);
+      await Promise.all(outdated.map(async ([release]) => release()));
+      try {
+        return await call();
+      } finally {
+        this.#writes++;
+      }
+    });
+  }
+}
