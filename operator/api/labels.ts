@@ -52,7 +52,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
   {
     name: "quorate.io/backup",
     kind: "label",
-    on: "Jobs of backups and their pods, VolumeSnapshots, ConfigMaps with records",
+    on: "Jobs of backups and their pods, VolumeSnapshots",
     means: "Name of the QuorateBackup.",
   },
   {

@@ -20,7 +20,7 @@ import { pathOf } from "./jobs/job.ts";
 import { folderOf, snapshotKey } from "../../src/backup/layout.ts";
 import type { WaitReason } from "../api/conditions.ts";
 import { bucketOf, storageOn } from "./observed-backup.ts";
-import { phaseOfData, storedUid } from "./record.ts";
+import { storedUid } from "./record.ts";
 import { type VolumeSnapshot, NOT_SERVED, errorText, restoreBytes } from "./volume-snapshot.ts";
 
 /** Reads the API server, not a cache. Rejects with its errors. */
@@ -63,7 +63,7 @@ async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise
       message: `there is no QuorateBackup ${name}: create it, or name the file in its store`,
     };
   const { metadata, status } = backup;
-  switch (metadata.deletionTimestamp === undefined ? phaseOfData(backup) : "Deleting") {
+  switch (metadata.deletionTimestamp === undefined ? status?.phase : "Deleting") {
     case "Complete":
       break;
     case "Failed":

@@ -39,9 +39,9 @@ export class MeddlingJudge {
     ];
   }
 
-  /** The name of a backup is free again once the backup or its record was deleted. */
+  /** The name of a backup is free again once the backup was deleted. */
   forget({ metadata: { name } }: KubeObject): void {
-    this.#files.delete(name.replace(/-record$/, ""));
+    this.#files.delete(name);
   }
 
   #repeatedTask(): string | null {

@@ -120,6 +120,7 @@ export class Meddler {
     if (item === undefined) return;
     const isFromGit = isRequest(item) && random.chance(0.5);
     this.#note(item, `is recreated${isFromGit ? " from git" : ""}`);
+    if (isFromGit) this.onDelete(item.object);
     sandbox.api.store.delete(item.resource, refTo(item));
     sandbox.api.store.create(item.resource, manifestOf(item.object, isFromGit), "person");
   }

@@ -309,56 +309,29 @@ async function lose(sandbox: Sandbox): Promise<void> {
 }
 
 describe("a backup that is created again", () => {
-  for (const [kind, destination] of Object.entries({
-    file: { pvc: { claimName: "shelf" } },
-    VolumeSnapshot: { volumeSnapshot: {} },
-  }))
-    it(`from git fails, and stands for the same ${kind}`, async () => {
-      await settled(36, async (sandbox) => {
-        shelve(sandbox);
-        const first = await meaningOf(sandbox, manifest({ destination }));
-        assert.equal(first[0], "Complete");
-        await lose(sandbox);
-        const again = await meaningOf(sandbox, manifest({ destination }));
-        assert.deepEqual(again, ["Failed", ...first.slice(1)]);
-      });
-    });
-
-  it("takes a new snapshot after the advice of its failure was followed", async () => {
-    await settled(42, async (sandbox) => {
-      const { store } = sandbox.api;
+  it("from its manifest takes a new snapshot, and keeps the old file", async () => {
+    await settled(36, async (sandbox) => {
       shelve(sandbox);
       const [, first] = await meaningOf(sandbox, manifest({}));
       await lose(sandbox);
-      await meaningOf(sandbox, manifest({}));
-      const { status } = store.get(QUORATE_BACKUP, at("old")) as unknown as QuorateBackup;
-      assert.match(status?.message ?? "", /delete this backup and the ConfigMap old-record/);
-      await lose(sandbox);
-      store.delete(CONFIG_MAP, at("old-record"));
       const [phase, revision] = await meaningOf(sandbox, manifest({}));
       assert.equal(phase, "Complete");
-      assert.notEqual(revision, first);
+      assert.ok(Number(revision) > Number(first));
+      assert.equal(sandbox.backups.uids.length, 2);
     });
   });
 
-  it("is remembered among the last 100 of its namespace", async () => {
-    await settled(43, async (sandbox) => {
-      const { store } = sandbox.api;
-      shelve(sandbox);
-      const keep = (backup: string, name = `${backup}-record`): void => {
-        const metadata = { ...at(name), labels: { "quorate.io/backup": backup } };
-        store.create(CONFIG_MAP, { apiVersion: "v1", kind: "ConfigMap", metadata }, "operator");
-      };
-      keep("oldest");
-      keep("oldest", "notes");
-      await sandbox.time.run(2_000);
-      for (let index = 0; index < 99; index++) keep(`manual-${index}`);
-      await meaningOf(sandbox, manifest({}));
-      const names = ["oldest-record", "notes", "manual-0-record", "old-record"];
-      assert.deepEqual(
-        names.filter((name) => store.get(CONFIG_MAP, at(name)) === null),
-        ["oldest-record"],
-      );
+  it("from its manifest does not pass off the old VolumeSnapshot as a new one", async () => {
+    await settled(42, async (sandbox) => {
+      const backup = manifest({ destination: { volumeSnapshot: {} } });
+      assert.equal((await meaningOf(sandbox, backup))[0], "Complete");
+      await lose(sandbox);
+      await meaningOf(sandbox, backup);
+      const { status } = sandbox.api.store.get(
+        QUORATE_BACKUP,
+        at("old"),
+      ) as unknown as QuorateBackup;
+      assert.equal(status?.conditions?.[0]?.reason, "SnapshotExists");
     });
   });
 

@@ -73,11 +73,8 @@ async function backUp(
 async function startAgain(sandbox: Sandbox, restoreFrom: object): Promise<void> {
   const { api, time } = sandbox;
   api.store.delete(QUORATE_CLUSTER, at(CLUSTER));
-  // The record of the backup outlives the cluster.
   await time.until("it is gone", 10 * MINUTE, () =>
-    [POD, CONFIG_MAP].every((resource) =>
-      api.store.all(resource).every(({ metadata }) => metadata.name === "kept-record"),
-    ),
+    [POD, CONFIG_MAP].every((resource) => api.store.all(resource).length === 0),
   );
   for (const { metadata } of api.store.all(PERSISTENT_VOLUME_CLAIM))
     api.store.delete(PERSISTENT_VOLUME_CLAIM, at(metadata.name));

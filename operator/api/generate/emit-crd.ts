@@ -61,7 +61,7 @@ export function emitCrd(schema: ResourceSchema): string {
   return header + stringify(definition, { lineWidth: 0, aliasDuplicateObjects: false });
 }
 
-function rootSchema({ doc, rules, spec, status }: ResourceSchema): Schema {
+export function rootSchema({ doc, rules, spec, status }: ResourceSchema): Schema {
   return {
     type: "object",
     description: doc,

@@ -81,7 +81,8 @@ function suspicionOf(view: ClusterView, task: QuorateTask): string | null {
     return mark === markOf(view, task) ? LOST : "this task is a copy of one that may have run";
   if (mark === undefined && metadata.labels?.[VELERO_LABEL] !== undefined)
     return "Velero has restored this task, which may have run already";
-  return status === undefined && cameWithCluster(view, task)
+  // The API server gives every object a default status, so only the phase shows that an operator has seen this one.
+  return status?.phase === undefined && cameWithCluster(view, task)
     ? "this task was created together with its cluster, as when a namespace is restored, and may have run already"
     : null;
 }

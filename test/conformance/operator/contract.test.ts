@@ -1,7 +1,9 @@
 /** Runs the contract of `KubeApi` against a real kube-apiserver. The fake API server must satisfy the same contract. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import assert from "node:assert/strict";
+import { parse } from "yaml";
 import { CONFIG_MAP, NAMESPACE } from "../../../operator/kube/resources.ts";
 import type { KubeObject } from "../../../operator/kube/api.ts";
 import { KubeClient } from "../../../operator/kube/client.ts";
@@ -12,6 +14,7 @@ import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";
 import { contract } from "../../operator-model/contract/contract.ts";
+import { DEFINED } from "../../operator-model/contract/defaulting.ts";
 import { type Subject, configMap } from "../../operator-model/contract/subject.ts";
 import { WIDGETS, WIDGET_DEFINITION } from "../../operator-model/contract/widgets.ts";
 
@@ -41,7 +44,12 @@ describe("a kube-apiserver whose state is in Quorate", () => {
     client = new KubeClient({ ...shared, onCall: (report) => reports.push(report) });
     other = new KubeClient({ ...shared, fieldManager: "somebody-else" });
     await client.create(DEFINITIONS, WIDGET_DEFINITION as KubeObject);
-    await until("the definition is served", 30_000, () => client.serves(WIDGETS));
+    for (const { plural } of DEFINED) {
+      const file = new URL(`../../../manifests/crd/${plural}.yaml`, import.meta.url);
+      await client.create(DEFINITIONS, parse(readFileSync(file, "utf8")) as KubeObject);
+    }
+    for (const resource of [WIDGETS, ...DEFINED])
+      await until(`${resource.plural} are served`, 30_000, () => client.serves(resource));
   });
 
   after(async () => {

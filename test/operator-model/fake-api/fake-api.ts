@@ -1,7 +1,7 @@
 /**
  * A `KubeApi` in memory, as faithful as the operator can tell: the tests in test/operator-model/contract run against it and
- * against a real kube-apiserver. Besides the API it has the garbage collector and nothing else: it fills in no defaults, and no
- * StatefulSet controller creates pods. Tests play those parts through `as`.
+ * against a real kube-apiserver. Besides the API it has the garbage collector and nothing else: only Quorate's resources get
+ * defaults, and no StatefulSet controller creates pods. Tests play those parts through `as`.
  */
 import type { Duplex } from "node:stream";
 import { NAMESPACE, POD, POD_DISRUPTION_BUDGET } from "../../../operator/kube/resources.ts";

@@ -36,6 +36,7 @@ import {
   timestamp,
   withStatus,
 } from "./objects.ts";
+import { conformed, schemaOf } from "./schema.ts";
 import { Watches } from "./watches.ts";
 import { isSameJson } from "../../../operator/base/json.ts";
 
@@ -115,7 +116,7 @@ export class Store {
       finalizers.length === 0 &&
       deletionGracePeriodSeconds === 0;
     if (ends && !namespaceHolds(next)) this.#drop(entry, next);
-    else this.#replace(entry, next);
+    else this.#replace(entry, conformed(schemaOf(resource), next));
   }
 
   create(resource: Resource, object: KubeObject, manager: string, dryRun = false): Stored {
@@ -137,7 +138,7 @@ export class Store {
       throw new KubeError("alreadyExists", text, { status: 409, object: metadata.name });
     }
     if (kind.status) delete made.status;
-    if (dryRun) return made;
+    if (dryRun) return conformed(schemaOf(resource), made);
     const entry = this.#insert(kind, made);
     ownChanges(kind, {}, entry.object as unknown as Tree, entry.managers, `${manager}/Update`);
     return entry.object;
@@ -179,6 +180,10 @@ export class Store {
       this.#checkNamespace(resource, ref.namespace);
     } else this.#checkPreconditions(found, object.metadata);
     const applied = copyOf(object) as unknown as Tree;
+    conformed(schemaOf(resource), applied, (name) => {
+      const text = `failed to create typed patch object: ${name}: field not declared in schema`;
+      throw new KubeError("internal", text, { status: 500 });
+    });
     if (status) keepOnly(applied, ["apiVersion", "kind", "metadata", "status"]);
     else if (kind.status) delete applied["status"];
     if (found === undefined) {
@@ -251,7 +256,10 @@ export class Store {
     own: (before: Tree, after: Tree) => void,
   ): Stored {
     const { kind, object: before } = entry;
-    const next: Stored = { ...given, metadata: { ...given.metadata } };
+    const next: Stored = {
+      ...conformed(schemaOf(kind.resource), given),
+      metadata: { ...given.metadata },
+    };
     next.apiVersion = before.apiVersion;
     next.kind = before.kind;
     const kept = [
@@ -323,7 +331,7 @@ export class Store {
       metadata.finalizers = [...new Set([...(metadata.finalizers ?? []), CLAIM_FINALIZER])];
     }
     if (resource.plural === NAMESPACE.plural) object.spec = { finalizers: ["kubernetes"] };
-    const entry: Entry = { kind, object: frozen(object), managers };
+    const entry: Entry = { kind, object: frozen(conformed(schemaOf(resource), object)), managers };
     this.#entries.set(entryKey(resource, refOf(resource, object)), entry);
     this.#listed.set(kindKey(resource), null);
     this.#publish(kind, null, entry.object, entry.object);

@@ -57,6 +57,7 @@ describe("a command of the plugin for the operator", () => {
       assert.equal(printed, `kv-${name}-${STAMP}\n`);
       assert.deepEqual(await task(`kv-${name}-${STAMP}`), {
         clusterRef: { name: "kv" },
+        ttlSecondsAfterFinished: 3600,
         ...action,
       });
     });
@@ -133,6 +134,11 @@ describe("a command of the plugin for the operator", () => {
     assert.deepEqual((made as QuorateBackup).spec, {
       clusterRef: { name: "kv" },
       destination: { storeRef: { name: "s3" }, path: "a/" },
+      activeDeadlineSeconds: 900,
+      compression: "Gzip",
+      deletionPolicy: "Retain",
+      source: "PreferFollower",
+      verify: true,
     });
     assert.equal(await running, `kv-backup-${STAMP}: revision 12, 2.0 KiB, s3://b/a/x\n`);
   });

@@ -21,7 +21,9 @@ describe("kubectl quorate demote", () => {
     await stage.addCluster("west");
     const running = stage.run("demote", "kv", "--to", "west");
     while (!stage.noted.includes("not yet")) await new Promise((resolve) => setTimeout(resolve, 5));
-    assert.deepEqual(await followed(), { cluster: { clusterRef: { name: "west" } } });
+    assert.deepEqual(await followed(), {
+      cluster: { clusterRef: { name: "west" }, maxStaleness: "0s" },
+    });
     stage.fake.setStatus(QUORATE_CLUSTER, ref, { conditions: [FOLLOWS] });
     assert.equal(await running, "kv follows the other cluster\n");
   });
