@@ -30,7 +30,7 @@ import type { Config } from "../config/config.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { forcedClusterId } from "../storage/member-ids.ts";
-import { readSightings } from "../storage/runs.ts";
+import { readSeen } from "../storage/runs.ts";
 import { BUMP_REVISION } from "../follow/promote.ts";
 import { copyAside, copyStore } from "./copy-aside.ts";
 import { type ForceRequest, readForceRequest, writeForceRequest } from "./force-request.ts";
@@ -92,8 +92,8 @@ export function noteFlag(dataDir: DataDir, options: ForceOptions | null): void {
 function isLeftOver({ dataDir, logger }: ForceParts, options: ForceOptions): boolean {
   if (options.nonce !== null) return false;
   const identity = dataDir.readIdentity();
-  const isRefused = readSightings(dataDir, identity).has(identity.memberId);
-  if (dataDir.readText("PEERS")?.trim() === "" && !isRefused) {
+  const isSuspended = readSeen(dataDir, identity).sightings.has(identity.memberId);
+  if (dataDir.readText("PEERS")?.trim() === "" && !isSuspended) {
     logger.warn({}, "this member is already the only one: remove --force-new-cluster");
     return true;
   }

@@ -27,9 +27,8 @@ import {
   readRebuildRequest,
   type RebuildRequest,
 } from "../storage/rebuild-request.ts";
-import type { Recollection } from "../integrity/admission.ts";
-import { findForgotten } from "../integrity/forgotten.ts";
-import { beginRun, readRuns, readSightings } from "../storage/runs.ts";
+import type { Recalled } from "../integrity/recollection.ts";
+import { beginRun, readRuns, readSeen } from "../storage/runs.ts";
 import { repair } from "../integrity/repair.ts";
 import { openCheckpoint } from "../storage/index-checkpoint.ts";
 import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";
@@ -67,7 +66,7 @@ export interface Opened {
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
   /** The data was damaged, and was replaced by a snapshot of a peer. */
   readonly rebuilt: boolean;
-  readonly recollection: Recollection;
+  readonly recollection: Recalled;
   readonly logTimes: LogTimes;
   readonly lastRun: LastRun;
   readonly unlock: () => Promise<void>;
@@ -184,7 +183,7 @@ async function openLocked(
   await using undo = new AsyncDisposableStack();
   const attempt = { options, dataDir, lastRun, undo };
   const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
-  const recollection = recollect(dataDir, data.identity, data.hardState.term, data.wal.lastIndex());
+  const recollection = recall(dataDir, data);
   const logTimes = await LogTimes.open(dataDir.timesPath, options.logger);
   lastRun.onStoreOpen();
   undo.move();
@@ -266,22 +265,11 @@ async function openLogAndStore(
   return { identity, wal, machine, hardState: recovery.hardState, requestIds, openMachine };
 }
 
-/** Begins a run, unless the disk still lacks what a peer has reported in an earlier one. */
-function recollect(
-  dataDir: DataDir,
-  identity: Identity,
-  term: number,
-  lastIndex: number,
-): Recollection {
-  const { memberId } = identity;
-  const runs = readRuns(dataDir);
-  const sightings = readSightings(dataDir, identity);
-  const unmatched = sightings.get(memberId);
-  const disk = { run: runs.count, runIds: runs.ids, term, lastIndex };
-  const error = unmatched === undefined ? null : findForgotten(memberId, disk, unmatched);
-  if (error !== null) throw error;
-  sightings.delete(memberId);
-  return { runs: beginRun(dataDir, runs), sightings, term, isBlank: term <= BOOTSTRAP_TERM };
+/** Begins a run. */
+function recall(dataDir: DataDir, { identity, hardState: { term }, wal }: Data): Recalled {
+  const runs = beginRun(dataDir, readRuns(dataDir));
+  const seen = readSeen(dataDir, identity);
+  return { runs, seen, term, lastIndex: wal.lastIndex(), isBlank: term <= BOOTSTRAP_TERM };
 }
 
 /**

@@ -38,7 +38,7 @@ export function buildMetrics(parts: MetricsParts): Registry {
   exposeCalls(registry, parts);
   exposeNetwork(registry, parts);
   exposeQuorate(registry, parts);
-  exposeIntegrity(registry, parts.member.integrity);
+  exposeIntegrity(registry, parts.member.integrity, parts.member.admission);
   exposeLeases(registry, parts.member);
   exposeUsage(registry, parts.member);
   exposeFollow(registry, parts.member);

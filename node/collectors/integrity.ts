@@ -1,9 +1,14 @@
 /** Metrics `quorate_integrity_…` of the checks for damaged and divergent data. */
 import type { Registry } from "prom-client";
 import { prefixed } from "../../src/process/metrics.ts";
+import type { Admission } from "../integrity/admission.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 
-export function exposeIntegrity(registry: Registry, integrity: Integrity): void {
+export function exposeIntegrity(
+  registry: Registry,
+  integrity: Integrity,
+  admission: Admission,
+): void {
   const { scrub, checks } = integrity;
   const { gauge, counter } = prefixed(registry, "quorate_integrity_");
   gauge("scrub_running", "1 while a scrub reads and checks all data.", () =>
@@ -40,6 +45,16 @@ export function exposeIntegrity(registry: Registry, integrity: Integrity): void 
     "differences_total",
     "Comparisons in which members had different data. Alert on any.",
     () => integrity.differences,
+  );
+  gauge(
+    "suspended",
+    "1 while this member's vote is suspended, because its disk is empty or an older copy.",
+    () => Number(admission.isSuspended),
+  );
+  gauge(
+    "kept_out",
+    "1 while this member is kept out, because it has another history than the majority.",
+    () => Number(admission.isKeptOut),
   );
   gauge(
     "rebuilt",

@@ -11,7 +11,9 @@ type TransferContext = Pick<
 export async function transferLeadershipAway(context: TransferContext): Promise<void> {
   const status = context.raftStatus();
   if (status.role !== "leader") return;
-  const voters = status.progress.filter((peer) => !peer.isLearner && peer.recentlyActive);
+  const voters = status.progress.filter(
+    (peer) => !peer.isLearner && peer.recentlyActive && !status.suspended.has(peer.id),
+  );
   const [best] = voters.toSorted((a, b) => b.match - a.match);
   if (best === undefined) return;
   const moved = await context.transferLeadership(best.id);

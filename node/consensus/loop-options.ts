@@ -1,9 +1,17 @@
 /** What the Raft loop needs from the rest of the member. */
 import type { Clock, Logger } from "../../src/base/ports.ts";
+import type { Contradiction } from "../../src/raft/contradiction.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
-import type { Entry, HardState, Index, SnapshotMark, Term } from "../../src/raft/types.ts";
+import type {
+  Entry,
+  HardState,
+  Index,
+  MemberId,
+  SnapshotMark,
+  Term,
+} from "../../src/raft/types.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 
 export interface LoopLog {
@@ -24,6 +32,8 @@ export interface LoopStateMachine {
 export interface LoopEvents {
   send(messages: readonly Message[]): void;
   onSoftState(next: SoftState, before: SoftState): void;
+  /** A message of `peer` was dropped. */
+  onContradiction(peer: MemberId, contradiction: Contradiction): void;
   /** A received snapshot replaces the store. From now on `machine` returns the new state machine. */
   installSnapshot(mark: SnapshotMark): void;
   /** The replies so far can be written to the sockets, although the turn goes on. */

@@ -9,7 +9,6 @@ export type MemberContext = Omit<
   | "trimLogCache"
   | "snapshots"
   | "integrity"
-  | "admission"
   | "version"
   | "openMachine"
   | "leaderChanges"

@@ -117,6 +117,14 @@ export class RaftLoop {
     return this.#raft.leadsIn(term);
   }
 
+  termAt(index: Index): Term | null {
+    return this.#raft.termAt(index);
+  }
+
+  reinstatementOf(member: MemberId): Index | null {
+    return this.#raft.reinstatementOf(member);
+  }
+
   /** Bytes of clients' writes that can be accepted now; not positive if they have to wait. */
   get roomBytes(): number {
     return this.#isBehind() ? 0 : this.proposals.roomBytes;
@@ -145,7 +153,9 @@ export class RaftLoop {
   /** Takes a message of a peer. A snapshot message must come only after its snapshot is durable here. */
   receive(message: Message): void {
     try {
-      this.#raft.step({ kind: "message", message });
+      const contradiction = this.#raft.receive(message);
+      if (contradiction !== null)
+        return this.#options.events.onContradiction(message.from, contradiction);
     } catch (error) {
       // The caller would only fail one stream or transfer, and the member would go on serving.
       return this.#options.onFatal(error);
@@ -195,6 +205,11 @@ export class RaftLoop {
   /** Shortens the first election timeout, since a member that has just started was down for long enough already. */
   advanceElection(ticks: number): void {
     for (let tick = 0; tick < ticks; tick++) this.#raft.step({ kind: "tick" });
+  }
+
+  /** What follows is sent with the next turn. None is scheduled, because the member may not have started yet. */
+  setSuspended(member: MemberId, isSuspended: boolean): void {
+    this.#raft.step({ kind: "suspension", member, isSuspended });
   }
 
   onUnreachable(peer: MemberId): void {

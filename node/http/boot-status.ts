@@ -21,6 +21,7 @@ export interface LiveMember {
   readonly wal: { lastIndex(): number; term(index: number): number | null };
   /** `refusal`: why so many peers reject this member that it cannot be part of a quorum; empty if they do not. */
   readonly links: { refusal(): string };
+  readonly admission: { readonly problem: string | null };
   leader(): bigint;
 }
 
@@ -54,6 +55,7 @@ export class BootStatus {
   /** One sentence for the administrator; empty if there is no problem. */
   get reason(): string {
     const member = this.#member;
+    if (member?.admission.problem != null) return member.admission.problem;
     if (member === null || member.leader() !== NO_MEMBER) return this.#reason;
     const refusal = member.links.refusal();
     return refusal === "" ? "there is no leader" : `its peers refuse this member: ${refusal}`;

@@ -26,6 +26,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   },
   serializable_read: (context) => readHere(context),
   linearizable_read: async (context) => {
+    if (context.admission.problem !== null) throw new Error(context.admission.problem);
     await within(linearize(context));
     await readHere(context);
   },
@@ -74,6 +75,7 @@ async function unhealthyReason(context: MemberContext, query: URLSearchParams): 
   }
   const serializable = query.get("serializable") === "true";
   if (!serializable && context.leader() === NO_MEMBER) return "RAFT NO LEADER";
+  if (!serializable && context.admission.problem !== null) return context.admission.problem;
   try {
     if (!serializable) await within(linearize(context));
     await readHere(context);
@@ -140,6 +142,7 @@ export async function ready(context: MemberContext): Promise<HttpResponse> {
 }
 
 async function unreadyReason(context: MemberContext): Promise<string | null> {
+  if (context.admission.problem !== null) return context.admission.problem;
   if (context.leader() === NO_MEMBER) return "there is no leader";
   if (!context.restartGate.isOpen) return "this member is catching up after its start";
   if (context.isLearner()) return "this member is a learner";

@@ -1,150 +1,164 @@
 /**
- * Keeps a member that has forgotten votes or entries out of Raft. Each handshake has the sender's standing, and what the sender
- * has seen of the receiver. So both sides reach the same verdict: the peer ignores the member, and the member ends. `DESIGN.md`
- * explains the rules.
+ * Decides which peers this member exchanges Raft messages with, and whose vote is suspended. Each handshake has the sender's
+ * standing, and what the sender has seen of the receiver, so both sides reach the same verdict. `DESIGN.md` explains the rules.
  */
+import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
-import { QuorateError } from "../../src/base/errors.ts";
+import type { Contradiction } from "../../src/raft/contradiction.ts";
+import { majority } from "../../src/raft/quorum.ts";
 import type { MemberId } from "../../src/raft/types.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
-import type { Evidence } from "../peer/handshake.ts";
-import type { DataDir } from "../storage/data-dir.ts";
-import { type Runs, saveSightings, type Sightings } from "../storage/runs.ts";
-import { duplicate, findForgotten, forgotten } from "./forgotten.ts";
+import { type Evidence, SUSPENSION_PROTOCOL } from "../peer/handshake.ts";
+import { duplicate, hasForgotten, isAccused, judge, runIdOf, type Verdict } from "./forgotten.ts";
+import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
+import { OwnStanding, type StandingContext } from "./own-standing.ts";
+import { type Recalled, Recollection, type RecollectionContext } from "./recollection.ts";
 
-/** A process sends a handshake each second. After so long without one, it may have ended. */
-const RUNNING_MS = 3_000;
 /** A member ends if a peer hears another process with its id for so long. Late packets of an earlier run do not last. */
 const CONTESTED_MS_MAX = 10_000;
-/** How often the peers' applied indexes are saved. Their runs and terms are saved at once. */
-const SAVE_MS = 5_000;
 const DESCRIBE_MS = 2_000;
 
-/** What the disk knew when the member started. */
-export interface Recollection {
-  readonly runs: Runs;
-  readonly sightings: Sightings;
-  readonly term: number;
-  /** The member has never heard of a leader, so it cannot have published its client URLs. */
-  readonly isBlank: boolean;
-}
-
-export interface AdmissionContext extends Pick<
-  MemberContext,
-  "config" | "identity" | "links" | "logger" | "loop" | "machine" | "raftStatus"
-> {
-  readonly dataDir: DataDir;
-}
+export type AdmissionContext = StandingContext & RecollectionContext;
 
 export class Admission {
   readonly #context: AdmissionContext;
   readonly #dial: PeerDialer;
   readonly #onFatal: (error: unknown) => void;
-  readonly #runs: Runs;
-  readonly #sightings: Sightings;
-  /** The stream on which each peer's newest run sent its last handshake, while that is open. */
-  readonly #streams = new Map<bigint, { readonly stream: object; readonly atMs: number }>();
-  /** Peers that have answered this member's handshake, or could not be reached. */
-  readonly #tried = new Set<MemberId>();
-  /** Peers that hear another process with this member's id: when they reported it first and last. */
-  readonly #contested = new Map<bigint, { readonly firstMs: number; readonly lastMs: number }>();
-  /** Peers whose member list was requested while this member was blank. True once the request has ended. */
-  readonly #asked = new Map<bigint, boolean>();
+  readonly #recollection: Recollection;
+  readonly #own: OwnStanding;
+  readonly #peers = new Map<bigint, KnownPeer>();
   #isBlank: boolean;
-  #state: "waiting" | "admitted" | "refused" = "waiting";
-  #durableTerm: number;
+  #hasMetPeers = false;
+  /** Too many voters have another history. It ends when they no longer do. */
+  #isOutnumbered = false;
+  /** A leader has sent an entry that differs from a committed one here. It lasts until the process ends. */
+  #isOverruled = false;
   #startedAtMs: number | null = null;
   #timer: NodeJS.Timeout | undefined;
-  #savedAtMs = 0;
-  #unsaved: "nothing" | "index" | "run" = "nothing";
-  #saving: Promise<void> | null = null;
 
   constructor(
     context: AdmissionContext,
-    { runs, sightings, term, isBlank }: Recollection,
+    recalled: Recalled,
     dial: PeerDialer,
     onFatal: (error: unknown) => void,
   ) {
     this.#context = context;
     this.#dial = dial;
     this.#onFatal = onFatal;
-    this.#runs = runs;
-    this.#sightings = sightings;
-    this.#durableTerm = term;
-    this.#isBlank = isBlank;
+    this.#recollection = new Recollection(context, recalled);
+    this.#own = new OwnStanding(context, this.#recollection, recalled);
+    this.#isBlank = recalled.isBlank;
+    this.#updateHistory();
   }
 
-  /** Until then, the member sends and receives no Raft messages. */
+  /** While this is false, the member sends and receives no Raft messages. */
   get isAdmitted(): boolean {
-    return this.#state === "admitted";
+    if (!this.#hasMetPeers || this.isKeptOut) return false;
+    return !this.isSuspended || !this.#recollection.isSuspensionUnsaved;
   }
 
-  /** The fields of a handshake for `peer`. */
-  evidenceFor(peer: MemberId): Evidence {
-    const sighting = this.#sightings.get(peer) ?? null;
-    return { standing: this.#standing(), sighting, running: this.#isRunning(peer) };
+  get isSuspended(): boolean {
+    return this.#own.isSuspended;
+  }
+
+  get isKeptOut(): boolean {
+    return this.#isOutnumbered || this.#isOverruled;
+  }
+
+  /** Why this member must not hand out its data, to clients or to peers; null if it may. */
+  get problem(): string | null {
+    if (this.isKeptOut) return OTHER_HISTORY;
+    return this.isSuspended ? SUSPENDED : null;
+  }
+
+  /** Whether the peer has another history, or may have. */
+  isApart(id: bigint): boolean {
+    return this.#peer(id).apart !== null;
+  }
+
+  /** The fields of a handshake for the peer `id`. */
+  evidenceFor(id: MemberId): Evidence {
+    const { isRunning, runId, suspension } = this.#peer(id);
+    const sighting = this.#recollection.sightingOf(id);
+    const index = suspension === 0n ? null : this.#context.loop.reinstatementOf(id);
+    return {
+      standing: this.#standing(),
+      sighting,
+      running: isRunning && runId === sighting?.runId,
+      reinstatement: index === null ? null : { suspension, index },
+    };
   }
 
   /** Called with each handshake of a member of this cluster, on its own stream or as an answer. */
-  onHandshake({ from, standing, sighting, running, peerUrls }: Handshake): void {
-    const { identity, machine } = this.#context;
-    const seen = this.#sightings.get(from);
-    // Such a peer may be from another cluster with the same ids, and must not end the members of this one.
-    if (standing !== null && seen !== undefined && findForgotten(from, standing, seen) !== null)
-      return;
-    if (sighting === null) this.#maybeAsk(from, machine.members.get(from)?.peerUrls ?? peerUrls);
-    const own = this.#standing();
-    const error = sighting && findForgotten(identity.memberId, own, sighting);
-    const isContested = running && sighting?.runId !== runIdOf(own);
-    // A copy must not be rebuilt while its original runs.
-    if (error !== null && !(isContested && error.code === "logCorruption")) {
-      this.#refuse(error, sighting);
-    } else if (isContested) {
-      const lastMs = performance.now();
-      const firstMs = this.#contested.get(from)?.firstMs ?? lastMs;
-      this.#contested.set(from, { firstMs, lastMs });
-      if (lastMs - firstMs > CONTESTED_MS_MAX) this.#refuse(duplicate(identity.memberId), null);
-    } else this.#contested.delete(from);
+  onHandshake(theirs: Handshake): void {
+    const { from, standing, sighting, reinstatement, peerUrls } = theirs;
+    const peer = this.#peer(from);
+    if (peer.isDuplicatedBy(standing)) return;
+    const verdict = this.#judge(theirs);
+    if (verdict?.isAccused === true && sighting !== null)
+      this.#onAccusation(theirs, sighting, verdict);
+    // The answer to an accusation is part of the verdict.
+    this.#setApart(theirs, verdict?.isAccused === true ? this.#judge(theirs) : verdict);
+    if (verdict?.kinship === "different") return;
+    if (sighting === null)
+      this.#maybeAsk(peer, this.#context.machine.members.get(from)?.peerUrls ?? peerUrls);
+    if (reinstatement !== null)
+      this.#own.onReinstatement(reinstatement.suspension, reinstatement.index);
+    this.#checkContested(peer, theirs);
   }
 
   /** Called with the answer to a handshake. One from another cluster is a refusal without a standing. */
-  onAnswer(peer: MemberId, answer: Handshake): void {
+  onAnswer(id: MemberId, answer: Handshake): void {
     if (answer.refusal === "" || answer.standing !== null) this.onHandshake(answer);
-    this.onTried(peer);
+    this.onTried(id);
   }
 
-  /** Called when `peer` has answered a handshake, or could not be reached. */
-  onTried(peer: MemberId): void {
-    this.#tried.add(peer);
+  /** Called when the peer has answered a handshake, or could not be reached. */
+  onTried(id: MemberId): void {
+    this.#peer(id).isTried = true;
     this.#maybeAdmit();
   }
 
   /** Why this member rejects the peer that sent `theirs` on `stream`; empty if it accepts it. */
-  meet({ from, standing }: Handshake, stream: object): string {
-    if (standing === null) return "";
-    const seen = this.#sightings.get(from);
-    if (seen !== undefined) {
-      const error = findForgotten(from, standing, seen);
-      if (error !== null) return error.message;
-      if (seen.runId !== runIdOf(standing) && this.#isRunning(from)) return duplicate(from).message;
-    }
-    if (standing.admitted) this.#note(from, standing, stream);
-    return "";
+  meet(theirs: Handshake, stream: object): string {
+    const refusal = this.#refusalOf(theirs);
+    if (refusal === "" && theirs.standing?.admitted !== false) this.#hear(theirs, stream);
+    return refusal;
   }
 
   /** Whether Raft may have the messages that follow `theirs` on `stream`. */
   hears(theirs: Handshake, stream: object): boolean {
-    const { from, standing } = theirs;
-    if (!this.isAdmitted || (this.#isBlank && this.#asked.get(from) === false)) return false;
-    if (standing === null || this.#sightings.get(from)?.runId === runIdOf(standing)) return true;
-    // The peer was admitted after its handshake, or another run has taken its place.
-    return this.meet({ ...theirs, standing: { ...standing, admitted: true } }, stream) === "";
+    if (!this.accepts(theirs)) return false;
+    if (this.#peer(theirs.from).heard === theirs) return true;
+    // The peer was admitted after its handshake, or another stream has taken the place of this one.
+    if (this.#refusalOf(theirs) !== "") return false;
+    this.#hear(theirs, stream);
+    return true;
   }
 
-  onStreamClosed(peer: bigint, stream: object): void {
-    if (this.#streams.get(peer)?.stream === stream) this.#streams.delete(peer);
+  /** Whether this member may take messages or a snapshot from that peer now. */
+  accepts({ from, protocolMax }: Handshake): boolean {
+    const { apart, asked } = this.#peer(from);
+    if (!this.isAdmitted || apart !== null || (this.#isBlank && asked === "pending")) return false;
+    // An earlier release would count the replies of a suspended member in full.
+    return !this.isSuspended || protocolMax >= SUSPENSION_PROTOCOL;
+  }
+
+  onStreamClosed(id: bigint, stream: object): void {
+    const peer = this.#peer(id);
+    if (peer.stream === stream) peer.stream = null;
+  }
+
+  /** Called when Raft has dropped a message of the peer. It finds what the handshakes were too early or too vague to show. */
+  onContradiction(peer: MemberId, contradiction: Contradiction): void {
+    if (contradiction === "lostEntries") this.#suspend(null);
+    else if (contradiction === "impossible")
+      this.#context.logger.warn({ peer }, "dropped a message that contradicts this member's log");
+    else if (!this.#isOverruled) {
+      this.#isOverruled = true;
+      this.#reportKeptOut();
+    }
   }
 
   /** Called once the links are open. */
@@ -155,127 +169,181 @@ export class Admission {
     this.#maybeAdmit();
   }
 
-  #tick(): void {
-    const { config, loop } = this.#context;
-    const nowMs = performance.now();
-    for (const [peer, { lastMs }] of this.#contested) {
-      if (nowMs - lastMs > RUNNING_MS) this.#contested.delete(peer);
-    }
-    this.#maybeAdmit();
-    const { term } = loop.softState;
-    if (config.fsync && term > this.#durableTerm)
-      void loop.saved().then(() => (this.#durableTerm = term));
-    if (nowMs - this.#savedAtMs > SAVE_MS) this.#save();
-  }
-
   /** Called when the member learns of a leader, and so may publish its client URLs. */
-  onLeader(): void {
+  onLeader(leader: MemberId): void {
     this.#isBlank = false;
+    this.#updateHistory();
+    // Followers compare the new leadership with their histories before they get its first entry.
+    if (leader === this.#context.identity.memberId) this.#context.links.announce();
   }
 
   /** Resolves once everything that was seen is saved. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    await this.#saving;
-    this.#save();
-    await this.#saving;
+    await this.#recollection.close();
   }
 
-  /** Without fsync the member promises nothing new: after a power cut, all members would reject each other for good. */
+  #tick(): void {
+    const { links, loop } = this.#context;
+    const nowMs = performance.now();
+    for (const [id, peer] of this.#peers) {
+      if (nowMs - (peer.contested?.lastMs ?? nowMs) > RUNNING_MS) peer.contested = null;
+      if (peer.apart !== null) this.#setApart(peer.apart, this.#judge(peer.apart));
+      if (peer.reinstated === peer.suspension || loop.reinstatementOf(id as MemberId) === null)
+        continue;
+      peer.reinstated = peer.suspension;
+      links.announce();
+    }
+    this.#maybeAdmit();
+    this.#updateHistory();
+    this.#own.tick();
+    this.#recollection.tick(nowMs);
+  }
+
+  #peer(id: bigint): KnownPeer {
+    let peer = this.#peers.get(id);
+    if (peer === undefined) this.#peers.set(id, (peer = new KnownPeer()));
+    return peer;
+  }
+
+  #updateHistory(): void {
+    this.#own.updateHistory((id) => this.#peers.get(id)?.heard?.standing?.history ?? []);
+  }
+
   #standing(): Standing {
-    const { config, loop } = this.#context;
-    return {
-      run: this.#runs.count,
-      runIds: this.#runs.ids,
-      term: this.#durableTerm,
-      lastIndex: this.#context.raftStatus().lastIndex,
-      appliedIndex: config.fsync ? loop.applied : 0,
-      admitted: this.isAdmitted,
-    };
+    this.#updateHistory();
+    return this.#own.describe(this.#hasMetPeers && !this.isKeptOut);
   }
 
-  #isRunning(peer: bigint): boolean {
-    const heard = this.#streams.get(peer);
-    return heard !== undefined && performance.now() - heard.atMs < RUNNING_MS;
+  /** Null for a peer of a release that reports no standing. */
+  #judge({ from, standing, sighting }: Handshake): Verdict | null {
+    if (standing === null) return null;
+    const seen = this.#recollection.sightingOf(from);
+    return judge({ standing: this.#standing(), seen: sighting }, { standing, seen });
+  }
+
+  /**
+   * Once the member has served, a suspension would only cost the quorum, unless the peer has entries that can still be saved. A
+   * sole voter has no other voter to catch up with.
+   */
+  #onAccusation(theirs: Handshake, seen: Sighting, { kinship }: Verdict): void {
+    const own = this.#standing();
+    const voters = [...own.voters, ...votersOf(theirs, own)];
+    const isSoleVoter = voters.every((id) => id === this.#context.identity.memberId);
+    const canSave = kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
+    const isPast = this.#own.hasServed() && !canSave && !this.#peer(theirs.from).knowsThisRun;
+    if (isPast || (isSoleVoter && !this.isSuspended)) this.#recollection.settle(seen.runId);
+    else this.#suspend(seen);
+  }
+
+  #suspend(seen: Sighting | null): void {
+    if (this.#own.suspend(seen)) this.#context.links.announce();
+  }
+
+  #setApart(theirs: Handshake, verdict: Verdict | null): void {
+    const peer = this.#peer(theirs.from);
+    if (verdict?.areApart !== true && peer.apart === null) return;
+    peer.apart = verdict?.areApart === true ? theirs : null;
+    const own = this.#standing();
+    const side = own.voters.filter((id) => !this.isApart(id));
+    const isMajorityOf = (voters: readonly bigint[]): boolean =>
+      voters.filter((id) => side.includes(id)).length >= majority(voters.length);
+    // An older disk also has an older membership, whose majority may be a minority of the real cluster.
+    const isUsurper = [...this.#peers.values()].some(
+      ({ apart }) =>
+        apart !== null && hasForgotten(own, apart.sighting) && !isMajorityOf(votersOf(apart, own)),
+    );
+    const hasMajority = own.voters.length === 0 || isMajorityOf(own.voters);
+    const wasKeptOut = this.isKeptOut;
+    this.#isOutnumbered = isUsurper || !hasMajority;
+    // Its own quorum would go on, also after a restart.
+    if (isUsurper && hasMajority) this.#suspend(null);
+    if (this.isKeptOut && !wasKeptOut) this.#reportKeptOut();
+  }
+
+  #reportKeptOut(): void {
+    this.#context.logger.error({ reason: OTHER_HISTORY }, "this member is kept out of the cluster");
+  }
+
+  #checkContested(peer: KnownPeer, { sighting, running }: Handshake): void {
+    const isThisRun = sighting?.runId === (this.#recollection.runs.ids.at(-1) ?? 0n);
+    peer.knowsThisRun ||= isThisRun;
+    const lastMs = performance.now();
+    const firstMs = peer.contested?.firstMs ?? lastMs;
+    peer.contested = running && !isThisRun ? { firstMs, lastMs } : null;
+    if (peer.contested !== null && lastMs - firstMs > CONTESTED_MS_MAX)
+      this.#onFatal(duplicate(this.#context.identity.memberId));
+  }
+
+  #refusalOf({ from, standing }: Handshake): string {
+    if (standing === null) return "";
+    const peer = this.#peer(from);
+    const name = `member ${from.toString(16)}`;
+    if (peer.isDuplicatedBy(standing)) return duplicate(from).message;
+    if (peer.apart !== null)
+      return `${name} has another history than member ${this.#context.identity.memberId.toString(16)}`;
+    const seen = this.#recollection.sightingOf(from);
+    const mustBeSuspended = isAccused({ standing, seen }) || peer.isSuspendedSince(standing);
+    return mustBeSuspended && standing.suspension === 0n
+      ? `${name} has run with data that its disk lacks`
+      : "";
+  }
+
+  /** The sighting of a suspended peer stays as it was, so that the peer can still return with the disk that it used last. */
+  #hear(theirs: Handshake, stream: object): void {
+    const { loop } = this.#context;
+    const from = theirs.from as MemberId;
+    const peer = this.#peer(from);
+    const before = { suspension: peer.suspension, runId: peer.runId };
+    peer.heard = theirs;
+    peer.stream = stream;
+    peer.heardAtMs = performance.now();
+    if (peer.suspension !== before.suspension) {
+      // A suspension makes the leader forget how far the peer was. Another run may have another disk, and needs that too.
+      if (peer.suspension !== 0n || peer.runId !== before.runId) loop.setSuspended(from, true);
+      if (peer.suspension === 0n) loop.setSuspended(from, false);
+    }
+    const { standing } = theirs;
+    if (standing === null || peer.suspension !== 0n) return;
+    this.#own.learnFrom(standing.history);
+    const { run, term, appliedIndex } = standing;
+    const seen = this.#recollection.sightingOf(from);
+    const index = Math.max(appliedIndex, hasForgotten(standing, seen) ? 0 : (seen?.index ?? 0));
+    this.#recollection.note(from, { run, runId: runIdOf(standing), term, index });
   }
 
   /** A peer that knows nothing must not form a quorum with this member before one that knows better has answered. */
   #maybeAdmit(): void {
-    if (this.#state !== "waiting" || this.#startedAtMs === null || this.#contested.size > 0) return;
+    if (this.#hasMetPeers || this.#startedAtMs === null) return;
+    if ([...this.#peers.values()].some(({ contested }) => contested !== null)) return;
     const { config, links } = this.#context;
-    const isTried = ({ peer }: { readonly peer: MemberId }): boolean =>
-      this.#tried.has(peer) && this.#asked.get(peer) !== false;
-    if (!links.all().every(isTried) && performance.now() - this.#startedAtMs < config.electionMs)
-      return;
-    this.#state = "admitted";
-    links.probe();
+    const peers = links.all().map(({ peer }) => this.#peer(peer));
+    const isLate = performance.now() - this.#startedAtMs >= config.electionMs;
+    if (!isLate && peers.some(({ isTried, asked }) => !isTried || asked === "pending")) return;
+    this.#hasMetPeers = true;
+    links.announce();
   }
 
   /** A peer of an earlier release has no sightings, but its member list has the client URLs of each member that has run. */
-  #maybeAsk(peer: bigint, [url]: readonly string[]): void {
-    if (!this.#isBlank || this.#asked.has(peer) || url === undefined) return;
+  #maybeAsk(peer: KnownPeer, [url]: readonly string[]): void {
+    if (!this.#isBlank || peer.asked !== "no" || url === undefined) return;
     const { memberId } = this.#context.identity;
-    this.#asked.set(peer, false);
+    peer.asked = "pending";
     const hasRun = describePeer(this.#dial, url, DESCRIBE_MS).then(
       ({ members }) =>
         members.some(({ id, clientUrls }) => id === memberId && clientUrls.length > 0),
       () => false,
     );
     void hasRun.then((isKnown) => {
-      // No run has the id 0.
-      const unmatched = { run: this.#runs.count, runId: 0n, term: 0, index: 0 };
-      if (isKnown && this.#isBlank) this.#refuse(forgotten(memberId), unmatched);
-      this.#asked.set(peer, true);
+      if (isKnown && this.#isBlank) this.#suspend(null);
+      peer.asked = "done";
       this.#maybeAdmit();
     });
   }
-
-  /** Saves `unmatched` first, since the peer that knows it may be down at the next start. */
-  #refuse(error: QuorateError, unmatched: Sighting | null): void {
-    if (this.#state === "refused") return;
-    this.#state = "refused";
-    if (unmatched !== null) {
-      this.#sightings.set(this.#context.identity.memberId, unmatched);
-      this.#unsaved = "run";
-    }
-    void this.stop().then(() => this.#onFatal(error));
-  }
-
-  #note(peer: bigint, standing: Standing, stream: object): void {
-    this.#streams.set(peer, { stream, atMs: performance.now() });
-    const { run, term, appliedIndex } = standing;
-    const before = this.#sightings.get(peer);
-    const index = Math.max(appliedIndex, before?.index ?? 0);
-    const runId = runIdOf(standing);
-    this.#sightings.set(peer, { run, runId, term, index });
-    if (before?.runId !== runId || before.term !== term) {
-      this.#unsaved = "run";
-      this.#save();
-    } else if (before.index !== index && this.#unsaved === "nothing") this.#unsaved = "index";
-  }
-
-  /** If the file cannot be written, the member goes on: it only knows less after a restart. */
-  #save(): void {
-    if (this.#saving !== null || this.#unsaved === "nothing") return;
-    const { dataDir, identity, logger, machine } = this.#context;
-    this.#unsaved = "nothing";
-    this.#savedAtMs = performance.now();
-    for (const peer of this.#sightings.keys()) {
-      if (machine.members.isRemoved(peer)) this.#sightings.delete(peer);
-    }
-    this.#saving = saveSightings(dataDir, identity, this.#sightings)
-      .catch((error: unknown) => {
-        const reason = QuorateError.from(error).message;
-        logger.warn({ reason }, "cannot save what this member has seen of its peers");
-        this.#unsaved = "index";
-      })
-      .then(() => {
-        this.#saving = null;
-        if (this.#unsaved === "run") this.#save();
-      });
-  }
 }
 
-function runIdOf({ runIds }: Standing): bigint {
-  return runIds.at(-1) ?? 0n;
+/** An earlier release does not report its voters, but is one of them. */
+function votersOf({ from, standing }: Handshake, own: Standing): readonly bigint[] {
+  const voters = standing?.voters ?? [];
+  return voters.length > 0 ? voters : [...new Set([...own.voters, from])];
 }

@@ -1,41 +1,75 @@
-/** Decides whether a member's disk lacks something that a peer has seen of that member. Pure. */
+/** What follows from the standings of two members, and from what each has seen of the other. Both reach the same verdict. Pure. */
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-
-/** The member must not take part in its cluster from this disk. */
-export class ForgottenError extends QuorateError {}
+import { compareHistories, type Kinship } from "./history.ts";
 
 type Disk = Pick<Standing, "run" | "runIds" | "term" | "lastIndex">;
 
-/**
- * Null if the disk has all that was seen. If it only lacks the end of its log, the error is "logCorruption": the member knows
- * its term, and can be rebuilt.
- */
-export function findForgotten(member: bigint, disk: Disk, seen: Sighting): QuorateError | null {
-  if (!hasRun(disk, seen) || disk.term < seen.term) return forgotten(member);
-  if (disk.lastIndex >= seen.index) return null;
-  return new QuorateError(
-    "logCorruption",
-    `the log of member ${member.toString(16)} ends at entry ${disk.lastIndex}, but entry ${seen.index} was acknowledged: its end was lost, or it is an older copy`,
-  );
+/** Whether the disk lacks a run, a term or an entry that a peer has seen of its member. */
+export function hasForgotten(disk: Disk, seen: Sighting | null): boolean {
+  if (seen === null) return false;
+  return lacksRun(disk, seen) || disk.term < seen.term || disk.lastIndex < seen.index;
 }
 
-function hasRun({ run, runIds }: Disk, seen: Sighting): boolean {
-  if (seen.run > run) return false;
+function lacksRun({ run, runIds }: Disk, seen: Sighting | null): boolean {
+  if (seen === null) return false;
+  if (seen.run > run) return true;
   const id = runIds.at(seen.run - run - 1);
-  return id === undefined || id === seen.runId;
+  return id !== undefined && id !== seen.runId;
 }
 
-export function forgotten(member: bigint): ForgottenError {
-  return new ForgottenError(
+export function runIdOf({ runIds }: Standing): bigint {
+  return runIds.at(-1) ?? 0n;
+}
+
+/** One of two members that meet. */
+export interface Party {
+  readonly standing: Standing;
+  /** What the other one has seen of it. */
+  readonly seen: Sighting | null;
+}
+
+/** Whether the sighting shows that the member has forgotten, and the cluster has not moved on since. */
+export function isAccused({ standing, seen }: Party): boolean {
+  return seen !== null && hasForgotten(standing, seen) && !standing.settled.includes(seen.runId);
+}
+
+export interface Verdict {
+  readonly kinship: Kinship;
+  /** The two must exchange no Raft messages, because the same term and index could mean different entries to them. */
+  readonly areApart: boolean;
+  /** The peer's sighting counts against this member. One from another history says nothing about this one. */
+  readonly isAccused: boolean;
+}
+
+export function judge(own: Party, peer: Party): Verdict {
+  const kinship = compareHistories(own.standing, peer.standing);
+  const mayBeForeign = (party: Party): boolean => kinship === "unknown" && mayHaveBranched(party);
+  const isForeign = kinship === "different" || mayBeForeign(peer);
+  return {
+    kinship,
+    areApart: isForeign || mayBeForeign(own),
+    isAccused: !isForeign && isAccused(own),
+  };
+}
+
+/** A disk that lacks only the end of the run that was seen is an earlier state of it. Any other may have had a life of its own. */
+function mayHaveBranched(party: Party): boolean {
+  const { standing, seen } = party;
+  return lacksRun(standing, seen) || (hasForgotten(standing, seen) && !isAccused(party));
+}
+
+/** The text begins as etcd's does. */
+export function forgotten(member: bigint): QuorateError {
+  return new QuorateError(
     "configuration",
-    `member ${member.toString(16)} has already been bootstrapped, and has run with data that this disk lacks: the disk was empty, or is a copy, so the member could undo acknowledged writes. Start it on the disk that it used last (check the mounts, --data-dir and --wal-dir). If that is lost, run 'member remove ${member.toString(16)}' and 'member add', empty the data directory, and start with --initial-cluster-state=existing`,
+    `member ${member.toString(16)} has already been bootstrapped, and has run with data that this disk lacks. Start it on the disk that it used last (check the mounts, --data-dir and --wal-dir). If that is lost, run 'member remove ${member.toString(16)}' and 'member add', and start with an empty data directory and --initial-cluster-state=existing`,
   );
 }
 
-export function duplicate(member: bigint): ForgottenError {
-  return new ForgottenError(
+export function duplicate(member: bigint): QuorateError {
+  return new QuorateError(
     "configuration",
-    `another process already runs as member ${member.toString(16)}, and this disk is a copy of its disk: to get a further member, run 'member add', empty the data directory, and start with --initial-cluster-state=existing`,
+    `another process already runs as member ${member.toString(16)}, and this disk is a copy of its disk: to get a further member, run 'member add', and start with an empty data directory and --initial-cluster-state=existing`,
   );
 }

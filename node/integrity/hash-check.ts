@@ -87,7 +87,7 @@ export class HashCheck {
 
   /** Leaves out members that do not answer or have not reached the revision. */
   async #ask(revision: number, deadlineMs: number): Promise<readonly Answer[]> {
-    const { identity, machine, peers, logger } = this.#context;
+    const { admission, identity, machine, peers, logger } = this.#context;
     const others = machine.members.list().filter(({ id }) => id !== identity.memberId);
     const answers = await Promise.all(
       others.map(async (member): Promise<Answer | null> => {
@@ -101,7 +101,8 @@ export class HashCheck {
         }
       }),
     );
-    return answers.filter((answer) => answer !== null);
+    // A difference in history is no damage. An alarm would stop the majority, and a rebuild would erase the other history.
+    return answers.filter((answer) => answer !== null).filter(({ id }) => !admission.isApart(id));
   }
 
   #comparable(own: HistoryHash, answers: readonly Answer[]): readonly MemberHash[] {

@@ -1,4 +1,5 @@
 /** Looks for damage while a member runs, and reacts to it. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -7,6 +8,7 @@ import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
+import { RETRY_MAX_MS } from "../peer/dialer.ts";
 import { canRebuild, restartToRebuild } from "./damage.ts";
 import { type Difference, HashCheck } from "./hash-check.ts";
 import { Scrub, type ScrubContext } from "./scrub.ts";
@@ -49,7 +51,12 @@ export class Integrity {
   async checkAtStart(): Promise<void> {
     const { config, logger, identity } = this.#context;
     if (!config.integrity.initialCheck) return;
-    const difference = await this.checks.atStart();
+    let difference = await this.checks.atStart();
+    if (difference !== null) {
+      // Meanwhile each peer connects, and its handshake shows whether it has another history.
+      await sleep(2 * RETRY_MAX_MS);
+      difference = await this.checks.atStart();
+    }
     if (difference === null) {
       logger.info({}, "compared data with the other members: no difference");
       return;
@@ -119,10 +126,11 @@ export class Integrity {
 
   /** Whether the other voters that are connected form a quorum. */
   #isDispensable(): boolean {
-    const { identity, links, machine } = this.#context;
-    const { voters } = machine.membership();
+    const { identity, links } = this.#context;
+    const { membership, suspended } = this.#context.raftStatus();
+    const { voters } = membership;
     const others = voters.filter(
-      (id) => id !== identity.memberId && links.activeSinceMs(id as MemberId) !== null,
+      (id) => id !== identity.memberId && !suspended.has(id) && links.activeSinceMs(id) !== null,
     );
     return others.length > voters.length / 2;
   }

@@ -337,6 +337,7 @@ export class Member {
         if (this.admission.isAdmitted) this.links.send(messages);
       },
       onSoftState: (next, before) => this.#onSoftState(next, before),
+      onContradiction: (peer, found) => this.admission.onContradiction(peer, found),
       installSnapshot: (mark) => this.#installSnapshot(mark),
       sendReplies: () => this.#clients?.flush(),
       endOfTurn: (applied) => {
@@ -462,7 +463,7 @@ export class Member {
       this.successor.update();
     }
     if (next.leader === NO_MEMBER) return;
-    this.admission.onLeader();
+    this.admission.onLeader(next.leader);
     void this.#publisher.publish();
   }
 }

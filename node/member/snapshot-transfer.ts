@@ -15,6 +15,7 @@ import type { RaftStatus } from "../../src/raft/status.ts";
 import type { Index, MemberId, Membership, SnapshotMark, Term } from "../../src/raft/types.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
+import type { Admission } from "../integrity/admission.ts";
 import type { MemberStats } from "../metrics/stats.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
@@ -37,6 +38,7 @@ export interface SnapshotTransferContext {
   readonly machine: StateMachine;
   readonly peers: PeerCalls;
   readonly links: Links;
+  readonly admission: Pick<Admission, "accepts">;
   openMachine(backend: Backend): Promise<StateMachine>;
   raftStatus(): RaftStatus;
 }
@@ -131,6 +133,8 @@ export class SnapshotTransfer implements SnapshotTarget {
       return "the snapshot header is incomplete";
     const refused = refusalOf(identity, header.handshake, (id) => machine.members.isRemoved(id));
     if (refused !== "") return refused;
+    if (!this.#context.admission.accepts(header.handshake))
+      return "this member does not follow the sender";
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     return header.mark.index <= machine.appliedIndex
       ? "the snapshot is not newer than this member's data"

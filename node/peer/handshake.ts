@@ -10,13 +10,15 @@ import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
  * node/consensus/entry-rules.ts and node/member/store-format.ts.
  */
 export const PROTOCOL_MIN = 1;
-export const PROTOCOL_MAX = 4;
+export const PROTOCOL_MAX = 5;
+/** The first version whose members know that a vote can be suspended. */
+export const SUSPENSION_PROTOCOL = 5;
 
 /** A member that gets this refusal stops. Members of all versions compare the text, so it must not change. */
 export const REMOVED_REFUSAL = "the member has been removed from the cluster";
 
 /** The fields of a handshake that show whether a member has forgotten something (node/integrity/admission.ts). */
-export type Evidence = Pick<Handshake, "standing" | "sighting" | "running">;
+export type Evidence = Pick<Handshake, "standing" | "sighting" | "running" | "reinstatement">;
 
 /** `peerUrls` are those of this member; none if they are unknown, or do not matter. */
 export function makeHandshake(
@@ -55,6 +57,7 @@ export function refusalOf(
   if (theirs.to !== self.memberId) {
     return `it asked for member ${theirs.to.toString(16)}, this is ${self.memberId.toString(16)}`;
   }
+  if (theirs.from === self.memberId) return "it has the ID of this member";
   if (isRemoved(theirs.from as MemberId)) return REMOVED_REFUSAL;
   if (theirs.protocolMin > PROTOCOL_MAX || theirs.protocolMax < protocolNeeded) {
     const them = `member ${theirs.from.toString(16)} of version ${theirs.version}`;

@@ -189,6 +189,11 @@ export class Link {
     } else if (!this.#down) this.#sendProbe(stream);
   }
 
+  /** Sends a handshake ahead of all further messages, also on a stream that is still connecting. */
+  announce(): void {
+    if (this.#stream !== null) this.#sendProbe(this.#stream);
+  }
+
   #sendProbe(stream: ClientStream): void {
     this.#probedAtMs = performance.now();
     stream.send(

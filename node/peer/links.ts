@@ -5,7 +5,7 @@ import type { MemberId } from "../../src/raft/types.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { Identity } from "../storage/data-dir.ts";
 import type { Handshake } from "../../src/api/gen/peer.ts";
-import type { PeerConnector } from "./dialer.ts";
+import { arePeerUrls, type PeerConnector } from "./dialer.ts";
 import { grpcJs } from "./grpc-js.ts";
 import { Link, type LinkEvents, type Route } from "./link.ts";
 import { type Evidence, makeHandshake } from "./handshake.ts";
@@ -32,6 +32,8 @@ export class Links {
   /** This member's peer URLs in the member list, and then those that it advertises. */
   #ownUrls: readonly string[] = [];
   #voters: readonly MemberId[] = [];
+  /** Voters that joined after the member list of this member, which needs them to catch up. The value is their open stream. */
+  readonly #unlisted = new Map<MemberId, object>();
 
   /** `advertisedUrls` lead peers to a member that has moved: the member list cannot be corrected without a quorum. */
   constructor(
@@ -61,45 +63,53 @@ export class Links {
         continue;
       }
       present.add(id);
+      this.#unlisted.delete(id);
       const urls = member.peerUrls.join(",");
       const link = this.#links.get(id);
-      if (link === undefined) {
-        // A member with peers soon needs the library for calls to them. Loading it now does not delay a request later.
-        grpcJs();
-        const greet = (): Handshake => ({
-          ...makeHandshake(this.#self, id, "", this.#ownUrls),
-          ...this.#events.evidenceFor(id),
-        });
-        this.#links.set(
-          id,
-          new Link(
-            greet,
-            id,
-            member.peerUrls,
-            this.#connect,
-            this.#events,
-            this.#logger,
-            this.#electionMs,
-          ),
-        );
-      } else if (this.#urls.get(id) !== urls) {
-        link.redirect(member.peerUrls);
-      }
+      if (link === undefined) this.#open(id, member.peerUrls);
+      else if (this.#urls.get(id) !== urls) link.redirect(member.peerUrls);
       this.#urls.set(id, urls);
     }
     const graceMs = REMOVED_GRACE_ELECTIONS * this.#electionMs;
     for (const [id, link] of this.#links) {
-      if (!present.has(id)) link.retire(graceMs, () => this.#links.delete(id));
+      if (!present.has(id) && !this.#unlisted.has(id))
+        link.retire(graceMs, () => this.#links.delete(id));
     }
+  }
+
+  #open(id: MemberId, peerUrls: readonly string[]): void {
+    // A member with peers soon needs the library for calls to them. Loading it now does not delay a request later.
+    grpcJs();
+    const greet = (): Handshake => ({
+      ...makeHandshake(this.#self, id, "", this.#ownUrls),
+      ...this.#events.evidenceFor(id),
+    });
+    this.#links.set(
+      id,
+      new Link(greet, id, peerUrls, this.#connect, this.#events, this.#logger, this.#electionMs),
+    );
   }
 
   /** Called when a peer has opened a stream to this member. */
   onPeerHandshake(theirs: Handshake, stream: object): void {
-    this.#links.get(theirs.from as MemberId)?.onPeerHandshake(theirs, stream);
+    const id = theirs.from as MemberId;
+    const isNew =
+      this.#voters.length > 0 &&
+      !this.#links.has(id) &&
+      theirs.standing?.voters.includes(id) === true &&
+      arePeerUrls(theirs.peerUrls);
+    if (isNew) this.#open(id, theirs.peerUrls);
+    if (isNew || this.#unlisted.has(id)) this.#unlisted.set(id, stream);
+    this.#links.get(id)?.onPeerHandshake(theirs, stream);
   }
 
   onPeerStreamClosed({ from }: Handshake, stream: object): void {
-    this.#links.get(from as MemberId)?.onPeerStreamClosed(stream);
+    const id = from as MemberId;
+    this.#links.get(id)?.onPeerStreamClosed(stream);
+    if (this.#unlisted.get(id) !== stream) return;
+    this.#links.get(id)?.close();
+    this.#links.delete(id);
+    this.#unlisted.delete(id);
   }
 
   /** Sends the messages now, in one write for each peer. */
@@ -113,6 +123,10 @@ export class Links {
 
   probe(): void {
     for (const link of this.#links.values()) link.probe();
+  }
+
+  announce(): void {
+    for (const link of this.#links.values()) link.announce();
   }
 
   /** The etcd version that a peer serves; empty if its build does not report it, null while it is not connected. */
@@ -152,5 +166,6 @@ export class Links {
   close(): void {
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
+    this.#voters = [];
   }
 }

@@ -43,6 +43,7 @@ export function status(context: MemberContext, call: UnaryCall): void {
   const errors = machine.alarms
     .list()
     .map(({ memberId, alarm }) => `memberID:${memberId} alarm:${ALARM_NAMES[alarm] ?? alarm} `);
+  if (context.admission.problem !== null) errors.push(context.admission.problem);
   if (raft.leader === NO_MEMBER) errors.unshift(API_ERRORS.noLeader.text);
   call.reply(
     encodeStatusResponse({

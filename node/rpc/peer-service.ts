@@ -23,7 +23,6 @@ import {
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
 import type { MemberId } from "../../src/raft/types.ts";
-import type { Admission } from "../integrity/admission.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
 import { failWith } from "../consensus/propose.ts";
@@ -39,7 +38,7 @@ import { QUORATE_VERSION } from "../runtime/version.ts";
 import { fromWire } from "../peer/codec.ts";
 import { makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../peer/handshake.ts";
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
-import { refusePeer } from "./refuse-peer.ts";
+import { refusePeer, withheld } from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../peer/snapshot-inbox.ts";
 
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
@@ -48,12 +47,8 @@ const slabs = new SlabAllocator(32 * 1024);
 /** Bytes received from each peer. */
 export type ReceivedBytes = Map<MemberId, number>;
 
-export interface PeerContext extends MemberContext {
-  readonly admission: Admission;
-}
-
 export function buildPeerRouter(
-  context: PeerContext,
+  context: MemberContext,
   snapshots: SnapshotInbox,
   integrity: Integrity,
   received: ReceivedBytes,
@@ -80,7 +75,11 @@ export function buildPeerRouter(
     followCatchUp: leader(catchUp),
     hashKv: () => ({
       kind: "unary",
-      handle: (call, message) => hashKvChecked(context, call, message, () => null),
+      handle: (call, message) => {
+        const error = withheld(context);
+        if (error === null) hashKvChecked(context, call, message, () => null);
+        else failWith(call, error);
+      },
       onCancel: cancelHash,
     }),
     describe: unary(() => describe(context)),
@@ -123,13 +122,13 @@ function unary<Request, Response>(
 
 /** Receives a peer's Raft messages, after a handshake. */
 class PeerStream implements StreamReceiver {
-  readonly #context: PeerContext;
+  readonly #context: MemberContext;
   readonly #call: StreamCall;
   readonly #received: ReceivedBytes;
   /** The last handshake that was accepted. */
   #theirs: Handshake | null = null;
 
-  constructor(context: PeerContext, call: StreamCall, received: ReceivedBytes) {
+  constructor(context: MemberContext, call: StreamCall, received: ReceivedBytes) {
     this.#context = context;
     this.#call = call;
     this.#received = received;
@@ -222,6 +221,8 @@ function markDivergent(
   const error =
     handshake === null ? "the request has no handshake" : refusePeer(context, handshake);
   if (error !== "") throw new QuorateError("failedPrecondition", error);
+  const problem = withheld(context);
+  if (problem !== null) throw problem;
   const rebuilds = integrity.onDivergent(reason, condemned as readonly MemberId[]);
   return { rebuilds };
 }
@@ -229,7 +230,8 @@ function markDivergent(
 function describe(context: MemberContext): DescribeResponse {
   const { identity, machine } = context;
   // With an empty list, this member is still joining the cluster.
-  if (machine.members.list().length === 0) throw toError(API_ERRORS.unhealthy);
+  if (machine.members.list().length === 0 || context.admission.isKeptOut)
+    throw toError(API_ERRORS.unhealthy);
   return {
     clusterId: identity.clusterId,
     memberId: identity.memberId,

@@ -13,7 +13,7 @@ import type { MemberContext } from "../consensus/member-context.ts";
 import { makeHandshake } from "../peer/handshake.ts";
 import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
 import { SnapshotSender } from "../peer/snapshot-sender.ts";
-import { refusePeer } from "./refuse-peer.ts";
+import { refusePeer, withheld } from "./refuse-peer.ts";
 
 /** Time limit for applying the entries that the snapshot must contain. */
 const APPLY_MS_MAX = 20_000;
@@ -71,6 +71,10 @@ export class RebuildStream implements StreamReceiver {
     }
     const error = refusePeer(this.#context, handshake);
     if (error !== "") throw new QuorateError("failedPrecondition", error);
+    const problem = withheld(this.#context);
+    if (problem !== null) throw problem;
+    if (this.#context.admission.isApart(handshake.from))
+      throw new QuorateError("failedPrecondition", "the two members have different histories");
     if (this.#load.streams >= STREAMS_MAX) {
       throw new QuorateError(
         "resourceExhausted",

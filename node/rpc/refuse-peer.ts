@@ -1,5 +1,6 @@
 /** Decides which peers this member rejects. */
 import type { Handshake } from "../../src/api/gen/peer.ts";
+import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { refusalOf } from "../peer/handshake.ts";
@@ -14,4 +15,9 @@ export function refusePeer(
   const isRemoved = (id: MemberId): boolean =>
     loop.hasDurableMembers && machine.members.isRemoved(id);
   return refusalOf(identity, theirs, isRemoved, protocolNeeded);
+}
+
+/** Why peers may neither copy this member's data nor compare theirs with it; null if they may. */
+export function withheld({ admission: { problem } }: MemberContext): QuorateError | null {
+  return problem === null ? null : new QuorateError("unavailable", problem);
 }

@@ -49,7 +49,6 @@ export class RestartGate {
     this.#lastRun = lastRun;
     if (rebuilt) this.#appliedMax = null;
     else this.#appliedMax = lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit;
-    if (this.#hasCaughtUp()) this.#open();
   }
 
   get isOpen(): boolean {
@@ -104,7 +103,9 @@ export class RestartGate {
 
   /** A leader may have shortened the log since the start, but never by an entry that was applied. */
   #hasCaughtUp(): boolean {
-    const { loop, wal } = this.#context;
+    const { admission, loop, wal } = this.#context;
+    // Only the peers know whether this is the disk that the member used last.
+    if (!admission.isAdmitted) return false;
     return this.#appliedMax !== null && loop.applied >= Math.min(this.#appliedMax, wal.lastIndex());
   }
 
@@ -120,7 +121,10 @@ export class RestartGate {
   }
 
   #mayPass(isDiagnostic: boolean): boolean {
-    return this.#isOpen || (isDiagnostic && this.#isOverdue);
+    // The router rejects the calls that a member with the wrong disk must not answer.
+    return (
+      this.#isOpen || this.#context.admission.problem !== null || (isDiagnostic && this.#isOverdue)
+    );
   }
 
   #maybeHold(call: ServerCall, isDiagnostic: boolean): boolean {

@@ -107,10 +107,15 @@ function buildMethod(
 /** The function ends a call with an error, and returns false, if this member cannot serve it now. */
 function buildAdmission(
   context: MemberContext,
-  { spec, row: { learner, since } }: Rpc,
+  { spec, row: { learner, since, diagnostic } }: Rpc,
 ): (call: ServerCall) => boolean {
+  // The diagnostic streams feed backups and standbys, which must not get the data of a wrong disk.
+  const isAlwaysSafe = diagnostic === true && spec.kind === "unary";
   return (call) => {
-    if (learner !== "served" && context.isLearner()) fail(call, API_ERRORS.notSupportedForLearner);
+    const { problem } = context.admission;
+    if (problem !== null && !isAlwaysSafe) call.end(Status.unavailable, problem);
+    else if (learner !== "served" && context.isLearner())
+      fail(call, API_ERRORS.notSupportedForLearner);
     else if (context.leader() === NO_MEMBER && call.header("hasleader") === "true")
       fail(call, API_ERRORS.noLeader);
     else if (since === undefined || allMembersServe(context, since)) return true;

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import type { Sighting } from "../../src/api/gen/peer.ts";
+import type { Leadership, Sighting } from "../../src/api/gen/peer.ts";
 import type { DataDir, Identity } from "./data-dir.ts";
 import { isDiskFull } from "./disk-error.ts";
 import { syncDirectory } from "../../src/process/sync-directory.ts";
@@ -22,8 +22,19 @@ export interface Runs {
   readonly ids: readonly bigint[];
 }
 
-/** By member id. A sighting of the member itself is one that its disk has failed to match. */
-export type Sightings = Map<bigint, Sighting>;
+/** The content of `SEEN`. */
+export interface Seen {
+  /** By member id. While its disk fails to match the sighting of the member itself, the member is suspended. */
+  readonly sightings: Map<bigint, Sighting>;
+  /** See `Standing` in peer.proto. Both follow the cluster id in the first line, where earlier releases ignore them. */
+  readonly settled: readonly bigint[];
+  readonly history: readonly Leadership[];
+}
+
+/** Never 0. */
+export function randomId(): bigint {
+  return randomBytes(8).readBigUInt64BE() | 1n;
+}
 
 /** No runs if the file does not exist, as in a directory of an earlier release. */
 export function readRuns(dataDir: DataDir): Runs {
@@ -36,8 +47,17 @@ export function readRuns(dataDir: DataDir): Runs {
 
 /** Adds a run, durably. A member must be able to start on a full disk, so it continues its last run there. */
 export function beginRun(dataDir: DataDir, before: Runs): Runs {
-  const id = randomBytes(8).readBigUInt64BE() | 1n;
-  const runs = { count: before.count + 1, ids: [...before.ids, id].slice(-IDS_MAX) };
+  const ids = [...before.ids, randomId()].slice(-IDS_MAX);
+  return writeRuns(dataDir, before, { count: before.count + 1, ids });
+}
+
+/** Gives the current run the number `count`, durably. Sightings of all lower numbers then match. */
+export function skipRuns(dataDir: DataDir, before: Runs, count: number): Runs {
+  return writeRuns(dataDir, before, { count, ids: before.ids.slice(-1) });
+}
+
+/** Returns `before` if the disk is full. */
+function writeRuns(dataDir: DataDir, before: Runs, runs: Runs): Runs {
   try {
     dataDir.writeText("RUNS", encode([[BigInt(runs.count), ...runs.ids]]));
     return runs;
@@ -48,29 +68,38 @@ export function beginRun(dataDir: DataDir, before: Runs): Runs {
 }
 
 /** Empty if the file is missing, damaged, or from before this member became a new cluster. */
-export function readSightings(dataDir: DataDir, { clusterId }: Identity): Sightings {
+export function readSeen(dataDir: DataDir, { clusterId }: Identity): Seen {
   const [head, ...rows] = decode(dataDir.readText("SEEN") ?? "") ?? [];
-  const sightings: Sightings = new Map();
-  if (head?.[0] !== clusterId) return sightings;
+  const sightings = new Map<bigint, Sighting>();
+  if (head?.[0] !== clusterId) return { sightings, settled: [], history: [] };
   for (const [member = 0n, run, runId = 0n, term, index] of rows) {
     sightings.set(member, { run: Number(run), runId, term: Number(term), index: Number(index) });
   }
-  return sightings;
+  const [, settledCount = 0n, ...rest] = head;
+  const settled = rest.splice(0, Number(settledCount));
+  const history: Leadership[] = [];
+  while (rest.length > 0) {
+    const [term, start, id = 0n] = rest.splice(0, 3);
+    history.push({ term: Number(term), start: Number(start), id });
+  }
+  return { sightings, settled, history };
 }
 
 /** Replaces the file atomically and durably, without blocking the event loop. Calls must not overlap. */
-export async function saveSightings(
+export async function saveSeen(
   dataDir: DataDir,
   { clusterId }: Identity,
-  sightings: Sightings,
+  { sightings, settled, history }: Seen,
 ): Promise<void> {
+  const leaderships = history.flatMap(({ term, start, id }) => [term, start, id]);
+  const head = [clusterId, settled.length, ...settled, ...leaderships].map(BigInt);
   const rows = Array.from(sightings, ([member, { run, runId, term, index }]) =>
     [member, run, runId, term, index].map(BigInt),
   );
   const path = join(dataDir.member, "SEEN");
   const file = await open(`${path}.new`, "w", 0o600);
   try {
-    await file.writeFile(`${encode([[clusterId], ...rows])}\n`);
+    await file.writeFile(`${encode([head, ...rows])}\n`);
     await file.sync();
   } finally {
     await file.close();

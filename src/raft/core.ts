@@ -115,6 +115,8 @@ export interface LeaderRole {
   transferDue: boolean;
   /** Index of the last entry that may change the membership. At most one such entry is not applied. */
   pendingMembershipIndex: Index;
+  /** An entry of this term that was appended after every suspension that this member knows of. */
+  suspensionIndex: Index;
   /** Data bytes of this term's entries that are not yet handed out as committed. */
   uncommittedBytes: number;
   /** Heartbeats must be sent with the next Ready. */
@@ -151,6 +153,8 @@ export class Core {
    * members has applied the removal.
    */
   removed: boolean;
+  /** Members that have forgotten votes or entries, possibly this one: see `suspension.ts`. */
+  readonly suspended: Set<MemberId> = new Set();
   /** Ticks since start. */
   ticks = 0;
   /** Ticks since the leader was last heard or the campaign began; on a leader, since the last quorum check. */

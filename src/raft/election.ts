@@ -7,6 +7,7 @@ import type { VoteMessage, VoteReply } from "./message.ts";
 import { Progress } from "./progress.ts";
 import { voteResult } from "./quorum.ts";
 import { loseReads } from "./read-index.ts";
+import { elects } from "./suspension.ts";
 import { transferToBest } from "./transfer.ts";
 import { EntryKind, makeEntry, NO_MEMBER, plus } from "./types.ts";
 import type { MemberId, Term } from "./types.ts";
@@ -171,15 +172,11 @@ function requestVotes(
 
 /** Counts the votes and acts on the result. Returns whether the election is decided. */
 function count(core: Core, role: CandidateRole, transfer: boolean): boolean {
-  let granted = 0;
-  let rejected = 0;
-  for (const id of core.membership.voters) {
-    const vote = role.votes.get(id);
-    if (vote === true) granted++;
-    else if (vote === false) rejected++;
-  }
-  const result = voteResult(core.membership.voters.length, granted, rejected);
-  if (result === "pending") return false;
+  const { voters } = core.membership;
+  const supporters = voters.filter((id) => role.votes.get(id) === true);
+  const rejected = voters.filter((id) => role.votes.get(id) === false).length;
+  const result = voteResult(voters.length, supporters.length, rejected);
+  if (result === "pending" || (result === "won" && !elects(core, supporters))) return false;
   if (result === "lost") becomeFollower(core, core.term, NO_MEMBER);
   else if (role.kind === "preCandidate") startVote(core, transfer);
   else becomeLeader(core);
@@ -201,6 +198,7 @@ function becomeLeader(core: Core): void {
     transferDue: false,
     // The log may end with an unapplied membership change: allow no other until all of it is applied.
     pendingMembershipIndex: log.last,
+    suspensionIndex: termStart,
     uncommittedBytes: 0,
     heartbeatDue: false,
     newReads: [],
@@ -215,6 +213,21 @@ function becomeLeader(core: Core): void {
   core.dirty = true;
   config.logger.info({ term: core.term, termStart }, "became leader");
   if (core.removed) transferToBest(core, leader);
+}
+
+/** Called for each new suspension of `id`, whose disk may lack whatever it has acknowledged. */
+export function suspend(core: Core, id: MemberId): void {
+  core.suspended.add(id);
+  const { role, log } = core;
+  if (id === core.id) {
+    becomeFollower(core, core.term, NO_MEMBER);
+  } else if (role.kind === "leader") {
+    role.progress.delete(id);
+    trackMembers(core, role);
+    role.suspensionIndex = plus(log.last, 1);
+    log.push(makeEntry(core.term, role.suspensionIndex, EntryKind.normal, NO_DATA));
+    core.dirty = true;
+  }
 }
 
 /** Aligns the leader's progress records with the membership. Remaining members keep theirs. */

@@ -1,13 +1,11 @@
 /** A follower accepts the leader's log, and forwards proposals and reads to the leader. */
-import { assert } from "../base/assert.ts";
-import { QuorateError } from "../base/errors.ts";
 import type { Core, FollowerRole, Proposal, StepOutcome } from "./core.ts";
 import { reachesLeader } from "./core.ts";
 import { resendPreVotes, campaign } from "./election.ts";
-import { assertMembership } from "./membership.ts";
 import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message.ts";
 import { requestReadIndex } from "./read-index.ts";
-import type { Index, Term } from "./types.ts";
+import { isSuspended } from "./suspension.ts";
+import type { Index } from "./types.ts";
 import { NO_INDEX, NO_TERM } from "./types.ts";
 import type { MemberId } from "./types.ts";
 
@@ -27,23 +25,15 @@ export function onAppend(core: Core, message: AppendMessage): void {
   const { previousIndex, entries, from, quiet } = message;
   // An outdated message: the committed entries match the log of every later leader.
   if (previousIndex < log.committed) {
-    const known = entries[Math.min(entries.length, log.committed - previousIndex) - 1];
-    checkHistory(core, known?.index ?? previousIndex, known?.term ?? message.previousTerm);
     if (!quiet) acknowledge(core, from, log.committed);
     return;
   }
   if (log.matches(previousIndex, message.previousTerm)) {
-    const { length } = entries;
-    if (length > 0) {
-      assert(entries[0]?.index === previousIndex + 1, "entries follow the one before them");
-      assert(entries[length - 1]?.index === previousIndex + length, "entries have no holes");
-    }
     const last = log.merge(previousIndex, entries);
     log.commitTo(Math.min(message.commit, last) as Index);
     if (!quiet) acknowledge(core, from, last);
     return;
   }
-  if (previousIndex === log.committed) checkHistory(core, previousIndex, message.previousTerm);
   const hint = log.findConflict(Math.min(previousIndex, log.last) as Index, message.previousTerm);
   core.sendAfterSync.push({
     kind: "appendReply",
@@ -57,27 +47,10 @@ export function onAppend(core: Core, message: AppendMessage): void {
   });
 }
 
-/**
- * Compares the leader's entry with a committed one. They are the same unless a majority was started from older copies of its
- * disks. This member could never follow then, would serve what the cluster no longer has, and would acknowledge entries that the
- * leader lacks.
- */
-function checkHistory({ log }: Core, index: Index, term: Term): void {
-  const own = log.term(index);
-  // Of a compacted entry it is only known that terms never fall along a log.
-  if (own === null ? term > log.lastTerm : term !== own) throw otherHistory(index);
-}
-
-/** Not reported as corruption: a rebuild or a replacement would discard the only copy of acknowledged writes, unasked. */
-export function otherHistory(index: number): QuorateError {
-  return new QuorateError(
-    "dataLoss",
-    `the leader has another entry ${index} than the one that this member has committed: a majority has continued from older copies of its disks, and this disk may have the only copy of acknowledged writes. Save it if you need them, then replace the member`,
-  );
-}
-
 export function onHeartbeat(core: Core, message: HeartbeatMessage): void {
-  core.log.commitTo(message.commit);
+  // The leader may not know of a suspension yet, and then relies on what this member has acknowledged from another disk.
+  if (!isSuspended(core, core.id) || core.log.matches(message.commit, core.term))
+    core.log.commitTo(message.commit);
   // All heartbeats of a turn get one reply, with the highest context, since the network may reorder them.
   const repeated = core.heartbeatFrom === message.from;
   core.heartbeatContext = repeated
@@ -91,16 +64,12 @@ export function onHeartbeat(core: Core, message: HeartbeatMessage): void {
 export function onSnapshot(core: Core, message: SnapshotMessage): void {
   const { log } = core;
   const { mark, from } = message;
-  if (mark.index <= log.committed) {
-    checkHistory(core, mark.index, mark.term);
-    return acknowledge(core, from, log.committed);
-  }
+  if (mark.index <= log.committed) return acknowledge(core, from, log.committed);
   if (log.matches(mark.index, mark.term)) {
     // The log already contains this entry: commit up to it, and keep the entries after it.
     log.commitTo(mark.index);
     return acknowledge(core, from, mark.index);
   }
-  assertMembership(mark.membership);
   log.restore(mark);
   // The snapshot may be older than this member's addition, which then follows as an entry.
   core.setMembership(mark.index, mark.membership);

@@ -4,9 +4,9 @@ import type { Core, LeaderRole, Proposal, StepOutcome } from "./core.ts";
 import { becomeFollower, trackMembers } from "./election.ts";
 import { isVoter } from "./membership.ts";
 import type { AppendReply, HeartbeatReply } from "./message.ts";
-import { majority } from "./quorum.ts";
 import { batchReads, confirmReads, onReadAck } from "./read-index.ts";
 import { maybeCommit, sendAppends, sendHeartbeats } from "./replication.ts";
+import { quorumReached } from "./suspension.ts";
 import { abortTransfer, checkTransfer, transferToBest, sendTimeoutNow } from "./transfer.ts";
 import { EntryKind, makeEntry, NO_INDEX, NO_MEMBER, NO_TERM, plus } from "./types.ts";
 import type { Entry, MemberId } from "./types.ts";
@@ -33,14 +33,11 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
   if (core.removed) checkTransfer(core, leader);
 }
 
-/** Whether a majority was heard from since the last call. */
+/** Whether a quorum was heard from since the last call. */
 function hasQuorum(core: Core, leader: LeaderRole): boolean {
-  let active = isVoter(core.membership, core.id) ? 1 : 0;
-  for (const progress of leader.others) {
-    if (progress.recentlyActive && !progress.isLearner) active++;
-    progress.recentlyActive = false;
-  }
-  return active >= majority(core.membership.voters.length);
+  const reached = quorumReached(core, leader, 1, ({ recentlyActive }) => Number(recentlyActive));
+  for (const progress of leader.others) progress.recentlyActive = false;
+  return reached > 0;
 }
 
 export function propose(core: Core, leader: LeaderRole, entries: readonly Proposal[]): StepOutcome {
@@ -93,7 +90,6 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
     progress.appendDue = true;
     return;
   }
-  assert(message.index <= log.last, "a follower acknowledges only what its leader has");
   // A probed follower that is up to date acknowledges nothing new. That ends the probing as well.
   const isProbed = progress.state === "probe" && message.index === progress.match;
   if (!progress.maybeMatch(message.index) && !isProbed) return;

@@ -8,7 +8,6 @@
  * `committed` may run ahead of `persisted`: the others can be a quorum without this member's disk.
  */
 import { assert, assertDefined, verify } from "../base/assert.ts";
-import { QuorateError } from "../base/errors.ts";
 import type { Entry, EntryId, HardState, Index, SnapshotMark, Term } from "./types.ts";
 import { EntryKind, NO_INDEX, NO_TERM, plus } from "./types.ts";
 import type { RaftStorage } from "./storage.ts";
@@ -171,7 +170,7 @@ export class Log {
   /** Advances the commit index. A lower index is outdated and ignored. */
   commitTo(index: Index): void {
     if (index <= this.#committed) return;
-    if (index > this.last) throw lostEntries(this.last, index);
+    assert(index <= this.last, "what is committed is in the log");
     this.#committed = index;
   }
 
@@ -330,12 +329,4 @@ export class Log {
     if (this.#barrier !== null || this.#written === this.#persisted) return;
     this.#barrier = { index: this.#written, term: this.#writtenTerm };
   }
-}
-
-/** The leader knows that this member acknowledged an entry that it does not have: its disk lost durable data. */
-function lostEntries(last: Index, acknowledged: Index): QuorateError {
-  return new QuorateError(
-    "logCorruption",
-    `the log ends at entry ${last}, but entry ${acknowledged} was acknowledged: its end was lost`,
-  );
 }

@@ -10,12 +10,14 @@ export function isMember(membership: Membership, id: MemberId): boolean {
   return membership.voters.includes(id) || membership.learners.includes(id);
 }
 
-/** Fails if a member appears twice. */
-export function assertMembership(membership: Membership): void {
-  const { voters, learners } = membership;
+/** False if a member appears twice, or has the id 0. */
+export function isWellFormed({ voters, learners }: Membership): boolean {
   const all = new Set([...voters, ...learners]);
-  assert(all.size === voters.length + learners.length, "a member is named once");
-  assert(!all.has(0n as MemberId), "0 is no member");
+  return all.size === voters.length + learners.length && !all.has(0n as MemberId);
+}
+
+export function assertMembership(membership: Membership): void {
+  assert(isWellFormed(membership), "a member is named once, and 0 is no member");
 }
 
 /** Number of voters that were added or removed: at most one in a single change. */

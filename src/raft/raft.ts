@@ -4,7 +4,8 @@
  * (c) reports what became durable and what was applied.
  */
 import { assert, unreachable } from "../base/assert.ts";
-import { onVoteReply, onVote, becomeFollower, campaign } from "./election.ts";
+import { onVoteReply, onVote, becomeFollower, campaign, suspend } from "./election.ts";
+import { type Contradiction, findContradiction } from "./contradiction.ts";
 import { Core } from "./core.ts";
 import { onDisconnected } from "./failover.ts";
 import type { LeaderRole, Proposal, RaftConfig, StepOutcome } from "./core.ts";
@@ -40,8 +41,10 @@ import {
   repeatReadRequests,
 } from "./read-index.ts";
 import type { ReadState, Ready, SoftState } from "./ready.ts";
+import { maybeCommit } from "./replication.ts";
 import { toStatus } from "./status.ts";
 import type { RaftStatus } from "./status.ts";
+import { reinstatementOf } from "./suspension.ts";
 import { transfer } from "./transfer.ts";
 import { NO_INDEX, NO_MEMBER } from "./types.ts";
 import type { Entry, HardState, Index, MemberId, Membership, Term } from "./types.ts";
@@ -51,6 +54,7 @@ export type { PeerStatus, RaftStatus } from "./status.ts";
 
 export type Input =
   | { readonly kind: "tick" }
+  /** A message that is known to contradict nothing. `receive` takes any. */
   | { readonly kind: "message"; readonly message: Message }
   | { readonly kind: "propose"; readonly entries: readonly Proposal[] }
   /** A linearizable read; its number comes back once, in `reads` or `readsLost`, unless the outcome is "noLeader". */
@@ -69,6 +73,8 @@ export type Input =
       readonly index: Index;
       readonly membership: Membership;
     }
+  /** See `suspension.ts`. Precedes the member's messages to which it applies. */
+  | { readonly kind: "suspension"; readonly member: MemberId; readonly isSuspended: boolean }
   | { readonly kind: "unreachable"; readonly peer: MemberId }
   /** No connection to or from `peer` is left, and the last `refusals` attempts found that nothing listens at its address. */
   | { readonly kind: "disconnected"; readonly peer: MemberId; readonly refusals: number }
@@ -107,7 +113,7 @@ export class Raft {
       case "tick":
         return this.#tick();
       case "message":
-        this.#onMessage(input.message);
+        assert(this.receive(input.message) === null, "the message fits this history");
         return "done";
       case "propose":
         return this.#propose(input.entries);
@@ -129,6 +135,11 @@ export class Raft {
       case "membershipApplied":
         this.#onMembershipApplied(input.index, input.membership);
         return "done";
+      case "suspension":
+        if (input.isSuspended) suspend(core, input.member);
+        else core.suspended.delete(input.member);
+        if (core.role.kind === "leader") maybeCommit(core, core.role);
+        return "done";
       case "unreachable":
         if (role.kind === "leader") onUnreachable(core, role, input.peer);
         return "done";
@@ -141,6 +152,15 @@ export class Raft {
       default:
         return unreachable(input);
     }
+  }
+
+  /** Processes a peer's message, unless it contradicts this member's state. */
+  receive(message: Message): Contradiction | null {
+    // Addressed to a member that this one replaced: ids are never reused.
+    if (message.to !== this.#core.id) return null;
+    const contradiction = findContradiction(this.#core, message);
+    if (contradiction === null) this.#onMessage(message);
+    return contradiction;
   }
 
   /**
@@ -211,6 +231,15 @@ export class Raft {
     );
   }
 
+  /** Null if the log does not have the entry, or no longer has it. */
+  termAt(index: Index): Term | null {
+    return this.#core.log.term(index);
+  }
+
+  reinstatementOf(member: MemberId): Index | null {
+    return reinstatementOf(this.#core, member);
+  }
+
   /** Unlike the last Ready, this knows of all inputs so far. */
   leadsIn(term: Term): boolean {
     return this.#core.role.kind === "leader" && this.#core.term === term;
@@ -236,9 +265,6 @@ export class Raft {
 
   #onMessage(message: Message): void {
     const core = this.#core;
-    // Addressed to a member that this one replaced: ids are never reused.
-    if (message.to !== core.id) return;
-    assert(message.from !== core.id, "a member does not send to itself");
     if (message.term > core.term) {
       if (!this.#maybeEnterTerm(message)) return;
     } else if (message.term < core.term) {

@@ -3,7 +3,6 @@
  * read arrived, that it knows no newer leader. All reads of a turn form one batch with a context that is never reused. Once a
  * quorum has echoed this context or a newer one, the batch and all older ones are confirmed.
  */
-import { assert } from "../base/assert.ts";
 import type {
   RequestedReads,
   Core,
@@ -14,7 +13,7 @@ import type {
 } from "./core.ts";
 import { reachesLeader } from "./core.ts";
 import type { HeartbeatReply, ReadIndexMessage, ReadIndexReply } from "./message.ts";
-import { majorityReached } from "./quorum.ts";
+import { quorumReached } from "./suspension.ts";
 import type { Index } from "./types.ts";
 import { isVoter } from "./membership.ts";
 
@@ -94,10 +93,6 @@ export function batchReads(core: Core, leader: LeaderRole): void {
 
 /** The reply belongs to this term: `Raft` drops replies of earlier terms. */
 export function onReadAck(core: Core, leader: LeaderRole, message: HeartbeatReply): void {
-  assert(
-    message.context <= leader.lastReadContext,
-    "a follower echoes only contexts that were sent",
-  );
   const progress = leader.progress.get(message.from);
   if (progress === undefined || message.context <= progress.readAck) return;
   progress.readAck = message.context;
@@ -107,10 +102,7 @@ export function onReadAck(core: Core, leader: LeaderRole, message: HeartbeatRepl
 /** Answers all batches that a quorum has confirmed. */
 export function confirmReads(core: Core, leader: LeaderRole): void {
   if (leader.readBatches.length === 0) return;
-  const acks: number[] = [];
-  for (const progress of leader.others) if (!progress.isLearner) acks.push(progress.readAck);
-  if (isVoter(core.membership, core.id)) acks.push(leader.lastReadContext);
-  const confirmed = majorityReached(acks);
+  const confirmed = quorumReached(core, leader, leader.lastReadContext, ({ readAck }) => readAck);
   let count = 0;
   for (const batch of leader.readBatches) {
     if (batch.context > confirmed) break;

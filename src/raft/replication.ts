@@ -1,9 +1,8 @@
 /** Replication on the leader: builds appends once a turn, and advances the commit index. */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Core, LeaderRole } from "./core.ts";
-import { isVoter } from "./membership.ts";
 import type { Progress } from "./progress.ts";
-import { majorityReached } from "./quorum.ts";
+import { quorumReached } from "./suspension.ts";
 import type { Entry, Index } from "./types.ts";
 import { plus } from "./types.ts";
 
@@ -103,16 +102,17 @@ export function sendHeartbeats(core: Core, leader: LeaderRole): void {
   }
 }
 
-/** Advances the commit index to the last entry that is durable on a majority of voters. */
+/** Advances the commit index to the last entry that is durable on a quorum. */
 export function maybeCommit(core: Core, leader: LeaderRole): void {
   const { log } = core;
-  const matched: number[] = [];
-  for (const progress of leader.others) if (!progress.isLearner) matched.push(progress.match);
   // This member counts itself only for entries on its own disk.
-  if (isVoter(core.membership, core.id)) matched.push(log.persisted);
-  const index = majorityReached(matched) as Index;
+  const index = quorumReached(core, leader, log.persisted, matchOf) as Index;
   // Entries of earlier terms are committed only together with one of this term (Raft paper, section 5.4.2, figure 8).
   if (index < leader.termStart || index <= log.committed) return;
   log.commitTo(index);
   core.dirty = true;
+}
+
+function matchOf({ match }: Progress): number {
+  return match;
 }

@@ -32,6 +32,7 @@ export interface RaftStatus {
   readonly firstIndex: Index;
   readonly lastIndex: Index;
   readonly membership: Membership;
+  readonly suspended: ReadonlySet<MemberId>;
   readonly transferTarget: MemberId | null;
   /** The other members, voters first. Empty unless leader. */
   readonly progress: readonly PeerStatus[];
@@ -57,6 +58,7 @@ export function toStatus(core: Core): RaftStatus {
     firstIndex: log.first,
     lastIndex: log.last,
     membership: core.membership,
+    suspended: core.suspended,
     transferTarget: leads && role.transferTarget !== NO_MEMBER ? role.transferTarget : null,
     progress: leads ? role.others.map(toPeerStatus) : [],
     pendingReads: countReads(core),

@@ -3,6 +3,7 @@ import { assertDefined } from "../base/assert.ts";
 import type { Core, LeaderRole, StepOutcome } from "./core.ts";
 import { isVoter } from "./membership.ts";
 import type { Progress } from "./progress.ts";
+import { isSuspended } from "./suspension.ts";
 import { NO_MEMBER } from "./types.ts";
 import type { MemberId } from "./types.ts";
 
@@ -16,6 +17,7 @@ export function transfer(core: Core, target: MemberId): StepOutcome {
   }
   if (role.kind !== "leader") return "noLeader";
   if (!isVoter(core.membership, target)) return "notVoter";
+  if (!core.removed && isSuspended(core, target)) return "notVoter";
   if (target === core.id || role.transferTarget === target) return "done";
   role.transferTarget = target;
   // The transfer is aborted after one election timeout.

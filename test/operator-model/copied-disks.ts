@@ -1,8 +1,7 @@
 /** What members make of disks that are copies. */
 import { findOriginal } from "../../node/boot/copied-disk.ts";
 import { forgotten } from "../../node/integrity/forgotten.ts";
-import type { BootFile } from "../../src/api/boot.ts";
-import { otherHistory } from "../../src/raft/follower.ts";
+import { type BootFile, OTHER_HISTORY } from "../../src/api/boot.ts";
 import { type Disk, idOf } from "./consensus.ts";
 import type { Process, World } from "./world.ts";
 
@@ -25,9 +24,9 @@ export function copyOf(world: World, process: Process): string | null {
   return findOriginal({ advertised, peers: peersOf(world, process), hosts });
 }
 
-/** The last log line of a member that its peers have refused; null if it starts. A ticket is used before that check. */
+/** The last log line of a member of an earlier release that its peers have refused; null if it starts. A ticket is used before that check. */
 export function refusalOf(disk: Disk | undefined, file: () => BootFile): string | null {
-  if (disk?.isNewerCopy === true) return `quorate: ${otherHistory(disk.index).message}`;
+  if (disk?.isNewerCopy === true) return `quorate: ${OTHER_HISTORY}`;
   if (disk?.isOlderCopy !== true) return null;
   if (file().ticket?.mode !== "forceNew") return `quorate: ${forgotten(1n).message}`;
   disk.isOlderCopy = false;

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { cpSync, rmSync } from "node:fs";
 import { describe, it } from "node:test";
 
+import { SUSPENDED } from "../../src/api/boot.ts";
 import { DataDir } from "../../node/storage/data-dir.ts";
-import { readSightings } from "../../node/storage/runs.ts";
-import { saysDamage } from "../../operator/cluster/plan/pod-diagnosis.ts";
+import { readSeen } from "../../node/storage/runs.ts";
 import { until } from "../support/tools.ts";
 import { BootCluster, grow, ticket } from "./boot-cluster.ts";
 import { awaitCaughtUp, copyAtOnce, putMany, readAll, withClient } from "./support.ts";
@@ -40,9 +40,9 @@ describe("a member on a copy of its volume", { concurrency: 2 }, () => {
     });
   });
 
-  it("ends if a peer has a later copy, tells the operator why, and can survive a recovery all the same", async () => {
-    await BootCluster.with(2, async (cluster) => {
-      await grow(cluster, 2);
+  it("is suspended if a peer has a later copy, tells the operator why, and can survive a recovery all the same", async () => {
+    await BootCluster.with(3, async (cluster) => {
+      await grow(cluster, 3);
       const [later, earlier] = [cluster.member(0), cluster.member(1)];
       const written = await withClient(later, (client) => putMany(client, "k", 20));
       await awaitCaughtUp(earlier, later);
@@ -52,18 +52,20 @@ describe("a member on a copy of its volume", { concurrency: 2 }, () => {
       const { lastIndex } = await cluster.awaitPhase(0, "Running");
       await until("it has seen its peer come so far", 60_000, async () => {
         const directory = new DataDir(later.dataDir, null);
-        const seen = [...readSightings(directory, directory.readIdentity()).values()];
-        return await Promise.resolve(seen.some(({ index }) => index >= (lastIndex ?? 0)));
+        const seen = [...readSeen(directory, directory.readIdentity()).sightings.values()];
+        return await Promise.resolve(seen.every(({ index }) => index >= (lastIndex ?? 0)));
       });
       for (const member of cluster.members) await member.stop("SIGKILL");
       rmSync(earlier.dataDir, { recursive: true });
       cpSync(copy, earlier.dataDir, { recursive: true });
       cluster.start(0);
       cluster.start(1);
-      await until("it ends", 60_000, async () => await Promise.resolve(!earlier.running));
-      const message = earlier.logTail().slice(-2_048);
-      assert.match(message, /older copy|already been bootstrapped/);
-      assert.ok(saysDamage({ exitCode: 1, message }), message);
+      await until(
+        "it is suspended",
+        60_000,
+        async () => (await cluster.awaitPhase(1, "Running")).reason === SUSPENDED,
+      );
+      await earlier.stop("SIGTERM");
       force(cluster, 1);
       cluster.start(1);
       await cluster.awaitReady(1);

@@ -1,9 +1,12 @@
-/** A member whose disk lacks what it once knew is refused, even by a peer that lags and has restarted. */
+/** A member whose disk lacks what it once knew undoes no write, and takes no other member down. */
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { DataDir } from "../../node/storage/data-dir.ts";
+import { readSeen } from "../../node/storage/runs.ts";
+import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import { Cluster, commandOf, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
@@ -29,6 +32,43 @@ async function assertRefused(member: Member, start: () => void, reason: RegExp):
   assert.match(readFileSync(member.logFile, "utf8"), reason);
 }
 
+/** Waits until the member runs without serving, for that reason. */
+async function awaitSidelined(member: Member, reason: string): Promise<void> {
+  await until(`${member.name} reports why it does not serve`, 90_000, async () => {
+    assert.ok(member.running, member.logTail());
+    assert.equal(await member.healthy(), false, `${member.name} serves`);
+    const answer = await fetch(`${member.clientUrl}/ready`).catch(() => null);
+    return (await answer?.text()) === `${reason}\n`;
+  });
+  const read = { key: Buffer.from("k"), serializable: true };
+  await assert.rejects(
+    withClient(member, (client) => client.call("KV/Range", read)),
+    { code: 14, details: reason },
+  );
+}
+
+function replaceDisk({ dataDir }: Member, copy: string | null): void {
+  rmSync(dataDir, { recursive: true, force: true });
+  if (copy !== null) renameSync(copy, dataDir);
+}
+
+async function restartAll(cluster: Cluster, members: readonly Member[]): Promise<void> {
+  for (const member of members) cluster.restart(member);
+  for (const member of members) await member.awaitHealthy(60_000);
+}
+
+/** Waits until `witness` has saved that all its peers have come as far as it has. */
+async function awaitSeen(witness: Member): Promise<void> {
+  const { raftIndex } = await withClient(witness, (client) =>
+    client.call("Maintenance/Status", {}),
+  );
+  const directory = new DataDir(witness.dataDir, null);
+  await until("it has seen its peers come so far", 60_000, () => {
+    const seen = [...readSeen(directory, directory.readIdentity()).sightings.values()];
+    return seen.length === 2 && seen.every(({ index }) => index >= Number(raftIndex));
+  });
+}
+
 async function restart(cluster: Cluster, member: Member): Promise<void> {
   cluster.restart(member);
   await member.awaitHealthy();
@@ -50,17 +90,24 @@ describe("a member that has forgotten", () => {
       await Promise.all([intact.stop("SIGKILL"), victim.stop("SIGKILL")]);
       renameSync(victim.dataDir, own);
       cluster.restart(lagging);
+      const assertSuspended = async (): Promise<void> => {
+        cluster.restart(victim);
+        await awaitSidelined(victim, SUSPENDED);
+        await sleep(2_000); // several election timeouts
+        assert.equal(await lagging.healthy(), false);
+        await victim.stop("SIGTERM");
+      };
 
-      await assertRefused(victim, () => cluster.restart(victim), FORGOTTEN);
+      await assertSuspended();
       rmSync(victim.dataDir, { recursive: true });
       const joining = (): void => victim.start(cluster.initialCluster, "existing", QUICK);
       await assertRefused(victim, joining, FORGOTTEN);
       rmSync(victim.dataDir, { recursive: true, force: true });
       renameSync(older, victim.dataDir);
-      await assertRefused(victim, () => cluster.restart(victim), FORGOTTEN);
+      await assertSuspended();
       // The next peer that it meets may know nothing, so the member remembers.
       await lagging.stop("SIGKILL");
-      await assertRefused(victim, () => cluster.restart(victim), FORGOTTEN);
+      await assertSuspended();
 
       rmSync(victim.dataDir, { recursive: true });
       renameSync(own, victim.dataDir);
@@ -70,33 +117,69 @@ describe("a member that has forgotten", () => {
     });
   });
 
-  it("is not brought down by a peer with a newer copy, which ends and is not rebuilt", async () => {
-    await withMembers(3, ["--corruption-repair"], async (cluster) => {
-      const [newer, older] = [cluster.member(2), cluster.members.slice(0, 2)];
-      for (const member of older) copyAtOnce(member, `${member.dataDir}.older`);
-      await withClient(newer, (client) => putMany(client, "only", 20));
-      await newer.stop("SIGTERM");
-      // As in a snapshot of the volume that was taken before this file was saved again.
-      rmSync(join(newer.dataDir, "member/SEEN"));
-      for (const member of older) await member.stop("SIGKILL");
+  for (const disks of ["empty disks", "older copies"])
+    it(`goes on in a majority with ${disks}, and keeps out a peer with the other history, whose disk stays intact`, async () => {
+      const flags = [
+        "--corruption-repair",
+        "--corrupt-check-time=1s",
+        "--feature-gates=InitialCorruptCheck=true",
+      ];
+      await withMembers(3, flags, async (cluster) => {
+        const [returning, majority] = [cluster.member(2), cluster.members.slice(0, 2)];
+        for (const member of majority) copyAtOnce(member, `${member.dataDir}.older`);
+        const only = await withClient(returning, (client) => putMany(client, "only", 20));
+        await awaitSeen(returning);
+        await Promise.all(cluster.members.map((member) => member.stop("SIGKILL")));
+        for (const member of majority)
+          replaceDisk(member, disks === "empty disks" ? null : `${member.dataDir}.older`);
+        await restartAll(cluster, majority);
+        const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
+        cluster.restart(returning);
+        await awaitSidelined(returning, OTHER_HISTORY);
+        for (const member of majority) await member.stop("SIGKILL");
+        await restartAll(cluster, majority);
+        for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);
+
+        await returning.stop("SIGTERM");
+        assert.equal(existsSync(join(returning.dataDir, "member/damaged")), false);
+        returning.start(cluster.initialCluster, "new", [...QUICK, "--force-new-cluster"]);
+        await returning.awaitHealthy(60_000);
+        assert.deepEqual(await withClient(returning, readAll), only);
+      });
+    });
+
+  it("catches up from the newest of three copies that were taken at different times, and votes again", async () => {
+    await withMembers(3, [], async (cluster) => {
+      const [newest, older] = [cluster.member(2), cluster.members.slice(0, 2)];
       for (const member of older) {
-        rmSync(member.dataDir, { recursive: true });
-        renameSync(`${member.dataDir}.older`, member.dataDir);
-        cluster.restart(member);
+        copyAtOnce(member, `${member.dataDir}.older`);
+        await withClient(newest, (client) => putMany(client, member.name, 10));
       }
-      for (const member of older) await member.awaitHealthy(60_000);
-      cluster.restart(newer);
-      await until(
-        "a member ends",
-        90_000,
-        async () => await Promise.resolve(cluster.members.some(({ running }) => !running)),
-      );
-      assert.deepEqual(
-        cluster.members.map(({ running }) => running),
-        [true, true, false],
-      );
-      assert.match(newer.logTail().slice(-2_048), /the only copy of acknowledged writes/);
-      assert.equal(existsSync(join(newer.dataDir, "member/REPAIR")), false);
+      const written = await withClient(newest, readAll);
+      await awaitSeen(newest);
+      await Promise.all(cluster.members.map((member) => member.stop("SIGKILL")));
+      for (const member of older) replaceDisk(member, `${member.dataDir}.older`);
+      truncateSync(newest.logFile);
+      cluster.restart(newest);
+      await until("it runs alone", 90_000, () => newest.logTail().includes("peer is unreachable"));
+      await restartAll(cluster, older);
+      await newest.stop("SIGTERM");
+      for (const member of older) {
+        await member.awaitHealthy(60_000);
+        assert.deepEqual(await withClient(member, readAll), written);
+      }
+    });
+  });
+
+  it("returns with the data if the disks are emptied one at a time", async () => {
+    await withMembers(3, [], async (cluster) => {
+      const written = await withClient(cluster.member(0), (client) => putMany(client, "k", 10));
+      for (const member of cluster.members) {
+        await member.stop("SIGTERM");
+        replaceDisk(member, null);
+        await restartAll(cluster, [member]);
+        assert.deepEqual(await withClient(member, readAll), written);
+      }
     });
   });
 
@@ -120,7 +203,7 @@ describe("a member that has forgotten", () => {
   });
 
   it(
-    "is refused with an empty disk by a peer of an earlier release that appears later",
+    "is suspended with an empty disk by a peer of an earlier release that appears later",
     { skip: NO_RELEASED_BUILD },
     async () => {
       const released = unpackReleasedBuild("ca9daa4");
@@ -145,7 +228,8 @@ describe("a member that has forgotten", () => {
         rmSync(wiped.logFile);
         cluster.restart(wiped);
         await until("it runs alone", 90_000, () => wiped.logTail().includes("peer is unreachable"));
-        await assertRefused(wiped, () => cluster.restart(peer), FORGOTTEN);
+        cluster.restart(peer);
+        await awaitSidelined(wiped, SUSPENDED);
       } finally {
         await cluster.stop();
         released.remove();

@@ -208,7 +208,7 @@ function hasComeBack(pod: Pod): boolean {
 const LAG_MS = 10_000;
 
 const DAMAGE = /\bcorrupt|checksum|\bdamaged\b/i;
-/** The error of a member whose disk is an older copy. It never starts from that disk again. */
+/** The error with which earlier releases exit if their disk is an older copy. They never start from that disk again. */
 const FORGOTTEN = /^(?:quorate: |\{"level":"error").*has already been bootstrapped/m;
 /**
  * The exit code for a wrong command line. Its message may name a flag such as `--corrupt-check-time`, which says nothing about
@@ -232,10 +232,10 @@ export function saysDamage({ exitCode, message = "" }: ContainerEnd): boolean {
   return message.split("\n").some((line) => DAMAGE.test(line) && !PASSING_LINE.test(line));
 }
 
-/** Whether the member ended because a majority has continued from older copies of its disks, without writes that it has. */
+/** Whether a majority has continued from older copies of its disks, without writes that the member has. Earlier releases exit. */
 export function hasOtherHistory({ pod, boot }: MemberSlot): boolean {
   const end = pod === null || boot !== null ? null : endOf(pod);
-  return end?.message?.includes("the only copy of acknowledged writes") === true;
+  return (boot?.reason ?? end?.message)?.includes("the only copy of acknowledged writes") === true;
 }
 
 /** Whether the pod cannot run because the node of its local volume does not exist any more. */

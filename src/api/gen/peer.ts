@@ -177,14 +177,21 @@ export interface Handshake {
   sighting: Sighting | null;
   /** The run of `sighting` is connected to the sender now. */
   running: boolean;
+  /** Since protocol 5, from a leader to a suspended member. */
+  reinstatement: Reinstatement | null;
 }
 
 export function handshake(init: Partial<Handshake> | null = null): Handshake {
-  const m: Handshake = { clusterId: 0n, from: 0n, to: 0n, incarnation: 0n, protocolMin: 0, protocolMax: 0, version: "", refusal: "", peerUrls: [], etcdVersion: "", standing: null, sighting: null, running: false };
+  const m: Handshake = { clusterId: 0n, from: 0n, to: 0n, incarnation: 0n, protocolMin: 0, protocolMax: 0, version: "", refusal: "", peerUrls: [], etcdVersion: "", standing: null, sighting: null, running: false, reinstatement: null };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendHandshake(w: Writer, m: Handshake): void {
+  if (m.reinstatement !== null) {
+    const before = w.size;
+    appendReinstatement(w, m.reinstatement);
+    w.wrap(114, before);
+  }
   if (m.running) {
     w.bool(104, m.running);
   }
@@ -236,7 +243,7 @@ export function encodeHandshake(m: Handshake): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_Handshake: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
+const KNOWN_Handshake: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
 
 export function mergeHandshake(r: Reader, m: Handshake): Handshake {
   let peerUrlsList: string[] | null = null;
@@ -299,6 +306,12 @@ export function mergeHandshake(r: Reader, m: Handshake): Handshake {
         m.running = r.bool();
         break;
       }
+      case 114: {
+        const outer = r.enter();
+        m.reinstatement = mergeReinstatement(r, (m.reinstatement) ?? reinstatement());
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_Handshake);
     }
@@ -322,14 +335,43 @@ export interface Standing {
   appliedIndex: number;
   /** The sender takes part in Raft. Until then the receiver does not record its run. */
   admitted: boolean;
+  /** The following fields exist since protocol 5. The history has the last leaderships that wrote the sender's log, oldest first. */
+  history: readonly Leadership[];
+  commit: number;
+  voters: readonly bigint[];
+  /** A random number while the sender's vote is suspended, else 0. It applies to the messages that follow on the stream. */
+  suspension: bigint;
+  /** Runs of the sender whose sightings no longer count, because it has been part of a quorum since. */
+  settled: readonly bigint[];
 }
 
 export function standing(init: Partial<Standing> | null = null): Standing {
-  const m: Standing = { run: 0, runIds: [], term: 0, lastIndex: 0, appliedIndex: 0, admitted: false };
+  const m: Standing = { run: 0, runIds: [], term: 0, lastIndex: 0, appliedIndex: 0, admitted: false, history: [], commit: 0, voters: [], suspension: 0n, settled: [] };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendStanding(w: Writer, m: Standing): void {
+  if (m.settled.length > 0) {
+    const before = w.size;
+    for (let at = m.settled.length - 1; at >= 0; at--) w.bigInteger(m.settled[at] as bigint);
+    w.wrap(90, before);
+  }
+  if (m.suspension !== 0n) {
+    w.id(80, m.suspension);
+  }
+  if (m.voters.length > 0) {
+    const before = w.size;
+    for (let at = m.voters.length - 1; at >= 0; at--) w.bigInteger(m.voters[at] as bigint);
+    w.wrap(74, before);
+  }
+  if (m.commit !== 0) {
+    w.int(64, m.commit);
+  }
+  for (let at = m.history.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendLeadership(w, m.history[at] as Leadership);
+    w.wrap(58, before);
+  }
   if (m.admitted) {
     w.bool(48, m.admitted);
   }
@@ -358,10 +400,13 @@ export function encodeStanding(m: Standing): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_Standing: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6]);
+const KNOWN_Standing: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
 
 export function mergeStanding(r: Reader, m: Standing): Standing {
   let runIdsList: bigint[] | null = null;
+  let historyList: Leadership[] | null = null;
+  let votersList: bigint[] | null = null;
+  let settledList: bigint[] | null = null;
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
@@ -395,6 +440,40 @@ export function mergeStanding(r: Reader, m: Standing): Standing {
         m.admitted = r.bool();
         break;
       }
+      case 58: {
+        const outer = r.enter();
+        m.history = historyList = appended(historyList, m.history, mergeLeadership(r, leadership()));
+        r.leave(outer);
+        break;
+      }
+      case 64: {
+        m.commit = r.uint64();
+        break;
+      }
+      case 72: {
+        m.voters = votersList = appended(votersList, m.voters, r.uint64Id());
+        break;
+      }
+      case 74: {
+        const outer = r.enter();
+        while (r.at < r.end) m.voters = votersList = appended(votersList, m.voters, r.uint64Id());
+        r.leave(outer);
+        break;
+      }
+      case 80: {
+        m.suspension = r.uint64Id();
+        break;
+      }
+      case 88: {
+        m.settled = settledList = appended(settledList, m.settled, r.uint64Id());
+        break;
+      }
+      case 90: {
+        const outer = r.enter();
+        while (r.at < r.end) m.settled = settledList = appended(settledList, m.settled, r.uint64Id());
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_Standing);
     }
@@ -404,6 +483,117 @@ export function mergeStanding(r: Reader, m: Standing): Standing {
 
 export function decodeStanding(buffer: Uint8Array, start = 0, end: number = buffer.length): Standing {
   return mergeStanding(openReader(buffer, start, end), standing());
+}
+
+export interface Leadership {
+  term: number;
+  /** The first entry that is known to have this term. */
+  start: number;
+  /** Chosen at random by the leader; 0 if it is unknown. */
+  id: bigint;
+}
+
+export function leadership(init: Partial<Leadership> | null = null): Leadership {
+  const m: Leadership = { term: 0, start: 0, id: 0n };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendLeadership(w: Writer, m: Leadership): void {
+  if (m.id !== 0n) {
+    w.id(24, m.id);
+  }
+  if (m.start !== 0) {
+    w.int(16, m.start);
+  }
+  if (m.term !== 0) {
+    w.int(8, m.term);
+  }
+}
+
+export function encodeLeadership(m: Leadership): Uint8Array {
+  const w = openWriter();
+  appendLeadership(w, m);
+  return w.finish();
+}
+
+const KNOWN_Leadership: ReadonlySet<number> = new Set([1, 2, 3]);
+
+export function mergeLeadership(r: Reader, m: Leadership): Leadership {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.term = r.uint64();
+        break;
+      }
+      case 16: {
+        m.start = r.uint64();
+        break;
+      }
+      case 24: {
+        m.id = r.uint64Id();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_Leadership);
+    }
+  }
+  return m;
+}
+
+export function decodeLeadership(buffer: Uint8Array, start = 0, end: number = buffer.length): Leadership {
+  return mergeLeadership(openReader(buffer, start, end), leadership());
+}
+
+/** The suspension ends once the receiver has applied the entry `index`. */
+export interface Reinstatement {
+  suspension: bigint;
+  index: number;
+}
+
+export function reinstatement(init: Partial<Reinstatement> | null = null): Reinstatement {
+  const m: Reinstatement = { suspension: 0n, index: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendReinstatement(w: Writer, m: Reinstatement): void {
+  if (m.index !== 0) {
+    w.int(16, m.index);
+  }
+  if (m.suspension !== 0n) {
+    w.id(8, m.suspension);
+  }
+}
+
+export function encodeReinstatement(m: Reinstatement): Uint8Array {
+  const w = openWriter();
+  appendReinstatement(w, m);
+  return w.finish();
+}
+
+const KNOWN_Reinstatement: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeReinstatement(r: Reader, m: Reinstatement): Reinstatement {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.suspension = r.uint64Id();
+        break;
+      }
+      case 16: {
+        m.index = r.uint64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_Reinstatement);
+    }
+  }
+  return m;
+}
+
+export function decodeReinstatement(buffer: Uint8Array, start = 0, end: number = buffer.length): Reinstatement {
+  return mergeReinstatement(openReader(buffer, start, end), reinstatement());
 }
 
 export interface Sighting {

@@ -28,6 +28,8 @@ export interface Status {
   readonly version: string;
   readonly hasLeader: boolean;
   readonly isLeader: boolean;
+  /** Why the member serves no data, if it has said so. */
+  readonly sidelined?: "suspended" | "keptOut";
   readonly appliedIndex: number;
   readonly storeBytes: number;
   readonly usedBytes: number;

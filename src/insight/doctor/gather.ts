@@ -1,4 +1,5 @@
 /** Gathers the evidence from each member by itself, so that it needs no quorum. */
+import { OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
 import type { Client, TlsOptions } from "../../client/client.ts";
 import { toClientError } from "../../client/error.ts";
@@ -131,6 +132,8 @@ function statusFrom({ id, status }: ReachedMember): Status {
     version: printable(status.version),
     hasLeader: status.leader !== 0n,
     isLeader: status.leader === id,
+    ...(status.errors.includes(SUSPENDED) ? { sidelined: "suspended" } : {}),
+    ...(status.errors.includes(OTHER_HISTORY) ? { sidelined: "keptOut" } : {}),
     appliedIndex: status.raftAppliedIndex,
     storeBytes: status.dbSize,
     usedBytes: status.dbSizeInUse,

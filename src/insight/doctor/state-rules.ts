@@ -21,7 +21,7 @@ type Rule = (member: MemberEvidence, evidence: Evidence) => Fault[];
 
 /** `fill` is a sentence about what fills the store, or empty. */
 export function stateFaults(evidence: Evidence, fill: string): Fault[] {
-  const rules: readonly Rule[] = [absence, disk, certificates, stuck, behind];
+  const rules: readonly Rule[] = [absence, disk, certificates, stuck, behind, sidelined];
   return [
     ...quorum(evidence),
     ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
@@ -136,6 +136,22 @@ function behind({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   const entries = (newest - status.appliedIndex).toLocaleString("en-US");
   const cause = `${name} is ${entries} entries behind the others.`;
   return [{ ...now(evidence), kind: "behind", member: name, severity: "warning", cause }];
+}
+
+function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
+  if (status?.sidelined === undefined) return [];
+  const effect = "It serves no data, and the cluster tolerates one failure less.";
+  const fault = { ...now(evidence), member: name, severity: "problem", effect, weight: 2 } as const;
+  if (status.sidelined === "suspended") {
+    const cause = `The vote of ${name} is suspended, because its disk is empty or an older copy.`;
+    const remedy =
+      "Check that it has the right disk. It catches up by itself once every voter is running (docs/recovery.md).";
+    return [{ ...fault, kind: "behind", cause, remedy }];
+  }
+  const cause = `${name} is kept out, because it has another history than the majority.`;
+  const remedy =
+    "Save its disk, which may have the only copy of acknowledged writes. Then replace the member (docs/recovery.md).";
+  return [{ ...fault, kind: "differs", cause, remedy }];
 }
 
 /** The members that have raised the alarm NOSPACE, or are about to. The fullest comes first. */

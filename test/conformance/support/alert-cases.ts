@@ -180,6 +180,20 @@ const CLUSTER: readonly AlertCase[] = [
     labels: {},
   },
   {
+    alert: "QuorateMemberSidelined",
+    severities: CRITICAL,
+    at: "10m",
+    fires: {
+      'quorate_integrity_suspended{instance="a"}': "0x60",
+      'quorate_integrity_kept_out{instance="a"}': "1x60",
+    },
+    quiet: {
+      'quorate_integrity_suspended{instance="a"}': "1 0x60",
+      'quorate_integrity_kept_out{instance="a"}': "0x60",
+    },
+    labels: A,
+  },
+  {
     alert: "QuorateMemberRebuilt",
     severities: WARNING,
     at: "1m",

@@ -93,8 +93,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member votes although it has forgotten": {
     file: "node/integrity/forgotten.ts",
-    find: "if (!hasRun(disk, seen) || disk.term < seen.term) return forgotten(member);",
-    replace: "return null;",
+    find: "return lacksRun(disk, seen) || disk.term < seen.term || disk.lastIndex < seen.index;",
+    replace: "return false;",
     claim: "an acknowledged write is never lost",
     needs: ["mistakes"],
   },

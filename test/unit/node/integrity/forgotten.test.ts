@@ -6,24 +6,27 @@ import { after, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { Admission, type AdmissionContext } from "../../../../node/integrity/admission.ts";
-import { findForgotten } from "../../../../node/integrity/forgotten.ts";
+import { hasForgotten, judge } from "../../../../node/integrity/forgotten.ts";
 import { makeHandshake } from "../../../../node/peer/handshake.ts";
 import { DataDir, NO_FENCE } from "../../../../node/storage/data-dir.ts";
 import {
   beginRun,
   readRuns,
-  readSightings,
+  readSeen,
   type Runs,
-  saveSightings,
+  saveSeen,
+  skipRuns,
 } from "../../../../node/storage/runs.ts";
-import type { Sighting } from "../../../../src/api/gen/peer.ts";
+import { type Sighting, standing } from "../../../../src/api/gen/peer.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { MemberId } from "../../../../src/raft/types.ts";
 
 const SEEN: Sighting = { run: 2, runId: 22n, term: 5, index: 100 };
 
 function verdict({ count, ids }: Runs, term = 5, lastIndex = 100): string {
-  return findForgotten(1n, { run: count, runIds: ids, term, lastIndex }, SEEN)?.code ?? "accepted";
+  return hasForgotten({ run: count, runIds: ids, term, lastIndex }, SEEN)
+    ? "forgetful"
+    : "accepted";
 }
 
 describe("a disk that a peer compares with its sighting", () => {
@@ -35,16 +38,36 @@ describe("a disk that a peer compares with its sighting", () => {
     assert.equal(verdict({ count: 90, ids: [88n, 99n] }), "accepted");
   });
 
-  it("is refused without that run, however often it has started since, or with an earlier term", () => {
-    assert.equal(verdict({ count: 1, ids: [7n] }), "configuration");
-    assert.equal(verdict({ count: 2, ids: [11n, 7n] }), "configuration");
-    assert.equal(verdict({ count: 4, ids: [11n, 7n, 8n, 9n] }, 9, 900), "configuration");
-    assert.equal(verdict(own, 4, 99), "configuration");
+  it("has forgotten without that run, however often it has started since, or with an earlier term", () => {
+    assert.equal(verdict({ count: 1, ids: [7n] }), "forgetful");
+    assert.equal(verdict({ count: 2, ids: [11n, 7n] }), "forgetful");
+    assert.equal(verdict({ count: 4, ids: [11n, 7n, 8n, 9n] }, 9, 900), "forgetful");
+    assert.equal(verdict(own, 4, 99), "forgetful");
   });
 
-  it("counts as a damaged log if it lacks only entries", () => {
-    assert.equal(verdict(own, 5, 99), "logCorruption");
+  it("has forgotten if it lacks only entries", () => {
+    assert.equal(verdict(own, 5, 99), "forgetful");
   });
+});
+
+describe("two members whose histories an earlier release wrote", () => {
+  const intact = { standing: standing({ lastIndex: 100 }), seen: null };
+  const disk = (runIds: bigint[], lastIndex: number, settled: bigint[] = []) => ({
+    standing: standing({ run: runIds.length, runIds, term: 5, lastIndex, settled }),
+    seen: SEEN,
+  });
+
+  for (const [what, own, peer, areApart, isAccused] of [
+    ["catch up an empty disk", disk([7n], 1), intact, false, true],
+    ["catch up a copy from the run that was seen", disk([11n, 22n, 7n], 50), intact, false, true],
+    ["stay apart if one lacks a run", disk([7n], 500), intact, true, true],
+    ["stay apart if one has served since", disk([11n, 22n, 7n], 50, [22n]), intact, true, false],
+    ["disregard each other if both lack a run", disk([7n], 500), disk([8n], 500), true, false],
+  ] as const)
+    it(what, () => {
+      assert.partialDeepStrictEqual(judge(own, peer), { areApart, isAccused });
+      assert.equal(judge(peer, own).areApart, areApart);
+    });
 });
 
 describe("a member that cannot record its first run, because its disk is full", () => {
@@ -54,11 +77,17 @@ describe("a member that cannot record its first run, because its disk is full", 
     t.mock.method(performance, "now", () => nowMs);
     const context = {
       identity,
-      raftStatus: () => ({ lastIndex: 100 }),
-      loop: { applied: 100 },
+      raftStatus: () => ({ lastIndex: 100, membership: { voters: [] } }),
+      loop: { applied: 100, termAt: () => 5 },
       config: { fsync: true },
     } as unknown as AdmissionContext;
-    const disk = { runs: { count: 0, ids: [] }, sightings: new Map(), term: 5, isBlank: false };
+    const disk = {
+      runs: { count: 0, ids: [] },
+      seen: { sightings: new Map(), settled: [], history: [] },
+      lastIndex: 100,
+      term: 5,
+      isBlank: false,
+    };
     const errors: unknown[] = [];
     const admission = new Admission(
       context,
@@ -96,13 +125,23 @@ describe("the files of runs and sightings", () => {
     withEachByteDamaged("RUNS", () => assert.equal(verdict(readRuns(dataDir)), "accepted"));
   });
 
+  it("match the sightings of runs that a reinstated member has skipped", () => {
+    skipRuns(dataDir, { count: 2, ids: [6n, 7n] }, 3);
+    assert.equal(verdict(readRuns(dataDir)), "accepted");
+  });
+
   it("return sightings only as they were saved, and only in the same cluster", async () => {
-    const saved = new Map([[2n, SEEN]]);
-    await saveSightings(dataDir, identity, saved);
-    assert.deepEqual(readSightings(dataDir, identity), saved);
-    assert.equal(readSightings(dataDir, { ...identity, clusterId: 8n }).size, 0);
+    const saved = {
+      sightings: new Map([[2n, SEEN]]),
+      settled: [9n],
+      history: [{ term: 5, start: 7, id: 3n }],
+    };
+    await saveSeen(dataDir, identity, saved);
+    assert.deepEqual(readSeen(dataDir, identity), saved);
+    assert.equal(readSeen(dataDir, { ...identity, clusterId: 8n }).sightings.size, 0);
     withEachByteDamaged("SEEN", () => {
-      for (const found of readSightings(dataDir, identity)) assert.deepEqual(found, [2n, SEEN]);
+      for (const found of readSeen(dataDir, identity).sightings)
+        assert.deepEqual(found, [2n, SEEN]);
     });
   });
 });

@@ -163,26 +163,25 @@ describe("Raft", () => {
     const member = new Member(id(2), { membership: { voters: [id(1), id(2)], learners: [] } });
     member.receive({ ...append(2, "0/0", ["1", "1"], 1), commit: index(2) });
     member.settle();
-    assert.throws(() => member.receive(append(2, "0/0", ["2", "2"], 2)), { code: "dataLoss" });
+    assert.equal(member.raft.receive(append(2, "0/0", ["2", "2"], 2)), "otherHistory");
     member.settle();
     assert.equal(member.logText(), "1/1 2/1");
     assert.equal(member.status.commit, 2);
   });
 
-  it("reports corruption if the leader's commit index is beyond its log", () => {
+  it("reports lost entries if the leader's commit index is beyond its log", () => {
     const member = new Member(id(2), { membership: { voters: [id(1), id(2)], learners: [] } });
     const [from, to] = [id(1), id(2)];
-    assert.throws(
-      () =>
-        member.receive({
-          kind: "heartbeat",
-          from,
-          to,
-          term: term(1),
-          commit: index(5),
-          context: 0,
-        }),
-      { name: "QuorateError", code: "logCorruption" },
+    assert.equal(
+      member.raft.receive({
+        kind: "heartbeat",
+        from,
+        to,
+        term: term(1),
+        commit: index(5),
+        context: 0,
+      }),
+      "lostEntries",
     );
   });
 
@@ -213,9 +212,11 @@ describe("Raft", () => {
         ["probes with another third one", append(2, "3/3", [], 3)],
         ["has a snapshot that ends with another third one", snapshot(3, 3)],
       ] as const)
-        it(`${where} ends, without asking for a rebuild, if the leader ${what}`, () => {
+        it(`${where} reports another history, and changes nothing, if the leader ${what}`, () => {
           const member = committed();
-          assert.throws(() => member.receive(message), { code: "dataLoss" });
+          const before = member.status;
+          assert.equal(member.raft.receive(message), "otherHistory");
+          assert.deepEqual(member.status, before);
         });
 
       it(`${where} accepts late messages about them`, () => {

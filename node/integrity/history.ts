@@ -1,0 +1,108 @@
+/**
+ * A term and an index identify an entry only while no majority has forgotten: members on older disks use the same terms again.
+ * So each leadership has a random ID, and a member's history lists the leaderships that wrote its log. Pure.
+ */
+import type { Leadership, Standing } from "../../src/api/gen/peer.ts";
+
+/** Oldest first and without a gap. The first leadership may have begun before its `start`. */
+export type History = readonly Leadership[];
+
+/** Every handshake carries the history, so older leaderships are dropped. */
+const LEADERSHIPS_MAX = 32;
+/** Members with the same cluster ID and incarnation all begin with this entry. */
+const FIRST_INDEX = 1;
+
+export interface LogTerms {
+  readonly lastIndex: number;
+  /** Null if the log no longer has the entry. */
+  termAt(index: number): number | null;
+}
+
+/**
+ * The history of a log. The log itself tells where its terms begin. Their IDs, and the terms that it has released, come from
+ * `sources`: histories that agree with this log wherever they have the same term.
+ */
+export function buildHistory(log: LogTerms, sources: readonly History[]): History {
+  const known = sources.flat();
+  const history: Leadership[] = [];
+  let index = log.lastIndex;
+  let term = log.termAt(index);
+  while (index > 0 && term !== null && history.length < LEADERSHIPS_MAX) {
+    const told = known.filter((each) => each.term === term);
+    const start = Math.min(startOf(log, index, term), ...told.map((each) => each.start));
+    history.unshift({ term, start, id: told.find(({ id }) => id !== 0n)?.id ?? 0n });
+    index = start - 1;
+    term = log.termAt(index) ?? termBefore(sources, term);
+  }
+  return history;
+}
+
+/** The first entry of `term` that the log has, by bisection. `index` has that term. */
+function startOf(log: LogTerms, index: number, term: number): number {
+  let [low, high] = [1, index];
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (log.termAt(middle) === term) high = middle;
+    else low = middle + 1;
+  }
+  return high;
+}
+
+function termBefore(sources: readonly History[], term: number): number | null {
+  for (const source of sources) {
+    const before = source[source.findIndex((each) => each.term === term) - 1];
+    if (before !== undefined) return before.term;
+  }
+  return null;
+}
+
+/** Fills in IDs that a member has missed. Two histories that share a leadership also share all before it. */
+export function completeHistory(own: History, other: History): History {
+  const idOf = (term: number): bigint => other.find((its) => its.term === term)?.id ?? 0n;
+  const shared = own.findLastIndex(({ term, id }) => id !== 0n && id === idOf(term));
+  const isMissed = ({ term, id }: Leadership, at: number): boolean =>
+    at < shared && id === 0n && idOf(term) !== 0n;
+  if (!own.some(isMissed)) return own;
+  return own.map((each, at) => (isMissed(each, at) ? { ...each, id: idOf(each.term) } : each));
+}
+
+type Described = Pick<Standing, "history" | "lastIndex" | "commit">;
+
+/** "unknown" if the leaderships in question are too old, or if a release without IDs wrote them. */
+export type Kinship = "shared" | "different" | "unknown";
+
+/** Whether two logs can belong to one cluster in which no majority has forgotten. The order of the arguments does not matter. */
+export function compareHistories(one: Described, other: Described): Kinship {
+  const isReused = ({ term, id }: Leadership): boolean =>
+    id !== 0n && other.history.some((its) => its.term === term && its.id !== 0n && its.id !== id);
+  if (one.history.some(isReused) || overrules(one, other) || overrules(other, one))
+    return "different";
+  const isShared = (index: number): boolean => {
+    const id = leadershipAt(one, index)?.id ?? 0n;
+    return id !== 0n && id === leadershipAt(other, index)?.id;
+  };
+  const last = Math.min(one.lastIndex, other.lastIndex);
+  if (last <= FIRST_INDEX || isShared(last)) return "shared";
+  return isShared(Math.min(one.commit, other.commit)) ? "shared" : "unknown";
+}
+
+/**
+ * Whether `other` has a different entry where `one` has committed, and would not give it up: it has committed that entry too, or
+ * its log could win the vote of `one`.
+ */
+function overrules(other: Described, one: Described): boolean {
+  const couldWin = lastTermOf(other) >= lastTermOf(one);
+  const last = Math.min(one.commit, couldWin ? other.lastIndex : other.commit);
+  return [...one.history, ...other.history].some(({ start }) => {
+    const [own, its] = [leadershipAt(one, start), leadershipAt(other, start)];
+    return start <= last && own !== undefined && its !== undefined && own.term !== its.term;
+  });
+}
+
+function leadershipAt({ history }: Described, index: number): Leadership | undefined {
+  return history.findLast(({ start }) => start <= index);
+}
+
+function lastTermOf({ history }: Described): number {
+  return history.at(-1)?.term ?? 0;
+}

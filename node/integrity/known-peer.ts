@@ -1,0 +1,51 @@
+/** What the admission of this process knows about one peer. */
+import type { Handshake, Standing } from "../../src/api/gen/peer.ts";
+import { runIdOf } from "./forgotten.ts";
+
+/** A process sends a handshake each second. After so long without one, it may have ended. */
+export const RUNNING_MS = 3_000;
+
+export class KnownPeer {
+  /** The handshake after which Raft hears the peer's messages. */
+  heard: Handshake | null = null;
+  /** The stream of that handshake, while it is open. */
+  stream: object | null = null;
+  heardAtMs = 0;
+  /** The peer's last handshake, if it showed that the two members must stay apart. */
+  apart: Handshake | null = null;
+  /** The peer has answered this member's handshake, or could not be reached. */
+  isTried = false;
+  /** Whether its member list was requested while this member was blank. */
+  asked: "no" | "pending" | "done" = "no";
+  /** The peer has recorded this run, so what it has seen of another run since then is newer than this disk. */
+  knowsThisRun = false;
+  /** When the peer first and last reported that it hears another process with this member's id. */
+  contested: { readonly firstMs: number; readonly lastMs: number } | null = null;
+  /** The peer's last suspension whose end this member has announced as the leader. */
+  reinstated = 0n;
+
+  get isRunning(): boolean {
+    return this.stream !== null && performance.now() - this.heardAtMs < RUNNING_MS;
+  }
+
+  get runId(): bigint | null {
+    return this.heard?.standing == null ? null : runIdOf(this.heard.standing);
+  }
+
+  get suspension(): bigint {
+    return this.heard?.standing?.suspension ?? 0n;
+  }
+
+  /** Whether `standing` is that of a second process with the peer's id. */
+  isDuplicatedBy(standing: Standing | null): boolean {
+    const { isRunning, runId } = this;
+    return isRunning && standing !== null && runId !== null && runId !== runIdOf(standing);
+  }
+
+  /** Whether `standing` arrives late, from before the peer's suspension. The end of a suspension raises the number of the run. */
+  isSuspendedSince(standing: Standing): boolean {
+    const isSameRun =
+      standing.run === this.heard?.standing?.run && runIdOf(standing) === this.runId;
+    return isSameRun && this.suspension !== 0n;
+  }
+}

@@ -1,0 +1,143 @@
+/** What this member tells its peers about itself: its runs, the history of its log, and whether its vote is suspended. */
+import { isDeepStrictEqual } from "node:util";
+import { SUSPENDED } from "../../src/api/boot.ts";
+import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
+import { type Index, NO_MEMBER } from "../../src/raft/types.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { randomId } from "../storage/runs.ts";
+import { buildHistory, completeHistory, type History } from "./history.ts";
+import type { Recalled, Recollection } from "./recollection.ts";
+
+export type StandingContext = Pick<
+  MemberContext,
+  "config" | "identity" | "links" | "logger" | "loop" | "raftStatus" | "wal"
+>;
+
+export class OwnStanding {
+  readonly #context: StandingContext;
+  readonly #recollection: Recollection;
+  /** A process leads a term at most once, so one ID serves for all its terms. */
+  readonly #leadershipId = randomId();
+  #history: History;
+  #keptHistory: History | null = null;
+  /** The leader at the last update. Its entries may have arrived after that. */
+  #lastLeader: bigint = NO_MEMBER;
+  #durableTerm: number;
+  /** Identifies the suspension, so that a leader's word about an earlier one is ignored; 0 without one. */
+  #suspension = 0n;
+  /** The runs in which peers have seen what this member has forgotten. */
+  readonly #forgottenRuns = new Set<bigint>();
+  /** Once this entry is applied, the suspension ends. */
+  #reinstatedAt: number | null = null;
+  #hasServed = false;
+
+  constructor(context: StandingContext, recollection: Recollection, { seen, term }: Recalled) {
+    this.#context = context;
+    this.#recollection = recollection;
+    this.#history = seen.history;
+    this.#durableTerm = term;
+    if (recollection.isSuspended) this.suspend(null);
+  }
+
+  get isSuspended(): boolean {
+    return this.#suspension !== 0n;
+  }
+
+  /** Whether this process has been part of a quorum that commits. */
+  hasServed(): boolean {
+    if (this.isSuspended) return false;
+    if (this.#hasServed) return true;
+    const { leader, term, commit } = this.#context.raftStatus();
+    this.#hasServed = leader !== NO_MEMBER && this.#context.loop.termAt(commit) === term;
+    return this.#hasServed;
+  }
+
+  /** Without fsync the member promises nothing new: after a power cut, all members would accuse each other. */
+  describe(admitted: boolean): Standing {
+    const { config, loop } = this.#context;
+    const { lastIndex, commit, membership } = this.#context.raftStatus();
+    const { runs, settled } = this.#recollection;
+    return {
+      run: runs.count,
+      runIds: runs.ids,
+      term: this.#durableTerm,
+      lastIndex,
+      appliedIndex: config.fsync ? loop.applied : 0,
+      admitted,
+      history: this.#history,
+      commit,
+      voters: membership.voters,
+      suspension: this.#suspension,
+      settled,
+    };
+  }
+
+  /** Brings the history up to the end of the log. `told` has the last history of each peer. */
+  updateHistory(told: (peer: bigint) => History): void {
+    const { loop } = this.#context;
+    const { role, leader, term, lastIndex } = this.#context.raftStatus();
+    const before = this.#lastLeader;
+    if (leader !== NO_MEMBER) this.#lastLeader = leader;
+    const last = this.#history.at(-1);
+    const isCurrent = last?.term === loop.termAt(lastIndex) && last.start <= lastIndex;
+    if (isCurrent && last.id !== 0n) return;
+    const own = [{ term, start: lastIndex, id: this.#leadershipId }];
+    const log = { lastIndex, termAt: (index: number) => loop.termAt(index as Index) };
+    const history = buildHistory(log, [
+      this.#history,
+      role === "leader" ? own : told(leader),
+      told(before),
+    ]);
+    if (!isDeepStrictEqual(history, this.#history)) this.#history = history;
+  }
+
+  learnFrom(history: History): void {
+    this.#history = completeHistory(this.#history, history);
+  }
+
+  /** `seen` is the evidence, if a peer's sighting is. Returns whether the suspension is new. */
+  suspend(seen: Sighting | null): boolean {
+    const { identity, logger, loop } = this.#context;
+    this.#recollection.suspend(seen?.run ?? 0);
+    if (seen !== null) this.#forgottenRuns.add(seen.runId);
+    if (this.isSuspended) return false;
+    this.#suspension = randomId();
+    loop.setSuspended(identity.memberId, true);
+    logger.warn({ reason: SUSPENDED }, "suspended the vote of this member");
+    return true;
+  }
+
+  /** Called when a leader reports that every voter has the entry `index`, which it appended after that suspension began. */
+  onReinstatement(suspension: bigint, index: number): void {
+    if (this.isSuspended && suspension === this.#suspension) this.#reinstatedAt ??= index;
+  }
+
+  tick(): void {
+    const { config, links, loop } = this.#context;
+    const { term } = loop.softState;
+    if (config.fsync && term > this.#durableTerm)
+      void loop.saved().then(() => (this.#durableTerm = term));
+    const history = this.#history;
+    // A sole voter that loses its term in a crash leads that term again, so the ID must not be on disk before the term is.
+    if (history !== this.#keptHistory && links.all().length > 0) {
+      this.#keptHistory = history;
+      void loop.saved().then(() => this.#recollection.keepHistory(history));
+    }
+    if (this.isSuspended) this.#maybeReinstate();
+    else this.hasServed();
+  }
+
+  #maybeReinstate(): void {
+    const { identity, links, logger, loop } = this.#context;
+    const index = (this.#reinstatedAt ??= loop.reinstatementOf(identity.memberId));
+    if (index === null || Math.min(loop.applied, this.#context.wal.lastIndex()) < index) return;
+    if (!this.#recollection.reinstate()) return;
+    for (const runId of this.#forgottenRuns) this.#recollection.settle(runId);
+    this.#forgottenRuns.clear();
+    this.#suspension = 0n;
+    this.#reinstatedAt = null;
+    loop.setSuspended(identity.memberId, false);
+    logger.info({ index }, "this member has caught up, and votes again");
+    links.announce();
+  }
+}

@@ -1,0 +1,159 @@
+/** What a member remembers about itself and its peers, and keeps in the files `RUNS` and `SEEN`. */
+import { isDeepStrictEqual } from "node:util";
+import type { Sighting } from "../../src/api/gen/peer.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { type Runs, saveSeen, type Seen, skipRuns } from "../storage/runs.ts";
+import { hasForgotten } from "./forgotten.ts";
+import type { History } from "./history.ts";
+
+/** How often the peers' applied indexes are saved, and a failed save is repeated. All else is saved at once. */
+const SAVE_MS = 5_000;
+/** More runs than a peer can have seen beyond those that the other peers report. */
+const SKIPPED_RUNS = 2 ** 16;
+const SETTLED_MAX = 16;
+
+/** What the disk knew when the member started. */
+export interface Recalled {
+  readonly runs: Runs;
+  readonly seen: Seen;
+  readonly term: number;
+  readonly lastIndex: number;
+  /** The member has never heard of a leader, so it cannot have published its client URLs. */
+  readonly isBlank: boolean;
+}
+
+export type RecollectionContext = Pick<
+  MemberContext,
+  "dataDir" | "identity" | "logger" | "machine"
+>;
+
+export class Recollection {
+  readonly #context: RecollectionContext;
+  #runs: Runs;
+  #seen: Seen;
+  #isSuspensionSaved: boolean;
+  #savedAtMs = 0;
+  #due: "never" | "later" | "now" = "never";
+  #saving: Promise<void> | null = null;
+
+  constructor(context: RecollectionContext, { runs, seen, term, lastIndex }: Recalled) {
+    this.#context = context;
+    this.#runs = runs;
+    this.#seen = seen;
+    const disk = { run: runs.count, runIds: runs.ids, term, lastIndex };
+    if (!hasForgotten(disk, this.#suspension)) seen.sightings.delete(context.identity.memberId);
+    this.#isSuspensionSaved = this.isSuspended;
+  }
+
+  get runs(): Runs {
+    return this.#runs;
+  }
+
+  get settled(): readonly bigint[] {
+    return this.#seen.settled;
+  }
+
+  get isSuspended(): boolean {
+    return this.#suspension !== null;
+  }
+
+  /** A member that began to catch up before this is false could crash, and then pass for one that has forgotten nothing. */
+  get isSuspensionUnsaved(): boolean {
+    return this.isSuspended && !this.#isSuspensionSaved;
+  }
+
+  get #suspension(): Sighting | null {
+    return this.sightingOf(this.#context.identity.memberId);
+  }
+
+  sightingOf(member: bigint): Sighting | null {
+    return this.#seen.sightings.get(member) ?? null;
+  }
+
+  note(member: bigint, sighting: Sighting): void {
+    const before = this.sightingOf(member);
+    this.#seen.sightings.set(member, sighting);
+    const { run, runId, term, index } = sighting;
+    if (before?.run !== run || before.runId !== runId || before.term !== term) this.#saveNow();
+    else if (before.index !== index && this.#due === "never") this.#due = "later";
+  }
+
+  /** Records a sighting of this member itself, far beyond run `seenRun`. Only `reinstate` makes the disk match it. */
+  suspend(seenRun: number): void {
+    const before = this.#suspension;
+    if (before?.runId === 0n && before.run > Math.max(seenRun, this.#runs.count)) return;
+    const run = Math.max(seenRun, before?.run ?? 0, this.#runs.count) + SKIPPED_RUNS;
+    this.#isSuspensionSaved = false;
+    this.note(this.#context.identity.memberId, { run, runId: 0n, term: 0, index: 0 });
+  }
+
+  /** Skips all runs that the member has had on other disks, which then are older copies. False if the disk is full. */
+  reinstate(): boolean {
+    const { dataDir, identity } = this.#context;
+    const runs = skipRuns(dataDir, this.#runs, (this.#suspension?.run ?? this.#runs.count) + 1);
+    if (runs === this.#runs) return false;
+    this.#runs = runs;
+    this.#seen.sightings.delete(identity.memberId);
+    this.#saveNow();
+    return true;
+  }
+
+  /** From now on, a sighting of that run does not count against this member. */
+  settle(runId: bigint): void {
+    if (this.settled.includes(runId) || runId === this.#runs.ids.at(-1)) return;
+    this.#seen = { ...this.#seen, settled: [...this.settled, runId].slice(-SETTLED_MAX) };
+    this.#saveNow();
+  }
+
+  /** The log that `history` describes must be durable. */
+  keepHistory(history: History): void {
+    if (isDeepStrictEqual(history, this.#seen.history)) return;
+    this.#seen = { ...this.#seen, history };
+    this.#saveNow();
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs - this.#savedAtMs > SAVE_MS) this.#save();
+  }
+
+  /** Resolves once everything is saved. */
+  async close(): Promise<void> {
+    await this.#saving;
+    this.#save();
+    await this.#saving;
+  }
+
+  #saveNow(): void {
+    this.#due = "now";
+    this.#save();
+  }
+
+  /** If the file cannot be written, the member goes on: it only knows less after a restart. */
+  #save(): void {
+    if (this.#saving !== null || this.#due === "never") return;
+    const { dataDir, identity, logger, machine } = this.#context;
+    this.#due = "never";
+    this.#savedAtMs = performance.now();
+    for (const peer of this.#seen.sightings.keys()) {
+      if (peer !== identity.memberId && machine.members.isRemoved(peer))
+        this.#seen.sightings.delete(peer);
+    }
+    const suspension = this.#suspension;
+    this.#saving = saveSeen(dataDir, identity, this.#seen)
+      .then(
+        () => {
+          this.#isSuspensionSaved = suspension === this.#suspension;
+        },
+        (error: unknown) => {
+          const reason = QuorateError.from(error).message;
+          logger.warn({ reason }, "cannot save what this member has seen of its peers");
+          this.#due = "later";
+        },
+      )
+      .then(() => {
+        this.#saving = null;
+        if (this.#due === "now") this.#save();
+      });
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * Finds messages that no member of this member's history can have sent. They come from a peer that runs on another disk, or reach
+ * a member that does. Such a message is reported and has no effect, so a peer's input never breaks an invariant.
+ */
+import type { Core } from "./core.ts";
+import { isWellFormed } from "./membership.ts";
+import type { AppendMessage, Message } from "./message.ts";
+import { isSuspended } from "./suspension.ts";
+import type { Index, Term } from "./types.ts";
+
+export type Contradiction =
+  /** The leader has seen this member acknowledge an entry that its log lacks. */
+  | "lostEntries"
+  /** The leader has another entry than one that this member has committed. */
+  | "otherHistory"
+  /** The message is malformed, answers what was never sent, or comes from a second leader of the term. */
+  | "impossible";
+
+/** Null if Raft can process the message. */
+export function findContradiction(core: Core, message: Message): Contradiction | null {
+  if (message.from === core.id) return "impossible";
+  if (message.term < core.term) return null;
+  const { log, role } = core;
+  const leads = role.kind === "leader" && message.term === core.term;
+  switch (message.kind) {
+    case "append":
+      if (leads || !isContiguous(message)) return "impossible";
+      return contradictsCommitted(core, message) ? "otherHistory" : null;
+    case "heartbeat":
+      if (leads) return "impossible";
+      return message.commit > log.last && !isSuspended(core, core.id) ? "lostEntries" : null;
+    case "snapshot": {
+      const { index, term, membership } = message.mark;
+      if (leads || term > message.term || !isWellFormed(membership)) return "impossible";
+      return index <= log.committed && differs(core, index, term) ? "otherHistory" : null;
+    }
+    case "appendReply":
+      return leads && Math.max(message.index, message.hintIndex) > log.last ? "impossible" : null;
+    case "heartbeatReply":
+      return leads && message.context > role.lastReadContext ? "impossible" : null;
+    default:
+      return null;
+  }
+}
+
+/** Whether the entries follow each other without a hole, with terms that neither fall nor exceed the sender's. */
+function isContiguous({ entries, previousIndex, previousTerm, term }: AppendMessage): boolean {
+  let index: number = previousIndex;
+  let termBefore = previousTerm;
+  for (const entry of entries) {
+    if (entry.index !== ++index || entry.term < termBefore) return false;
+    termBefore = entry.term;
+  }
+  return termBefore <= term;
+}
+
+/** Compares the last entry that the message names and that is committed here. */
+function contradictsCommitted(core: Core, message: AppendMessage): boolean {
+  const { entries, previousIndex, previousTerm } = message;
+  const count = Math.min(entries.length, core.log.committed - previousIndex);
+  if (count < 0) return false;
+  const last = count === 0 ? undefined : entries[count - 1];
+  return differs(core, last?.index ?? previousIndex, last?.term ?? previousTerm);
+}
+
+function differs({ log }: Core, index: Index, term: Term): boolean {
+  const own = log.term(index);
+  // Of a compacted entry it is only known that terms never fall along a log.
+  return own === null ? term > log.lastTerm : term !== own;
+}

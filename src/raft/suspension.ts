@@ -1,0 +1,54 @@
+/**
+ * A member that has forgotten votes or entries is suspended: it counts only where every voter agrees. This holds for elections,
+ * commits and reads alike. node/integrity/DESIGN.md explains why that is safe.
+ */
+import type { Core, LeaderRole } from "./core.ts";
+import { isVoter } from "./membership.ts";
+import type { Progress } from "./progress.ts";
+import { majority, majorityReached } from "./quorum.ts";
+import type { Index, MemberId } from "./types.ts";
+
+export function isSuspended({ suspended }: Core, id: MemberId): boolean {
+  return suspended.size > 0 && suspended.has(id);
+}
+
+/** Whether the votes of these voters elect a leader. A suspended member cannot vouch for itself alone. */
+export function elects(core: Core, supporters: readonly MemberId[]): boolean {
+  const { length } = core.membership.voters;
+  if (supporters.length === length && supporters.some((id) => id !== core.id)) return true;
+  return supporters.filter((id) => !isSuspended(core, id)).length >= majority(length);
+}
+
+/** The greatest value that all voters have reached, or a majority in which no voter is suspended. `own` is the leader's value. */
+export function quorumReached(
+  core: Core,
+  leader: LeaderRole,
+  own: number,
+  valueOf: (progress: Progress) => number,
+): number {
+  const counted: number[] = [];
+  let least = Infinity;
+  for (const progress of leader.others) {
+    if (progress.isLearner) continue;
+    const value = valueOf(progress);
+    least = Math.min(least, value);
+    counted.push(isSuspended(core, progress.id) ? 0 : value);
+  }
+  if (isVoter(core.membership, core.id)) {
+    least = Math.min(least, own);
+    counted.push(isSuspended(core, core.id) ? 0 : own);
+  }
+  return counted.length === 0 ? 0 : Math.max(least, majorityReached(counted));
+}
+
+/**
+ * The entry that a suspended member must apply before it votes again. Null unless this member leads, has appended that entry
+ * after the suspension, and knows that every voter has it.
+ */
+export function reinstatementOf(core: Core, id: MemberId): Index | null {
+  const { role, log } = core;
+  if (role.kind !== "leader" || !isSuspended(core, id)) return null;
+  const index = role.suspensionIndex;
+  const isUnanimous = role.others.every(({ isLearner, match }) => isLearner || match >= index);
+  return isUnanimous && log.persisted >= index ? index : null;
+}
