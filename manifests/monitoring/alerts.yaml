@@ -170,6 +170,18 @@ groups:
           description: >-
             The members' logs name the member that differs from the majority. It stops serving and is rebuilt from
             the others if it runs with --corruption-repair.
+      - alert: QuorateMemberSidelined
+        expr: |
+          quorate_integrity_suspended{job=~".*(etcd|quorate).*|.+/.+"} + quorate_integrity_kept_out{job=~".*(etcd|quorate).*|.+/.+"} > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            A member neither votes nor serves, because its disk does not match the cluster.
+          description: >-
+            Its disk is empty, is an older copy, or has another history than the majority. Its log and
+            `quorate ctl doctor` say which. Save the disk before you erase it.
       - alert: QuorateMemberRebuilt
         expr: |
           quorate_integrity_rebuilt{job=~".*(etcd|quorate).*|.+/.+"} == 1
