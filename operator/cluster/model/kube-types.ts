@@ -91,6 +91,18 @@ export interface StatefulSet extends KubeObject {
   };
 }
 
+export interface Budget extends KubeObject {
+  spec?: { minAvailable?: number | string; unhealthyPodEvictionPolicy?: string };
+  status?: {
+    observedGeneration?: number;
+    currentHealthy: number;
+    desiredHealthy: number;
+    disruptionsAllowed: number;
+    /** By pod name: when its eviction was granted. The entry is removed once the pod is being deleted. */
+    disruptedPods?: Readonly<Record<string, string>>;
+  };
+}
+
 export interface ConfigMap extends KubeObject {
   data?: Record<string, string>;
 }

@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { APPLYING } from "./applying.ts";
 import { DEFAULTING } from "./defaulting.ts";
 import { ENDING } from "./ending.ts";
+import { EVICTING } from "./evicting.ts";
 import { READING } from "./reading.ts";
 import type { Subject } from "./subject.ts";
 import { WRITING } from "./writing.ts";
@@ -15,6 +16,7 @@ export function contract(subject: () => Promise<Subject>): void {
     ...APPLYING,
     ...DEFAULTING,
     ...ENDING,
+    ...EVICTING,
   })) {
     it(claim, async () => test(await subject()));
   }

@@ -4,7 +4,7 @@
  * defaults, and no StatefulSet controller creates pods. Tests play those parts through `as`.
  */
 import type { Duplex } from "node:stream";
-import { NAMESPACE, POD, POD_DISRUPTION_BUDGET } from "../../../operator/kube/resources.ts";
+import { NAMESPACE, POD } from "../../../operator/kube/resources.ts";
 import {
   type CreateOptions,
   type DeleteOptions,
@@ -26,10 +26,11 @@ import { objectPath } from "../../../operator/kube/paths.ts";
 import type { PolicyRule } from "../../../operator/deploy/rbac.ts";
 import type { Time } from "../../../src/process/time.ts";
 import { Collector } from "./collector.ts";
+import { Disruptions } from "./disruptions.ts";
 import { type Call, Faults } from "./faults.ts";
 import { BUILT_IN, type Kind } from "./kinds.ts";
 import { type Stored, kindKey, refOf } from "./objects.ts";
-import { matcherOf, selects } from "./selectors.ts";
+import { matcherOf } from "./selectors.ts";
 import { judge } from "./permissions.ts";
 import { Store } from "./store.ts";
 import type { Watches } from "./watches.ts";
@@ -50,6 +51,7 @@ export interface FakeOptions {
 export class FakeApi {
   readonly store: Store;
   readonly faults: Faults;
+  readonly disruptions: Disruptions;
   /** The client that the operator uses. */
   readonly operator: FakeClient;
   /** Connects to a port of a pod, by "NAME:PORT". */
@@ -61,6 +63,7 @@ export class FakeApi {
     this.#rules = rules ?? null;
     this.store = new Store(time, [...BUILT_IN, ...kinds]);
     this.faults = new Faults(time);
+    this.disruptions = new Disruptions(this.store, time);
     this.operator = this.as(OPERATOR);
     const collector = new Collector(this.store, time);
     collector.start();
@@ -183,20 +186,7 @@ export class FakeClient implements KubeApi, KubeExtras {
   }
 
   evict(ref: ObjectRef, preconditions: Preconditions = {}): Promise<void> {
-    return this.#call("evict", POD, ref, (store) => {
-      const pod = store.get(POD, ref);
-      if (pod === null) {
-        throw new KubeError("notFound", `pods "${ref.name}" not found`, {
-          status: 404,
-          object: ref.name,
-        });
-      }
-      if (budgetsSpent(store, pod)) {
-        const text = "Cannot evict pod as it would violate the pod's disruption budget.";
-        throw new KubeError("tooManyRequests", text, { status: 429 });
-      }
-      store.delete(POD, ref, { preconditions });
-    });
+    return this.#call("evict", POD, ref, () => this.#fake.disruptions.evict(ref, preconditions));
   }
 
   async *watch(
@@ -289,33 +279,3 @@ const REF_NEEDED = new Set<string>([
   "scale",
   "logs",
 ]);
-
-/** Whether a disruption budget forbids evicting `pod`, computed from the current pods as its controller would. */
-function budgetsSpent(store: Store, pod: Stored): boolean {
-  const pods = store
-    .all(POD)
-    .filter(({ metadata }) => metadata.namespace === pod.metadata.namespace);
-  return store
-    .all(POD_DISRUPTION_BUDGET)
-    .filter(({ metadata }) => metadata.namespace === pod.metadata.namespace)
-    .some(({ spec = {} }) => {
-      const selector = spec["selector"] as Parameters<typeof selects>[0];
-      if (!selects(selector, pod.metadata.labels ?? {})) return false;
-      const chosen = pods.filter(({ metadata }) => selects(selector, metadata.labels ?? {}));
-      const healthy = chosen.filter(isReady).length;
-      const { minAvailable, maxUnavailable } = spec as {
-        minAvailable?: number;
-        maxUnavailable?: number;
-      };
-      const needed = minAvailable ?? chosen.length - (maxUnavailable ?? 0);
-      return healthy - 1 < needed;
-    });
-}
-
-function isReady({ status, metadata }: Stored): boolean {
-  const conditions = (status?.["conditions"] ?? []) as { type: string; status: string }[];
-  return (
-    metadata.deletionTimestamp === undefined &&
-    conditions.some(({ type, status: is }) => type === "Ready" && is === "True")
-  );
-}

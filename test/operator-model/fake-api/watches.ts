@@ -30,6 +30,8 @@ export class Watches {
   #revision: () => number;
   /** Milliseconds between a change and its watch event. */
   delayMs = 0;
+  /** For built-in controllers, which delays and broken watches do not affect. */
+  onPublish: (change: Change) => void = () => {};
 
   constructor(time: Time, revision: () => number) {
     this.#time = time;
@@ -38,6 +40,7 @@ export class Watches {
 
   publish(change: Change): void {
     this.#changes.push(change);
+    this.onPublish(change);
     if (this.delayMs === 0) this.#tell(change);
     else this.#time.after(this.delayMs, () => this.#tell(change));
   }
