@@ -59,6 +59,16 @@ export function failWith(call: ServerCall, thrown: unknown): void {
   call.end(GRPC_STATUS[error.code] as Status, error.message);
 }
 
+/**
+ * The error of a member that is no voter. A removed member still has clients until it stops, so it returns an error after which
+ * they try another member.
+ */
+export function nonVoterError({ machine, identity }: MemberContext): ApiError {
+  return machine.members.isRemoved(identity.memberId)
+    ? API_ERRORS.noLeader
+    : API_ERRORS.notSupportedForLearner;
+}
+
 /** A member with the alarm CORRUPT serves no reads. */
 export function corruptError(
   context: Pick<MemberContext, "machine" | "identity">,

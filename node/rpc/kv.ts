@@ -1,5 +1,4 @@
 /** The KV service. */
-import { API_ERRORS } from "../../src/api/api-errors.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -20,7 +19,14 @@ import type { UnaryCall } from "../../src/grpc/service.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { isPortable, toPortable, type Write } from "../../src/state-machine/portable-write.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
-import { corruptError, fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
+import {
+  corruptError,
+  fail,
+  failWith,
+  linearize,
+  nonVoterError,
+  proposeCall,
+} from "../consensus/propose.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { RangeCall, serveRange, toQuery } from "./range.ts";
 import { whenFresh, whenNewEnough } from "./freshness.ts";
@@ -43,7 +49,7 @@ export const range: Unary = (context, call, message, principal) => {
   const query = toQuery(request);
   if (request.serializable)
     whenNewEnough(context, call, () => serveRange(context, call, query, principal));
-  else if (context.isLearner()) fail(call, API_ERRORS.notSupportedForLearner);
+  else if (context.isLearner()) fail(call, nonVoterError(context));
   else
     whenFresh(context, call, (isFresh) =>
       context.loop.linearize(new RangeCall(context, call, query, principal, isFresh)),

@@ -12,7 +12,7 @@ import { NO_MEMBER } from "../../src/raft/types.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { allMembersServe } from "../consensus/cluster-version.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { fail, proposeCall } from "../consensus/propose.ts";
+import { fail, nonVoterError, proposeCall } from "../consensus/propose.ts";
 import { Guard, IGNORE_ALL } from "./authorize.ts";
 import { answerWithHeader } from "./headers.ts";
 import type { HealthService } from "./health.ts";
@@ -114,8 +114,7 @@ function buildAdmission(
   return (call) => {
     const { problem } = context.admission;
     if (problem !== null && !isAlwaysSafe) call.end(Status.unavailable, problem);
-    else if (learner !== "served" && context.isLearner())
-      fail(call, API_ERRORS.notSupportedForLearner);
+    else if (learner !== "served" && context.isLearner()) fail(call, nonVoterError(context));
     else if (context.leader() === NO_MEMBER && call.header("hasleader") === "true")
       fail(call, API_ERRORS.noLeader);
     else if (since === undefined || allMembersServe(context, since)) return true;

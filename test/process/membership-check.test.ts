@@ -1,6 +1,7 @@
 /** Membership changes while a member is down: every member rejects a change that would lose the quorum. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Fields } from "../support/client.ts";
 import { type Member, refusingEndpoint } from "../support/cluster.ts";
@@ -91,6 +92,39 @@ describe("a change of membership", () => {
           await assert.rejects(add, /Peer URLs already exists/);
         }
       }
+    });
+  });
+
+  it("sends the clients of a removed member elsewhere, and does not call it a learner", async () => {
+    await withMembers(3, [], async (cluster) => {
+      const leader = await awaitLeader(cluster);
+      const removed = cluster.members.find((member) => member !== leader);
+      assert.ok(removed !== undefined);
+      await awaitHealthy(leader);
+      const errors = new Set<string>();
+      const stop = new AbortController();
+      const asking = withClient(removed, async (client) => {
+        const calls = [];
+        // Calls overlap, since one that the member has accepted may get no response.
+        while (!stop.signal.aborted) {
+          for (const name of ["KV/Put", "KV/Range"]) {
+            const call = client.call(name, { key: Buffer.from("k") }, 1_000);
+            calls.push(call.catch((error: unknown) => errors.add(String(error))));
+          }
+          await sleep(5);
+        }
+        await Promise.all(calls);
+      });
+      try {
+        await changeMembers(leader, "MemberRemove", { ID: await idOf(removed) });
+        await until("the member has stopped", 30_000, () =>
+          /ECONNREFUSED/.test([...errors].join()),
+        );
+      } finally {
+        stop.abort();
+        await asking;
+      }
+      assert.doesNotMatch([...errors].join("\n"), /learner/);
     });
   });
 
