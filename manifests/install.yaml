@@ -1628,7 +1628,7 @@ spec:
                   properties:
                     podDisruptionBudget:
                       default: Auto
-                      description: "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has none."
+                      description: "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is being deleted."
                       enum:
                         - Auto
                         - Disabled

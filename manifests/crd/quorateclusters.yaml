@@ -838,7 +838,7 @@ spec:
                       enum:
                         - Auto
                         - Disabled
-                      description: "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has none."
+                      description: "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is being deleted."
                       default: Auto
                   description: Protection while nodes are drained.
                   default:

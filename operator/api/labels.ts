@@ -47,7 +47,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     name: "quorate.io/role",
     kind: "label",
     on: "pods of members",
-    means: '"voter" or "learner". The PodDisruptionBudget does not count learners.',
+    means: '"voter" or "learner".',
   },
   {
     name: "quorate.io/backup",

@@ -74,12 +74,16 @@ export const WAIT_REASONS = {
     "A member still uses its old certificate. The kubelet updates mounted Secrets within one or two minutes.",
   ),
   AwaitCheck: info("A Job reads the whole snapshot before the members stop."),
+  AwaitConnections: info(
+    "The members have only just connected, and accept no membership change yet.",
+  ),
   AwaitDisk: info("The volume claim of a member is being deleted."),
   AwaitDiskGone: info(
     "The volume claim of a member is being deleted.",
     "If it stays, look for a pod that still uses the claim.",
   ),
   AwaitHashes: info("The members' data cannot be compared yet."),
+  AwaitEviction: info("A pod may be getting evicted, so no member is restarted or removed."),
   AwaitIdle: info("The pod of a new member has not started yet.", UNHEALTHY),
   AwaitJob: info("The Job that restores the snapshot is under way."),
   AwaitLeader: info("The members have no leader at the moment."),

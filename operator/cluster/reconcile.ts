@@ -12,7 +12,7 @@ import { alarmLookout } from "./observe/alarm-lookout.ts";
 import type { ObservedState } from "./model/observed-state.ts";
 import { type Observation as Observed, type Observer, observe } from "./observe/observe.ts";
 import { frozenWait } from "./plan/frozen.ts";
-import { plan } from "./plan/plan.ts";
+import { planWithinBudget } from "./plan/evictions.ts";
 import { eventsOf } from "./status/events.ts";
 import { buildStatus } from "./status/status.ts";
 import { buildView } from "./model/cluster-view.ts";
@@ -50,7 +50,7 @@ export async function reconcileCluster(
   const { observed, admin } = await observe(reconciler, cluster);
   reconciler.gauges.cluster(ref, backupsOf(observed));
   setbacks.begin(observed);
-  const planned = plan(observed, (action) => setbacks.admit(observed, action));
+  const planned = planWithinBudget(observed, (action) => setbacks.admit(observed, action));
   const isIdle = planned.kind === "wait" || planned.kind === "settled";
   setbacks.end(observed, isIdle);
   // Retries come last, so that they cannot crowd out anything else, however slowly they fail.

@@ -77,7 +77,8 @@ class ModelAdmin implements Admin {
         throw new ConsensusError("etcdserver: too many learner members in cluster");
       const voters = lineage.seats.filter(({ learner }) => !learner);
       const connected = running.filter(({ disk }) => voters.some(({ id }) => id === idOf(disk)));
-      if (voters.length > 1 && connected.length < Math.floor((voters.length + 1) / 2) + 1)
+      const stable = this.#world.areConnectionsNew ? 1 : connected.length;
+      if (voters.length > 1 && stable < Math.floor((voters.length + 1) / 2) + 1)
         throw new ConsensusError("etcdserver: unhealthy cluster");
       const id = this.#world.newId();
       const seat = { id, url: peerUrl, learner: true, name: "" };

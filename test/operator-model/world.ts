@@ -83,6 +83,8 @@ export class World {
   readonly intruders: Set<string> = new Set();
   /** False for members of a release that cannot tell that they were copied from another namespace. */
   noticesCopies = true;
+  /** Members add no learner in the first seconds of their connections. */
+  areConnectionsNew = false;
   /** Versions that do not start, with their last log output. */
   readonly broken: Map<string, string> = new Map();
   /** Versions that peers reject, with the reason. */

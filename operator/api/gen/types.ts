@@ -229,7 +229,10 @@ export interface JobTemplateSpec {
 
 /** Protection while nodes are drained. */
 export interface DisruptionSpec {
-  /** Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has none. */
+  /**
+   * Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is
+   * being deleted.
+   */
   readonly podDisruptionBudget?: "Auto" | "Disabled";
 }
 
@@ -753,7 +756,10 @@ export interface DefaultedSchedulingSpec {
 
 /** Protection while nodes are drained. */
 export interface DefaultedDisruptionSpec {
-  /** Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has none. */
+  /**
+   * Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is
+   * being deleted.
+   */
   readonly podDisruptionBudget: "Auto" | "Disabled";
 }
 

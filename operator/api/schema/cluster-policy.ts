@@ -140,7 +140,7 @@ export const disruption: ObjectNode = object(
   "Protection while nodes are drained.",
   {
     podDisruptionBudget: choice(
-      "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has none.",
+      "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is being deleted.",
       ["Auto", "Disabled"],
       { value: "Auto" },
     ),

@@ -7,6 +7,7 @@ import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,
   POD,
+  POD_DISRUPTION_BUDGET,
   QUORATE_CLUSTER,
   QUORATE_TASK,
   SECRET,
@@ -55,9 +56,11 @@ const HANDLERS: Handlers = {
   async apply(actor, { objects }) {
     for (const { resource, object } of objects) {
       await assertOwned(actor, resource, object);
+      const isBudget = resource === POD_DISRUPTION_BUDGET;
+      if (isBudget) await assertUnchanged(actor);
       await actor.kube.apply(
         resource,
-        resource === STATEFUL_SET ? withPreconditions(actor.observed, object) : object,
+        isBudget || resource === STATEFUL_SET ? withPreconditions(actor.observed, object) : object,
       );
     }
   },
@@ -225,10 +228,11 @@ async function savePasswords(actor: Actor, passwords: readonly string[]): Promis
 
 /**
  * With these preconditions an operator that was delayed cannot apply an old template: a member that restarts with it might not
- * reach the others.
+ * reach the others. Nor can it lower a disruption budget that its successor has raised.
  */
-function withPreconditions({ statefulSet }: ObservedState, object: KubeObject): KubeObject {
-  const { uid, resourceVersion } = statefulSet?.metadata ?? {};
+function withPreconditions({ owned }: ObservedState, object: KubeObject): KubeObject {
+  const { uid, resourceVersion } =
+    owned.get(`${object.kind}/${object.metadata.name}`)?.metadata ?? {};
   if (uid === undefined || resourceVersion === undefined) return object;
   return { ...object, metadata: { ...object.metadata, uid, resourceVersion } };
 }

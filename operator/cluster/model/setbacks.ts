@@ -4,6 +4,7 @@
  *
  * This is kept in memory only. An operator that has forgotten it finds out again with the next attempt.
  */
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { digestOf } from "../../base/digest.ts";
 import { isRefusal } from "../../kube/api.ts";
 import { type Action, type Setback, type Wait, stalled, wait } from "./action.ts";
@@ -17,6 +18,8 @@ const STALLED_AFTER_MS = 60_000;
 /** An action has worked if it is not needed for this long. Another controller may undo it within this time. */
 const LASTS_MS = 1_000;
 const PAUSE_MS_MIN = 2_000;
+/** Members reject a membership change until they have been connected for five seconds, as is usual right after a join. */
+const CONNECTING_MS = 15_000;
 
 interface Attempts {
   action: Action;
@@ -146,6 +149,12 @@ function waitFor({ action, count, failure, firstAt, lastAt }: Attempts): Wait | 
   const thrown = failure?.thrown;
   if (isRefusal(thrown))
     return stalled("Refused", `Kubernetes refuses a request: ${thrown.message}`);
+  const isUnhealthy = thrown instanceof Error && thrown.message.includes(API_ERRORS.unhealthy.text);
+  if (isUnhealthy && lastAt - firstAt < CONNECTING_MS)
+    return wait(
+      "AwaitConnections",
+      "the membership changes once the members have been connected for a few seconds",
+    );
   if (count < ATTEMPTS_MAX) return null;
   const what = describe(action);
   const why =

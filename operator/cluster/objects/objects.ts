@@ -1,5 +1,6 @@
 /** All objects that a cluster needs now. */
 import type { AppliedObject } from "../model/action.ts";
+import { liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
 import { templateSource } from "../model/journal.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { lastRestartRequest } from "../model/restart-request.ts";
@@ -15,10 +16,10 @@ export function desiredObjects(view: ClusterView): AppliedObject[] {
   const { observed, spec, journal } = view;
   const { cluster, served, defaults } = observed;
   const wanted = spec.replicas === 0 ? 0 : Math.max(spec.replicas, journal.size);
+  const kept = podsToKeep(view);
+  // Only `plan/evictions.ts` lowers the budget, since it knows whether a voter is about to stop.
   const budget =
-    spec.disruption.podDisruptionBudget === "Auto" && view.memberList !== null
-      ? buildBudget(cluster, view.voters.length, wanted)
-      : null;
+    kept === null ? null : buildBudget(cluster, Math.max(kept, podsKeptBy(liveBudget(view))));
   const has = (kind: string): boolean => served.has(kind);
   return [
     buildServiceAccount(cluster),

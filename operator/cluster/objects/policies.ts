@@ -2,9 +2,8 @@
 import { NETWORK_POLICY, POD_DISRUPTION_BUDGET, SERVICE_ACCOUNT } from "../../kube/resources.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
-import { CLIENT_PORT, PEER_PORT, PROBE_PORT, ROLE_LABEL, selectorOf } from "../model/names.ts";
+import { CLIENT_PORT, PEER_PORT, PROBE_PORT, selectorOf } from "../model/names.ts";
 import { TRANSFER_NAME } from "../model/transfer-pod.ts";
-import { quorumOf } from "../model/cluster-view.ts";
 import { owned } from "./owned.ts";
 
 export function buildServiceAccount(cluster: QuorateCluster): AppliedObject {
@@ -14,30 +13,18 @@ export function buildServiceAccount(cluster: QuorateCluster): AppliedObject {
 }
 
 /**
- * The budget counts voters, existing and planned, so that it stays the same while members are missing. Null for a single member:
- * its node could never be drained.
- *
- * The selector leaves out learners, and not everything but voters: a new pod has no role before the operator writes it, which may
- * be paused or not run.
+ * The selector matches the pods of all members, whatever their role, because Kubernetes keeps counting a pod that leaves a
+ * selector. A learner is never ready, so it does not count.
  *
  * Pods that are not ready are protected too. Without a leader no member is ready, so with `AlwaysAllow` drains could evict all of
  * them at that moment, and delete the nodes with the last copies of the data.
  */
-export function buildBudget(
-  cluster: QuorateCluster,
-  voters: number,
-  wanted: number,
-): AppliedObject | null {
-  const members = Math.max(voters, wanted);
-  if (members < 2) return null;
+export function buildBudget(cluster: QuorateCluster, minAvailable: number): AppliedObject {
   const { name } = cluster.metadata;
   return owned(cluster, POD_DISRUPTION_BUDGET, name, {
     spec: {
-      minAvailable: quorumOf(members),
-      selector: {
-        matchLabels: selectorOf(name),
-        matchExpressions: [{ key: ROLE_LABEL, operator: "NotIn", values: ["learner"] }],
-      },
+      minAvailable,
+      selector: { matchLabels: selectorOf(name) },
       unhealthyPodEvictionPolicy: "IfHealthyBudget",
     },
   });

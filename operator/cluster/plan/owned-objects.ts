@@ -121,9 +121,7 @@ export function planStatefulSetReplicas({ observed, journal }: ClusterView): Act
   return { kind: "scale", replicas: journal.size, resourceVersion };
 }
 
-/**
- * The role keeps learners out of the disruption budget. The digest of the boot file makes the kubelet refresh the volume at once.
- */
+/** The role is a label of the metrics. The digest of the boot file makes the kubelet refresh the volume at once. */
 export function planPodLabels(view: ClusterView): readonly Action[] {
   return view.slots.flatMap(({ pod, member, name }): Action[] => {
     if (pod === null || isTerminating(pod)) return [];

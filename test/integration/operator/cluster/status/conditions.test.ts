@@ -105,3 +105,16 @@ describe("the status", () => {
     });
   });
 });
+
+it("a join that the members put off is reported as a failure only if that lasts", async () => {
+  await settled(7, async (sandbox) => {
+    const says = (text: string) => () => JSON.stringify(sandbox.cluster.status).includes(text);
+    sandbox.world.areConnectionsNew = true;
+    sandbox.edit({ replicas: 5 });
+    const isTried = (): boolean => sandbox.actions.some(({ kind }) => kind === "memberAdd");
+    await sandbox.time.until("the join is tried", MINUTE, isTried);
+    await sandbox.time.run(6_000);
+    assert.ok(!says("keeps failing")());
+    await sandbox.time.until("it is reported", MINUTE, says("memberAdd keeps failing"));
+  });
+});

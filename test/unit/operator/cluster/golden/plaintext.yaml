@@ -148,18 +148,13 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    quorate.io/applied: bda1b907c5e70e20
+    quorate.io/applied: a11179a17225e971
 spec:
   minAvailable: 2
   selector:
     matchLabels:
       quorate.io/cluster: kv
       app.kubernetes.io/component: member
-    matchExpressions:
-      - key: quorate.io/role
-        operator: NotIn
-        values:
-          - learner
   unhealthyPodEvictionPolicy: IfHealthyBudget
 ---
 apiVersion: monitoring.coreos.com/v1

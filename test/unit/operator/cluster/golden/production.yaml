@@ -149,18 +149,13 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    quorate.io/applied: 86bfb25e2b9602a0
+    quorate.io/applied: f2617c4aac48c534
 spec:
   minAvailable: 3
   selector:
     matchLabels:
       quorate.io/cluster: kv
       app.kubernetes.io/component: member
-    matchExpressions:
-      - key: quorate.io/role
-        operator: NotIn
-        values:
-          - learner
   unhealthyPodEvictionPolicy: IfHealthyBudget
 ---
 apiVersion: monitoring.coreos.com/v1

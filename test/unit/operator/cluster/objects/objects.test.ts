@@ -8,6 +8,8 @@ import type { QuorateCluster, QuorateClusterSpec } from "../../../../../operator
 import type { AppliedObject } from "../../../../../operator/cluster/model/action.ts";
 import { buildListeners } from "../../../../../operator/cluster/objects/listeners.ts";
 import { buildPodMonitor, buildRules } from "../../../../../operator/cluster/objects/monitors.ts";
+import { podsToKeep } from "../../../../../operator/cluster/model/budget.ts";
+import { buildView, quorumOf } from "../../../../../operator/cluster/model/cluster-view.ts";
 import {
   buildBudget,
   buildNetworkPolicy,
@@ -20,6 +22,7 @@ import {
 import { buildStatefulSet } from "../../../../../operator/cluster/objects/stateful-set.ts";
 import { type PinnedSettings } from "../../../../../operator/cluster/model/journal.ts";
 import { APPLIED_ANNOTATION } from "../../../../../operator/cluster/model/names.ts";
+import { observedStateOf } from "../observed.ts";
 
 /** UPDATE_GOLDEN=1 writes the golden files again. Read the difference: a changed pod template restarts every cluster. */
 const UPDATES = process.env["UPDATE_GOLDEN"] === "1";
@@ -58,13 +61,12 @@ function statefulSetOf(spec: Partial<QuorateClusterSpec>, replicas = 3): Applied
 function objectsOf(spec: Partial<QuorateClusterSpec>): AppliedObject[] {
   const cluster = clusterOf(spec);
   const whole = withDefaults(cluster.spec);
-  const budget = buildBudget(cluster, 3, whole.replicas);
   return [
     buildServiceAccount(cluster),
     buildPeerService(cluster),
     buildClientService(cluster, whole),
     buildNetworkPolicy(cluster, whole, "quorate-system"),
-    ...(budget === null ? [] : [budget]),
+    buildBudget(cluster, quorumOf(Math.max(3, whole.replicas))),
     buildPodMonitor(cluster, whole),
     buildRules(cluster, whole),
     statefulSetOf(spec),
@@ -292,8 +294,10 @@ describe("a listener", () => {
 
 describe("the disruption budget", () => {
   const minimum = (voters: number, wanted: number): unknown => {
-    const built = buildBudget(clusterOf({}), voters, wanted);
-    return (built?.object as { spec?: { minAvailable: unknown } } | undefined)?.spec?.minAvailable;
+    const members = Array.from({ length: voters }, () => ({}));
+    const observed = observedStateOf({ members, spec: { replicas: wanted } });
+    assert.ok(observed.journal !== null);
+    return podsToKeep(buildView(observed, observed.journal.document));
   };
 
   it("keeps a quorum of the existing and the planned voters", () => {
@@ -306,6 +310,6 @@ describe("the disruption budget", () => {
   });
 
   it("does not exist for a single member, whose node could never be drained", () => {
-    assert.equal(minimum(1, 1), undefined);
+    assert.equal(minimum(1, 1), null);
   });
 });

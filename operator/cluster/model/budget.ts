@@ -1,0 +1,43 @@
+/**
+ * operator-14: how many ready pods the disruption budget must keep. Kubernetes counts every ready pod, so each one that the quorum
+ * cannot rely on raises the number by one.
+ */
+import { POD_DISRUPTION_BUDGET } from "../../kube/resources.ts";
+import { type ClusterView, type MemberSlot, isFencedByUser, quorumOf } from "./cluster-view.ts";
+import { belongsTo } from "./drift.ts";
+import { type Budget, isReady, isTerminating } from "./kube-types.ts";
+import { votersOnDeletedClaims } from "./safe-copies.ts";
+
+/**
+ * `stopping`: the voter that the next action stops or removes. Null if the voters are unknown, or if there is to be no budget: the
+ * node of a single member could never be drained.
+ */
+export function podsToKeep(view: ClusterView, stopping: MemberSlot | null = null): number | null {
+  const { spec, journal, slots, voters } = view;
+  if (spec.disruption.podDisruptionBudget !== "Auto") return null;
+  // A budget that cannot be met also protects pods that are not ready.
+  if (votersOnDeletedClaims(view).length > 0) return slots.length + 1;
+  // Planned voters count too, so that the budget is in place before a promotion raises the quorum.
+  const members = Math.max(voters.length, spec.replicas, journal.size);
+  if (view.memberList === null || members < 2) return null;
+  // The pod of a removed or fenced member stays ready until several probes have failed.
+  const isSilent = ({ member, name }: MemberSlot): boolean =>
+    member === null || isFencedByUser(journal, name);
+  const lost = slots.filter((slot) => slot === stopping || (isCounted(slot) && isSilent(slot)));
+  return quorumOf(members) + lost.length;
+}
+
+/** Whether Kubernetes counts the pod as healthy, once it has seen its present state. */
+export function isCounted({ pod }: MemberSlot): boolean {
+  return pod !== null && isReady(pod) && !isTerminating(pod);
+}
+
+export function liveBudget({ observed: { cluster, owned } }: ClusterView): Budget | null {
+  const live = owned.get(`${POD_DISRUPTION_BUDGET.kind}/${cluster.metadata.name}`);
+  return live !== undefined && belongsTo(live, cluster) ? live : null;
+}
+
+export function podsKeptBy(budget: Budget | null): number {
+  const kept = budget?.spec?.minAvailable;
+  return typeof kept === "number" ? kept : 0;
+}

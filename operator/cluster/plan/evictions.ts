@@ -1,0 +1,95 @@
+/**
+ * Enforces operator-14 on every action of the plan. The operator and a drain must not both use the one failure that a cluster
+ * tolerates, so the operator takes it out of the disruption budget before it stops a voter, and gives it back afterwards.
+ */
+import { type Action, wait } from "../model/action.ts";
+import { isCounted, liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
+import {
+  type ClusterView,
+  type MemberSlot,
+  buildView,
+  isFencedByUser,
+} from "../model/cluster-view.ts";
+import { type Budget, isTerminating } from "../model/kube-types.ts";
+import type { ObservedState } from "../model/observed-state.ts";
+import { buildBudget } from "../objects/policies.ts";
+import { type Admit, plan } from "./plan.ts";
+
+export function planWithinBudget(observed: ObservedState, admit: Admit): Action {
+  const { cluster, journal } = observed;
+  if (journal === null || cluster.spec.paused === true || isTerminating(cluster))
+    return plan(observed, admit);
+  const view = buildView(observed, journal.document);
+  const budget = liveBudget(view);
+  if (budget === null) return plan(observed, admit);
+  let isReserved = false;
+  const next = plan(observed, (action) => {
+    const voter = view.slots.find((slot) => stopsVoter(view, action, slot));
+    if (voter === undefined) return admit(action);
+    isReserved = true;
+    return planReservation(view, budget, voter, admit) ?? admit(action);
+  });
+  const isIdle = next.kind === "wait" || next.kind === "settled";
+  return (isIdle && !isReserved ? planRelease(view, budget, admit) : null) ?? next;
+}
+
+function stopsVoter(view: ClusterView, action: Action, { name, member }: MemberSlot): boolean {
+  if (member === null || member.isLearner) return false;
+  switch (action.kind) {
+    case "memberRemove":
+      return action.id === member.id;
+    case "deletePod":
+      return action.name === name;
+    case "defragment":
+      return action.member === name;
+    case "journal":
+      return isFencedByUser(action.document, name) && !isFencedByUser(view.journal, name);
+    default:
+      return false;
+  }
+}
+
+/** Null if the voter may stop. */
+function planReservation(
+  view: ClusterView,
+  budget: Budget,
+  voter: MemberSlot,
+  admit: Admit,
+): Action | null {
+  const needed = podsToKeep(view, voter);
+  if (needed === null) return null;
+  if (podsKeptBy(budget) < needed) {
+    const raise = admit(keep(view, needed));
+    // A budget that cannot be written must not prevent repairs.
+    if (raise.kind !== "wait" || !raise.stalled) return raise;
+  }
+  return hasUnseenEviction(view, budget)
+    ? wait("AwaitEviction", `${voter.name} is not stopped while a pod may be getting evicted`)
+    : null;
+}
+
+/**
+ * The plan relies on the pods that it has read, but an eviction shows in the budget's status first. There is no need to wait for
+ * the status of a raised budget: until it is written, Kubernetes evicts no ready pod.
+ */
+function hasUnseenEviction(view: ClusterView, { metadata, status }: Budget): boolean {
+  if (status === undefined) return false;
+  const counted = view.slots.filter(isCounted);
+  if (counted.some(({ name }) => status.disruptedPods?.[name] !== undefined)) return true;
+  return (
+    status.observedGeneration === metadata.generation && status.currentHealthy < counted.length
+  );
+}
+
+/** Lowers the budget once its status no longer counts the pod that has stopped. */
+function planRelease(view: ClusterView, budget: Budget, admit: Admit): Action | null {
+  const needed = podsToKeep(view);
+  if (needed === null || podsKeptBy(budget) <= needed) return null;
+  if ((budget.status?.currentHealthy ?? 0) > view.slots.filter(isCounted).length) return null;
+  const lower = admit(keep(view, needed));
+  return lower.kind === "wait" ? null : lower;
+}
+
+function keep({ observed }: ClusterView, pods: number): Action {
+  return { kind: "apply", objects: [buildBudget(observed.cluster, pods)] };
+}
