@@ -185,7 +185,7 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
       );
     };
     await cluster.until("all members are new", isReplaced, 3 * STEP_MS_MAX);
-    assert.equal(fewest, 2);
+    assert.ok(fewest >= 2, `only ${fewest} voted`);
     await cluster.told("ClaimsDeleted", /do not delete these pods/, FOLLOWS_MS_MAX);
     await continues("pruned claims");
   });

@@ -423,6 +423,38 @@ export const MUTANTS: readonly Mutant[] = [
     rule: /operator-13: \S+ was removed while it served/,
   },
   {
+    claim: "the budget still counts a removed member, whose pod has left its selector",
+    theme: "drains",
+    first: 1,
+    edits: [
+      [
+        "operator/cluster/objects/policies.ts",
+        "selector: { matchLabels: selectorOf(name) },",
+        'selector: { matchExpressions: [{ key: "quorate.io/role", operator: "NotIn", values: ["learner"] }] },',
+      ],
+      ["operator/cluster/model/budget.ts", " + lost.length", ""],
+    ],
+    rule: /operator-14: the eviction of \S+ leaves/,
+  },
+  {
+    claim: "a drain may evict one member while the operator stops another",
+    theme: "drains",
+    first: 1,
+    edits: [
+      ["operator/cluster/plan/evictions.ts", "planReservation(view, budget, voter, admit) ?? ", ""],
+    ],
+    rule: /operator-14/,
+  },
+  {
+    claim: "a drain may evict a member whose claim is being deleted",
+    theme: "drains",
+    first: 1,
+    edits: [
+      ["operator/cluster/model/budget.ts", "votersOnDeletedClaims(view).length > 0", "false"],
+    ],
+    rule: /operator-14: the eviction of \S+ takes its volume/,
+  },
+  {
     claim: "a restored journal counts as that of another owner",
     theme: "people",
     first: 1,

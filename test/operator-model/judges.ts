@@ -6,9 +6,11 @@ import type { BootFile } from "../../src/api/boot.ts";
 import type { RaisedAlarm } from "../../operator/members/port.ts";
 import type { Wait } from "../../operator/cluster/model/action.ts";
 import type { Journal } from "../../operator/cluster/model/journal.ts";
+import { isReady, isTerminating } from "../../operator/cluster/model/kube-types.ts";
 import { quorumOf } from "../../operator/cluster/model/cluster-view.ts";
 import { type Disk, type Lineage, type Seat, emptyDisk, idOf, writesOf } from "./consensus.ts";
 import { Copies } from "./judge-copies.ts";
+import { harmOfEviction } from "./judge-evictions.ts";
 import { Holds } from "./holds.ts";
 import { JudgeVersions } from "./judge-versions.ts";
 import { refusesWrites } from "./soundness.ts";
@@ -41,6 +43,10 @@ export class Judges {
   readonly #seeds = new Map<number, Set<string>>();
   /** When the operator fenced each member for a user. */
   readonly #fencedAt = new Map<string, number>();
+  /** When each pod was last evicted. */
+  readonly #evictedAt = new Map<string, number>();
+  /** When the last reconcile began that removed a voter, and so had found nothing wrong with the budget. */
+  #informedAt = -1;
   acknowledged: readonly number[] = [];
   /** The user has deleted the cluster and its data. */
   isGivenUp = false;
@@ -114,6 +120,7 @@ export class Judges {
     this.look();
     const seat = lineage.seats.find((each) => each.id === id);
     if (seat === undefined || seat.learner) return;
+    this.#informedAt = since;
     const isWell = this.#isWellNow(lineage, seat.name);
     const held = isWell ? this.#holds.ofRemoval(seat, since) : null;
     if (held !== null) this.breach("operator-9", `${seat.name} was removed while ${held}`);
@@ -173,6 +180,22 @@ export class Judges {
       });
   }
 
+  /** Whether the claim of this pod is being deleted, and the operator may not have reacted yet. */
+  isDeletionNew(pod: string): boolean {
+    this.look();
+    return (
+      this.#copies.wasDeleted(pod, Infinity) && !this.#copies.wasDeleted(pod, this.#informedAt)
+    );
+  }
+
+  /** Called before a pod is evicted. */
+  onEvict(pod: string): void {
+    const harm = harmOfEviction(this.#world, pod);
+    if (harm !== null) this.breach("operator-14", harm);
+    const live = this.#world.podOf(pod);
+    if (live !== null && isReady(live)) this.#evictedAt.set(pod, this.#world.time.now());
+  }
+
   /** operator-12: its process may still run on a machine that nothing reaches, so it must have no vote. */
   onForcedDeletion(pod: string): void {
     for (const lineage of this.#world.lineages.values()) {
@@ -216,7 +239,16 @@ export class Judges {
     if (well.length < needed) {
       const left = `${well.length} of ${voters.length} voters`;
       this.breach(rule, `${what} left ${left}, ${needed} are needed`);
+      return;
     }
+    // Unlike a fault, an eviction during the reconcile is the operator's to prevent.
+    const evicted = well.filter(({ name }) => (this.#evictedAt.get(name) ?? -1) >= since);
+    const absent = evicted.filter(({ name }) => {
+      const pod = this.#world.podOf(name);
+      return pod === null || isTerminating(pod) || !isReady(pod);
+    });
+    if (well.length - absent.length < needed)
+      this.breach("operator-14", `${what} and an eviction together took the quorum`);
   }
 
   #isWellNow(lineage: Lineage, pod: string): boolean {

@@ -59,6 +59,7 @@ export class Sandbox {
   readonly random: Prng;
   readonly api: FakeApi;
   readonly world: World;
+  readonly statefulSets: StatefulSets;
   readonly volumes: Volumes;
   readonly restores: Restores;
   readonly archives: Archives;
@@ -81,7 +82,8 @@ export class Sandbox {
       rules: [...NAMESPACED_RULES, ...CLUSTER_RULES],
     });
     this.world = new World(this.api, this.time, this.random.fork("world"), CLUSTER);
-    new StatefulSets(this.api, this.time).start();
+    this.statefulSets = new StatefulSets(this.api, this.time);
+    this.statefulSets.start();
     this.volumes = new Volumes(this.api, this.time);
     this.volumes.start();
     this.world.start();

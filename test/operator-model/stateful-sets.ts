@@ -20,6 +20,8 @@ export class StatefulSets {
   readonly #api: FakeApi;
   readonly #time: VirtualTime;
   readonly #revisions = new Map<string, string>();
+  /** While false, each pod has a node of its own from the beginning. */
+  hasScheduler = false;
 
   constructor(api: FakeApi, time: VirtualTime) {
     this.#api = api;
@@ -102,6 +104,7 @@ export class StatefulSets {
     }
     const { metadata, spec } = set.spec.template as Pick<Pod, "metadata" | "spec">;
     const volume = { name: "data", persistentVolumeClaim: { claimName } };
+    const node = this.hasScheduler ? {} : { nodeName: `node-${name}` };
     const pod: Pod = {
       apiVersion: "v1",
       kind: "Pod",
@@ -112,7 +115,7 @@ export class StatefulSets {
         annotations: { ...metadata.annotations },
         ownerReferences: [ownerOf(set)],
       },
-      spec: { ...spec, nodeName: `node-${name}`, volumes: [...(spec?.volumes ?? []), volume] },
+      spec: { ...spec, ...node, volumes: [...(spec?.volumes ?? []), volume] },
     };
     this.#api.store.create(POD, pod, MANAGER);
   }

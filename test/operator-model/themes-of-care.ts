@@ -26,7 +26,7 @@ export const sleep: Theme = {
 };
 
 /** Creates a task for a random member, which may not exist. */
-function ask({ sandbox, chaos, random }: Scene): void {
+export function ask({ sandbox, chaos, random }: Scene): void {
   const member = `${CLUSTER}-${random.between(0, 4)}`;
   const action = [
     { defragment: {} },

@@ -7,6 +7,7 @@ import type { Sandbox } from "./sandbox.ts";
 import { backups } from "./theme-backups.ts";
 import { builds } from "./theme-builds.ts";
 import { corruption } from "./theme-corruption.ts";
+import { drains } from "./theme-drains.ts";
 import { logins, namedLogins, passwords } from "./theme-logins.ts";
 import { certificates, fencing, pause, sleep, tasks } from "./themes-of-care.ts";
 import { issuers } from "./theme-issuers.ts";
@@ -68,6 +69,7 @@ const THEMES: readonly Theme[] = [
   machines,
   fencing,
   people,
+  drains,
 ];
 
 /** Every second round combines two themes. */

@@ -279,7 +279,7 @@ export class World {
   #launch(pod: Pod): Process | null {
     const { name, uid = "" } = pod.metadata;
     const claim = this.#claimOf(name);
-    if (claim === null || !this.random.chance(0.5)) return null;
+    if (claim === null || pod.spec?.nodeName === undefined || !this.random.chance(0.5)) return null;
     if (claim.status === undefined && claim.spec?.storageClassName !== undefined) return null;
     const spoken = spokenBy(pod);
     if (spoken.hasCertificates && !this.tls.mount(name, this.time.now())) return null;

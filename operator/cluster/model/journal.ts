@@ -92,7 +92,7 @@ export type MemberReplacement =
   | "Diverged"
   /** Its process still fails in new pods. */
   | "KeepsFailing"
-  /** A QuorateTask asked for it. */
+  /** A QuorateTask asked for it, or a surge member had its place. */
   | "Asked";
 
 export type RotationPhase = "TrustBoth" | "SignWithNew" | "TrustNewAlone";
@@ -247,6 +247,16 @@ export interface TaskRecord {
   readonly phase?: "Complete" | "Failed";
 }
 
+/** A member beyond `spec.replicas` while healthy ones are replaced. Earlier releases remove it as in a scale-in. */
+export interface Surge {
+  readonly ordinal: number;
+  readonly since: string;
+  /** Whether it is to leave, or has left. */
+  readonly isOver: boolean;
+  /** ID of the member that is replaced once more afterwards, to take the place that becomes free; null if none is. */
+  readonly displaced: string | null;
+}
+
 export interface Journal {
   readonly version: 1;
   /** Increases with every write. An older journal never overwrites the boot ConfigMap of a newer one. */
@@ -263,6 +273,8 @@ export interface Journal {
   readonly clusterId: string | null;
   /** Number of pods that the StatefulSet is scaled to. */
   readonly size: number;
+  /** Absent if there is none. */
+  readonly surge?: Surge | undefined;
   /** Number of pods before hibernation; null if the cluster does not hibernate. */
   readonly wakeSize: number | null;
   /** Boot files by member. The boot ConfigMap is rendered from them. */

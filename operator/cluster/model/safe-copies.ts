@@ -29,10 +29,12 @@ export function votersOnDeletedClaims(view: ClusterView): MemberSlot[] {
 
 /**
  * The number of members that the cluster needs now. While claims are being deleted it may be more than `replicas`: the data of a
- * single member must be copied before it is replaced, and a cluster hibernates only afterwards.
+ * single member must be copied before it is replaced, and a cluster hibernates only afterwards. A surge member counts too.
  */
 export function neededMembers(view: ClusterView, replicas: number = view.spec.replicas): number {
-  const wanted = replicas === 0 ? view.journal.size : replicas;
+  const { size, surge } = view.journal;
+  const regular = replicas === 0 ? Math.min(size, surge?.ordinal ?? size) : replicas;
+  const wanted = surge?.isOver === false ? Math.max(regular, surge.ordinal + 1) : regular;
   if (isReplacementManual(view)) return wanted;
   return Math.max(wanted, Math.min(votersOnDeletedClaims(view).length + 1, VOTERS_WITH_SPARE));
 }

@@ -9,7 +9,7 @@ import { withBootFile, type Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { awaitReplacement, neededMembers } from "../model/safe-copies.ts";
 import { wipe } from "./wipe.ts";
-import { finish, proceed, revoked, write } from "../model/step.ts";
+import { finish, isLate, proceed, revoked, write } from "../model/step.ts";
 import { advertisedBy } from "../model/transport.ts";
 import {
   type MemberSlot,
@@ -54,6 +54,8 @@ function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): 
     peerUrls.includes(slotOf(view, operation.member)?.peerUrl ?? ""),
   );
   if (isVoter) return null;
+  if (view.journal.surge?.ordinal === ordinal && isLate(view, operation))
+    return "the join takes too long, and the replacement does not depend on it";
   if (
     neededMembers(view, wanted) <= ordinal &&
     ordinal > 0 &&

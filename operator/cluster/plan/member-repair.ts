@@ -5,6 +5,7 @@ import { keepsFailedTemplate } from "./rollout-rollback.ts";
 import { isBeingRestored, isTerminating, unreadySince } from "../model/kube-types.ts";
 import { awaitReplacement, isOnDeletedClaim } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";
+import { beginSurge } from "../model/surge.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import {
   type MemberSlot,
@@ -61,12 +62,15 @@ export function planReplacementStart(view: ClusterView): Action | null {
   return null;
 }
 
+/** For a member that still works, this first adds a surge member. The caller asks again once that one votes. */
 export function beginReplacement(
   view: ClusterView,
   slot: MemberSlot,
   reason: MemberReplacement,
   task: string | null,
 ): Action {
+  const surge = slot.isHealthy && reason !== "Diverged" ? beginSurge(view) : null;
+  if (surge !== null) return surge;
   return begin(
     view,
     {

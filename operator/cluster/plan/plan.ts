@@ -81,6 +81,7 @@ import {
   planRepairPreemption,
   planTurnOfAnother,
 } from "./preemption.ts";
+import { planSurgeEnd } from "./surge-end.ts";
 import { planPreconditions } from "./preconditions.ts";
 import {
   isNew,
@@ -160,6 +161,7 @@ const BETWEEN_OPERATIONS: readonly Decision[] = [
   planForcedDeletion,
   planSeedAgain,
   planMemberRepair,
+  planSurgeEnd,
   planJoinStart,
   planDeletedClaims,
   planVolumeGrowthStart,

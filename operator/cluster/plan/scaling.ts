@@ -4,6 +4,7 @@ import { durationMs } from "../../../src/process/duration.ts";
 import { unreadySince } from "../model/kube-types.ts";
 import { neededMembers, unsafeWithout } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";
+import { isInTheWay, isSurge } from "../model/surge.ts";
 import { planAnnouncement } from "./add-member.ts";
 import { alarmAgainstRemoval } from "./remove-member.ts";
 import {
@@ -96,10 +97,11 @@ export function planScaling(view: ClusterView): Action | null {
   if (slot === undefined || unsafeWithout(view, slot) !== null) return null;
   if (neededMembers(view) >= journal.size) return null;
   // It stands in for one that cannot join yet.
-  if (slot.member !== null && view.voters.length <= spec.replicas) return null;
+  if (slot.member !== null && view.voters.length <= spec.replicas && !isInTheWay(view, slot))
+    return null;
   // The removal would be abandoned and begun again forever, and keep out the rollout that ends the alarm.
   if (slot.member !== null && alarmAgainstRemoval(view) !== null) return null;
-  const isDeleted = spec.storage.retention.onScaleIn === "Delete";
+  const isDeleted = spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
   return begin(view, {
     type: "RemoveMember",
     step: "Leave",

@@ -91,7 +91,7 @@ function stageOf(view: ClusterView, operation: Operation): string {
 }
 
 /** Tasks without an operation so far, the oldest first. */
-function openTasks(view: ClusterView): readonly QuorateTask[] {
+export function openTasks(view: ClusterView): readonly QuorateTask[] {
   const { observed, journal } = view;
   const known = new Set(journal.history.map(({ task }) => task));
   known.add(journal.operation?.task ?? null);

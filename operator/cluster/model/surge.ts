@@ -1,0 +1,72 @@
+/**
+ * The surge member: one more than the spec asks for, which joins before a healthy member is replaced and leaves afterwards. The
+ * replacement never depends on it, since there may be no room for another pod.
+ */
+import { durationMs } from "../../../src/process/duration.ts";
+import type { Action } from "./action.ts";
+import { type ClusterView, type MemberSlot, healthyVoters, quorumOf } from "./cluster-view.ts";
+import { unreadySince } from "./kube-types.ts";
+import { valueOf } from "./observed-state.ts";
+import { write } from "./step.ts";
+
+/** Adds the pod of a surge member. Null if the replacement goes ahead without a new one. */
+export function beginSurge(view: ClusterView): Action | null {
+  const { journal, spec, voters, slots, observed } = view;
+  const { size } = journal;
+  if (journal.surge !== undefined || journal.operation !== null) return null;
+  if (spec.replicas !== size || voters.length !== size) return null;
+  // A claim that was retained after a scale-in is the user's.
+  if (slots.some(({ ordinal }) => ordinal === size)) return null;
+  if (healthyVoters(view) < quorumOf(size + 1) || valueOf(observed.alarms)?.length !== 0)
+    return null;
+  // Without the right to read nodes, `displacedMember` would not see that two members end up in one zone.
+  if (observed.readyNodes.size === 0 && spec.scheduling.zones !== "Ignored") return null;
+  const since = new Date(observed.now).toISOString();
+  return write(view, {
+    size: size + 1,
+    surge: { ordinal: size, since, isOver: false, displaced: null },
+  });
+}
+
+export function isSurge({ journal }: ClusterView, { ordinal }: MemberSlot): boolean {
+  return journal.surge?.ordinal === ordinal;
+}
+
+/** For how long the pod has found no node; 0 if it has one. */
+export function unscheduledMs({ observed }: ClusterView, { pod }: MemberSlot): number {
+  const since = pod === null || pod.spec?.nodeName !== undefined ? null : unreadySince(pod);
+  return since === null ? 0 : observed.now - since;
+}
+
+/** Whether this is a surge member that may have taken the only place for the pod of a replacement. */
+export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
+  const patienceMs = durationMs(view.spec.repair.notReadyAfter);
+  return (
+    isSurge(view, slot) &&
+    view.slots.some((each) => each.member === null && unscheduledMs(view, each) > patienceMs)
+  );
+}
+
+/**
+ * The scheduler counts the surge member when it spreads pods. So it may put a replacement into the zone or onto the node of
+ * another member, where its volume would keep it for good. Returns such a replacement; null if there is none.
+ */
+export function displacedMember(view: ClusterView, surge: MemberSlot): MemberSlot | null {
+  const { hosts, zones } = view.spec.scheduling;
+  const nodeOf = ({ pod }: MemberSlot): string | undefined => pod?.spec?.nodeName;
+  const zoneOf = (slot: MemberSlot): string | undefined =>
+    view.observed.zones.get(nodeOf(slot) ?? "");
+  const createdAt = ({ claim }: MemberSlot): number =>
+    Date.parse(claim?.metadata.creationTimestamp ?? "");
+  const members = view.slots.filter(({ ordinal }) => ordinal < surge.ordinal);
+  const isCrowded = (slot: MemberSlot, placeOf: typeof nodeOf): boolean => {
+    const beside = (one: MemberSlot): number =>
+      members.filter((each) => placeOf(each) === placeOf(one)).length;
+    const isKnown = placeOf(slot) !== undefined && placeOf(surge) !== undefined;
+    return isKnown && beside(slot) > beside(surge) + 1;
+  };
+  const isDisplaced = (slot: MemberSlot): boolean =>
+    (zones !== "Ignored" && isCrowded(slot, zoneOf)) ||
+    (hosts !== "Ignored" && isCrowded(slot, nodeOf));
+  return members.find((slot) => createdAt(slot) > createdAt(surge) && isDisplaced(slot)) ?? null;
+}

@@ -1,0 +1,55 @@
+/** Removes the surge member when the replacements are done, or when it would hold them up. */
+import type { Action } from "../model/action.ts";
+import { type ClusterView, type MemberSlot, healthyVoters } from "../model/cluster-view.ts";
+import type { Surge } from "../model/journal.ts";
+import { isReplacementManual, unsafeWithout, votersOnDeletedClaims } from "../model/safe-copies.ts";
+import { write } from "../model/step.ts";
+import { displacedMember, isInTheWay, unscheduledMs } from "../model/surge.ts";
+import { beginReplacement } from "./member-repair.ts";
+import { planScaling } from "./scaling.ts";
+import { openTasks } from "./tasks.ts";
+
+/** Time for the pod of a surge member to get a node, and to begin its join. */
+const SCHEDULING_MS = 60_000;
+const START_MS = 180_000;
+
+export function planSurgeEnd(view: ClusterView): Action | null {
+  const { surge, size } = view.journal;
+  if (surge === undefined || view.memberList === null) return null;
+  // It stays as an ordinary member.
+  if (view.spec.replicas > surge.ordinal) return write(view, { surge: undefined });
+  const slot = view.slots.find(({ ordinal }) => ordinal === surge.ordinal && ordinal < size);
+  if (!surge.isOver) {
+    if (slot !== undefined && isUseful(view, surge, slot)) return null;
+    const displaced = slot === undefined ? null : (displacedMember(view, slot)?.member?.id ?? null);
+    return write(view, { surge: { ...surge, isOver: true, displaced } });
+  }
+  const areAllHealthy = healthyVoters(view) === view.voters.length;
+  if (slot !== undefined) return slot.member === null || areAllHealthy ? planScaling(view) : null;
+  // The record keeps these replacements from beginning another surge.
+  if (hasReplacementsLeft(view)) return null;
+  const displaced = view.slots.find(({ member }) => member?.id === surge.displaced);
+  if (displaced === undefined || view.spec.replicas !== surge.ordinal)
+    return write(view, { surge: undefined });
+  const isSafe = healthyVoters(view) === size && unsafeWithout(view, displaced) === null;
+  return isSafe ? beginReplacement(view, displaced, "Asked", null) : null;
+}
+
+function isUseful(view: ClusterView, { since }: Surge, slot: MemberSlot): boolean {
+  if (slot.member?.isLearner === false) {
+    const isDone = view.voters.length >= view.journal.size && !hasReplacementsLeft(view);
+    return !isDone && !isInTheWay(view, slot);
+  }
+  return (
+    hasReplacementsLeft(view) &&
+    unscheduledMs(view, slot) < SCHEDULING_MS &&
+    view.observed.now - Date.parse(since) < START_MS
+  );
+}
+
+function hasReplacementsLeft(view: ClusterView): boolean {
+  return (
+    openTasks(view).some(({ spec }) => spec.replaceMember !== undefined) ||
+    (!isReplacementManual(view) && votersOnDeletedClaims(view).length > 0)
+  );
+}
