@@ -173,6 +173,20 @@ export const SNAPSHOT = {
   sha256: flag.text(null, "expected hash of the stored snapshot"),
 };
 
+export const RELAY_KEY = {
+  "relay-key-file": flag.text(null, "secret that a relay and its readers share", FILE),
+};
+
+export const RELAYED = {
+  ...RELAY_KEY,
+  relay: flag.text(null, "read the store through this relay", { placeholder: "HOST:PORT" }),
+};
+
+export const CHECK = {
+  ...QUORATE,
+  "check-program": flag.boolean(false, "also check that the members' program can restore archives"),
+};
+
 /** A running cluster to copy, instead of a snapshot. */
 export const FOLLOW = {
   ...CONNECTION,
@@ -192,6 +206,7 @@ export const MEMBER = {
   "data-dir": flag.text(null, "data directory of the member", DIR),
   nonce: flag.text(null, "identifies this restore, so that a retry does not repeat it"),
   "in-place": flag.boolean(false, "replace existing data"),
+  "build-only": flag.boolean(false, "leave existing data in place, until the command replace"),
   member: flag.text(null, "name of the member"),
   "initial-cluster": flag.text(null, "members of the restored cluster"),
   "initial-cluster-token": flag.text(null, "token of the restored cluster"),
@@ -212,6 +227,8 @@ export const EVERY_FLAG = {
   ...EXTRACT,
   ...BACKUP,
   ...SNAPSHOT,
+  ...RELAYED,
+  ...CHECK,
   ...FOLLOW,
   ...MEMBER,
 };

@@ -9,9 +9,10 @@ import type { FetchOptions } from "../archive/fetch.ts";
 import { archiveFolder } from "../archive/layout.ts";
 import { azureCredentials, openAzure } from "../azure.ts";
 import { ClaimStore } from "../claim.ts";
-import type { PLACE, SOURCE, STORE, TARGET } from "../flags.ts";
+import type { PLACE, RELAYED, RELAY_KEY, SOURCE, STORE, TARGET } from "../flags.ts";
 import { GOOGLE_EXCHANGE, type GcsCredentials, openGcs } from "../gcs.ts";
 import type { TransferIo } from "../program.ts";
+import { openRelay } from "../relay.ts";
 import { type S3Settings, openS3 } from "../s3.ts";
 import { SealedStore } from "../sealed-store.ts";
 import type { ObjectStore } from "../store.ts";
@@ -20,6 +21,7 @@ import type { SourceOptions } from "./source.ts";
 
 type StoreOptions = FlagValues<typeof STORE>;
 
+const RELAY_KEY_BYTES_MIN = 16;
 const KEY_VARIABLES = [
   "AWS_ACCESS_KEY_ID",
   "AWS_SECRET_ACCESS_KEY",
@@ -93,6 +95,23 @@ function timeOf(name: string, text: string): number {
 export async function openStore(options: StoreOptions): Promise<SealedStore> {
   trimCredentials();
   return new SealedStore(await openPlainStore(options), options["encryption-key-file"]);
+}
+
+/** The store that a restore reads, directly or through a relay. */
+export async function openSource(
+  options: StoreOptions & FlagValues<typeof RELAYED>,
+): Promise<SealedStore> {
+  if (options.relay === null) return await openStore(options);
+  const relay = openRelay(options.relay, relayKeyOf(options));
+  return new SealedStore(relay, options["encryption-key-file"]);
+}
+
+export function relayKeyOf(options: FlagValues<typeof RELAY_KEY>): Uint8Array {
+  const path = required(options, "relay-key-file");
+  const key = readUserBytes(path, `--relay-key-file=${path}`);
+  return key.length >= RELAY_KEY_BYTES_MIN
+    ? key
+    : misconfigured(`--relay-key-file=${path} must have at least ${RELAY_KEY_BYTES_MIN} bytes`);
 }
 
 /**

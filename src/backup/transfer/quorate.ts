@@ -111,3 +111,13 @@ async function run(
     signal.removeEventListener("abort", stop);
   }
 }
+
+/** The first release had no archives. */
+export async function checkRestoresArchives(
+  quorate: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const help = await runQuorate(quorate, ["snapshot", "restore", "--help"], signal);
+  if (!help.includes("--to-revision"))
+    throw new TransferError("Misconfigured", "the members cannot restore archives: upgrade them");
+}

@@ -20,6 +20,7 @@ import { syncDirectory } from "../../process/sync-directory.ts";
 import { type RestoredMember, restoreMember } from "./quorate.ts";
 import { type RestoreResult, TransferError } from "./result.ts";
 import { downloadSnapshot } from "./download.ts";
+import { spaceShortage } from "./space.ts";
 import { type ExpectedHashes, retryIfDamaged } from "./verify.ts";
 
 export interface StoredSnapshot {
@@ -47,6 +48,8 @@ export interface RestoreOptions {
   readonly nonce: string;
   /** Whether existing data are moved aside. Otherwise the restore refuses a volume with data. */
   readonly inPlace: boolean;
+  /** Ends with the marker "built", so that the member can still start with its previous data. */
+  readonly buildOnly?: boolean;
   /** Command line of the program `quorate`. */
   readonly quorate: readonly string[];
   readonly member: RestoredMember;
@@ -66,43 +69,63 @@ interface Marker {
   readonly nonce: string;
   readonly phase: "built" | "done";
   readonly result: RestoreResult;
+  /** Whether the previous data are deleted. Absent in markers of earlier releases. */
+  readonly dropsPrevious?: boolean;
 }
 
-/** Free space needed for each byte of the snapshot: the file, the new store, and what LevelDB rewrites meanwhile. */
-const SPACE_FACTOR = 2.5;
-/** Space for the first segments of the WAL. */
-const SPACE_EXTRA_BYTES = 256 * 1024 * 1024;
+type Target = Pick<RestoreOptions, "dataDir" | "nonce" | "log">;
 
 export async function runRestore(options: RestoreOptions): Promise<RestoreResult> {
   const { dataDir, nonce, log } = options;
-  const marker = await readMarker(dataDir);
-  if (marker?.nonce === nonce && marker.phase === "done") {
-    log(`a previous attempt has already restored ${dataDir}`);
-    return marker.result;
-  }
-  let result = marker?.nonce === nonce ? marker.result : null;
-  if (result === null) {
+  // The VolumeSnapshot still has them, and without their links the new data take no space twice. A followed cluster has them too.
+  const dropsPrevious = options.snapshot === null || options.member.follow !== undefined;
+  let marker = await readMarker(dataDir);
+  if (marker?.nonce !== nonce) {
     await rejectIfInUse(options);
-    result = await retryIfDamaged(() => build(options), log);
-    await writeMarker(dataDir, { nonce, phase: "built", result });
+    const result = await retryIfDamaged(() => build(options), log).catch(
+      async (thrown: unknown) => {
+        // The member starts again, and needs the space.
+        await rm(workDirOf(options), { recursive: true, force: true }).catch(() => {});
+        throw thrown;
+      },
+    );
+    marker = { nonce, phase: "built", result, dropsPrevious };
+    await writeMarker(dataDir, marker);
   }
-  await swap(options);
+  if (options.buildOnly === true) return marker.result;
+  return await replaceData(options, { ...marker, dropsPrevious });
+}
+
+/** Completes a restore that ran with `buildOnly`. */
+export async function runReplace(target: Target): Promise<RestoreResult> {
+  const marker = await readMarker(target.dataDir);
+  if (marker?.nonce !== target.nonce)
+    throw new TransferError("NotFound", `there are no restored data in ${workDirOf(target)}`);
+  return await replaceData(target, marker);
+}
+
+async function replaceData(target: Target, marker: Marker): Promise<RestoreResult> {
+  const { dataDir, nonce, log } = target;
+  const { phase, result, dropsPrevious = false } = marker;
+  if (phase === "done") {
+    log(`a previous attempt has already restored ${dataDir}`);
+    return result;
+  }
+  await swap(target, dropsPrevious);
   // Also if an earlier attempt made the renames: it may have been killed before they were durable.
   await syncDirectory(dirname(dataDir));
-  // The VolumeSnapshot still has them, and without their links the new data take no space twice. A followed cluster has them too.
-  if (options.snapshot === null || options.member.follow !== undefined)
-    await rm(asideOf(options), { recursive: true, force: true });
+  if (dropsPrevious) await rm(asideOf(target), { recursive: true, force: true });
   await writeMarker(dataDir, { nonce, phase: "done", result });
-  await rm(workDirOf(options), { recursive: true, force: true });
+  await rm(workDirOf(target), { recursive: true, force: true });
   log(`restored ${dataDir}: cluster ${result.clusterId}, revision ${result.revision}`);
   return result;
 }
 
-function workDirOf({ dataDir, nonce }: RestoreOptions): string {
+function workDirOf({ dataDir, nonce }: Target): string {
   return `${dataDir}.restore-${nonce}`;
 }
 
-function asideOf({ dataDir, nonce }: RestoreOptions): string {
+function asideOf({ dataDir, nonce }: Target): string {
   return `${dataDir}.before-${nonce}`;
 }
 
@@ -192,23 +215,18 @@ async function dropLeftovers(dataDir: string): Promise<void> {
 async function checkSpace(dataDir: string, sizeBytes: number | null): Promise<void> {
   if (sizeBytes === null) return;
   const { bavail, bsize } = await statfs(dirname(dataDir));
-  const [free, needed] = [bavail * bsize, sizeBytes * SPACE_FACTOR + SPACE_EXTRA_BYTES];
-  if (free >= needed) return;
-  throw new TransferError(
-    "VolumeFull",
-    `the volume has ${mebibytes(free)} MiB of free space, but the restore needs ${mebibytes(needed)} MiB: increase its size`,
-  );
-}
-
-function mebibytes(bytes: number): number {
-  return Math.ceil(bytes / (1024 * 1024));
+  const shortage = spaceShortage(bavail * bsize, sizeBytes);
+  if (shortage !== null) throw new TransferError("VolumeFull", shortage);
 }
 
 /** Replaces the data directory with the new one. Continues if an earlier attempt was interrupted. */
-async function swap(options: RestoreOptions): Promise<void> {
+async function swap(options: Target, dropsPrevious: boolean): Promise<void> {
   const { dataDir, log } = options;
   const built = join(workDirOf(options), "data");
   const aside = asideOf(options);
+  // The work directory stays until the marker says "done". Without it, the old data would pass for the restored ones.
+  if (!(await exists(dirname(built))))
+    throw new TransferError("NotFound", `the restored data in ${built} were deleted`);
   if (!(await exists(built))) return;
   if (await exists(dataDir)) {
     if (await exists(aside))
@@ -216,7 +234,7 @@ async function swap(options: RestoreOptions): Promise<void> {
         "VolumeInUse",
         `${dataDir} was created by another process during the restore`,
       );
-    if (options.snapshot !== null && (await hasData(dataDir)))
+    if (!dropsPrevious && (await hasData(dataDir)))
       log(`keeping the previous data of ${dataDir} in ${aside}`);
     await rename(dataDir, aside);
   }

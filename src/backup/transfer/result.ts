@@ -189,7 +189,7 @@ const PERMANENT: ReadonlySet<FailureReason> = new Set([
 ]);
 /** Permanent for `restore` and `verify`, which have fetched the file twice; a retry would only keep a stopped cluster waiting. */
 const PERMANENT_FOR_READERS: ReadonlySet<FailureReason> = new Set(["NotFound", "SnapshotDamaged"]);
-const READERS: ReadonlySet<string> = new Set(["restore", "restore-copy", "verify"]);
+const READERS: ReadonlySet<string> = new Set(["restore", "restore-copy", "replace", "verify"]);
 
 const EXIT_FAILURE = 1;
 /** Exit code of permanent failures. The failure policy of the Jobs does not retry after it. */

@@ -3,13 +3,18 @@ import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { FlagValues } from "../../process/flag.ts";
 import { checkRestore, fetchArchive } from "../archive/fetch.ts";
+import { ClaimStore } from "../claim.ts";
 import {
+  AGENT,
   BACKUP,
+  CHECK,
   FOLLOW,
   MEMBER,
   ONE_TIME,
   OWNER,
   PLACE,
+  RELAYED,
+  RELAY_KEY,
   SNAPSHOT,
   SOURCE,
   STORE,
@@ -28,17 +33,35 @@ import {
   type TransferIo,
   transferIo,
 } from "../program.ts";
+import { startRelay } from "../relay.ts";
+import { untilAborted } from "../store-attempt.ts";
 import type { ObjectStore } from "../store.ts";
 import { readManifest, runBackup } from "./backup.ts";
 import { runDelete } from "./delete.ts";
-import { archiveIn, openStore, required, sourceOf, targetFlags, wantedOf } from "./options.ts";
-import { type RestoreOptions, type SnapshotInfo, type StoredLog, runRestore } from "./restore.ts";
+import {
+  archiveIn,
+  openSource,
+  openStore,
+  relayKeyOf,
+  required,
+  sourceOf,
+  targetFlags,
+  wantedOf,
+} from "./options.ts";
+import { checkRestoresArchives } from "./quorate.ts";
+import {
+  type RestoreOptions,
+  type SnapshotInfo,
+  type StoredLog,
+  runReplace,
+  runRestore,
+} from "./restore.ts";
 import { type TransferResult, encodeResult, exitCodeOf, toFailure } from "./result.ts";
 import { RunningCluster } from "./running.ts";
 import { verifySnapshot, retryIfDamaged } from "./verify.ts";
 
 /** A snapshot, or a state of an archive. */
-const STORED = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE };
+const STORED = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE, ...RELAYED };
 type Stored = FlagValues<typeof STORED>;
 
 const ABORTS = {
@@ -82,7 +105,7 @@ const restore = command(
   },
   async (options, io) => {
     if (options.follow !== null) return await copyRunning(options, options.follow, io);
-    using store = await openStore(options);
+    using store = await openSource(options);
     if (isFromArchive(options)) {
       const wanted = wantedOf(options, archiveIn(store, options), io);
       const fetch: StoredLog["fetch"] = (folder, checkSpace) =>
@@ -97,9 +120,14 @@ const restore = command(
 );
 
 const verify = command(
-  { words: "verify", help: "reads and checks what a restore would read", flags: STORED },
+  {
+    words: "verify",
+    help: "reads and checks what a restore would read",
+    flags: { ...STORED, ...CHECK },
+  },
   async (options, io): Promise<TransferResult> => {
-    using store = await openStore(options);
+    using store = await openSource(options);
+    if (options["check-program"]) await checkRestoresArchives(options.quorate, io.signal);
     const read = await timed(io, async () =>
       isFromArchive(options)
         ? await checkRestore(wantedOf(options, archiveIn(store, options), io))
@@ -132,12 +160,50 @@ const restoreCopy = command(
   (options, io) => runRestore({ snapshot: null, ...targetOf(options, io) }),
 );
 
+const replace = command(
+  {
+    words: "replace",
+    help: "replaces a member's data with what restore --build-only has built",
+    flags: { "data-dir": MEMBER["data-dir"], nonce: MEMBER.nonce, ...ONE_TIME },
+  },
+  (options, { log }) =>
+    runReplace({ dataDir: required(options, "data-dir"), nonce: required(options, "nonce"), log }),
+);
+
+const relay = command(
+  {
+    words: "relay",
+    help: "serves a volume to restores on other machines, until it is stopped",
+    flags: {
+      port: { ...AGENT.port, help: "port to listen on" },
+      host: AGENT.host,
+      ...RELAY_KEY,
+      ...ONE_TIME,
+      "claim-root": STORE["claim-root"],
+    },
+  },
+  async (options, { signal, log }) => {
+    const { port, host } = options;
+    // Encrypted files stay as they are: only the reader has their keys.
+    const store = new ClaimStore(required(options, "claim-root"));
+    using server = await startRelay(
+      store,
+      relayKeyOf(options),
+      host === null ? { port } : { port, host },
+    );
+    log(`serving ${store.uri("")} on port ${server.port}`);
+    return await untilAborted(signal, () => new Promise<never>(() => {}));
+  },
+);
+
 export const SUBCOMMANDS: readonly Runnable<TransferResult>[] = [
   backup,
   restore,
   verify,
   remove,
   restoreCopy,
+  replace,
+  relay,
 ];
 
 /** `args`: the arguments after "transfer". */
@@ -211,6 +277,7 @@ function targetOf(
     dataDir: required(options, "data-dir"),
     nonce: required(options, "nonce"),
     inPlace: options["in-place"],
+    buildOnly: options["build-only"],
     quorate: options.quorate,
     member: {
       name: required(options, "member"),

@@ -218,6 +218,52 @@ describe("an archive", () => {
       assert.deepEqual(readdirSync(work.path).toSorted(), ["data", "data.restored"]);
     });
 
+    it("is built through a relay beside a member's data, which only a second command replaces", async (test) => {
+      using work = scratch();
+      const [dataDir, key] = [join(work.path, "data"), join(work.path, "key")];
+      mkdirSync(dataDir);
+      writeFileSync(join(dataDir, "old"), "");
+      writeFileSync(key, "k".repeat(32));
+      const listening = Promise.withResolvers<string>();
+      void runTransfer(
+        [
+          "relay",
+          "--port=0",
+          "--host=127.0.0.1",
+          `--claim-root=${root}`,
+          `--relay-key-file=${key}`,
+        ],
+        { print: listening.reject, log: listening.resolve, signal: test.signal, now: Date.now },
+      );
+      const flags = [
+        `--relay=127.0.0.1:${(await listening.promise).split(" ").at(-1)}`,
+        `--relay-key-file=${key}`,
+        `--data-dir=${dataDir}`,
+        `--quorate=${commandOf("quorate").join(" ")}`,
+        ..."--cluster=two --in-place --member=m0 --initial-cluster-token=t".split(" "),
+        ..."--initial-cluster=m0=http://127.0.0.1:1 --peer-urls=http://127.0.0.1:1".split(" "),
+      ];
+      const transfer = async (words: string) =>
+        (await captured(runTransfer, [...words.split(" "), ...flags])).result;
+      assert.equal((await transfer("verify --check-program"))["kind"], "verify");
+
+      await transfer("restore --build-only --nonce=a");
+      const failed = await transfer("restore --build-only --nonce=b --cluster-id=abc");
+      assert.equal(failed["reason"], "NotFound");
+      assert.deepEqual(readdirSync(work.path).toSorted(), ["data", "data.restored", "key"]);
+      for (const nonce of ["a", "b"])
+        assert.equal((await transfer(`replace --nonce=${nonce}`))["reason"], "NotFound");
+
+      const built = await transfer("restore --build-only --nonce=c");
+      assert.deepEqual([built["kind"], readdirSync(dataDir)], ["restore", ["old"]]);
+      for (let run = 0; run < 2; run++)
+        assert.deepEqual(await transfer("replace --nonce=c"), built);
+      assert.deepEqual(
+        [existsSync(join(dataDir, "member")), readdirSync(`${dataDir}.before-c`)],
+        [true, ["old"]],
+      );
+    });
+
     it("is not copied into a folder with other files", async () => {
       const dir = join(root, "full");
       mkdirSync(dir);

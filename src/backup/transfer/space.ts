@@ -1,0 +1,18 @@
+/** The free space that a restore needs on the member's volume. */
+
+/** For each byte of the snapshot: the file, the new store, and what LevelDB rewrites meanwhile. */
+const SPACE_FACTOR = 2.5;
+/** For the first segments of the WAL. */
+const SPACE_EXTRA_BYTES = 256 * 1024 * 1024;
+
+/** Null if the space is enough. */
+export function spaceShortage(freeBytes: number, snapshotBytes: number): string | null {
+  const needed = snapshotBytes * SPACE_FACTOR + SPACE_EXTRA_BYTES;
+  return freeBytes >= needed
+    ? null
+    : `the volume has ${mebibytes(freeBytes)} MiB of free space, but the restore needs ${mebibytes(needed)} MiB: increase its size`;
+}
+
+function mebibytes(bytes: number): number {
+  return Math.ceil(bytes / (1024 * 1024));
+}
