@@ -163,7 +163,7 @@ export const STALLED_REASONS = {
   ),
   DataLost: info(
     "A member's data are lost, or have writes that the others lack, and the operator may not or cannot replace it.",
-    "Create a QuorateTask replaceMember; restore a backup if it was the only voter.",
+    "Create a QuorateTask replaceMember, or recoverQuorum without a quorum; restore a backup if it was the only voter.",
   ),
   ForeignObject: FOREIGN,
   JournalUnreadable: info(
@@ -347,7 +347,8 @@ export const CLUSTER_CONDITIONS = {
     },
   },
   QuorumLost: {
-    means: "No majority has answered for five minutes, and no member knows a leader.",
+    means:
+      "No majority has answered for five minutes, or too many disks are empty, and no member knows a leader.",
     reasons: {
       None: NOTHING,
       Transient: info(
@@ -355,7 +356,7 @@ export const CLUSTER_CONDITIONS = {
         "Wait for the pods.",
       ),
       Suspected: info(
-        "All pods are there, and a majority has not answered for five minutes.",
+        "All pods are there, and a majority has not answered for five minutes. Or too many voters have empty disks.",
         "If the members are lost for good, create a QuorateTask recoverQuorum.",
       ),
     },

@@ -1,6 +1,7 @@
 /** Implements what the cluster controller needs of backups: verify and restore snapshots in Jobs, and report their state. */
+import { randomBytes } from "node:crypto";
 import type { ClusterCondition } from "../api/conditions.ts";
-import { JOB, QUORATE_BACKUP_SCHEDULE } from "../kube/resources.ts";
+import { JOB, QUORATE_BACKUP_SCHEDULE, SECRET } from "../kube/resources.ts";
 import type {
   DefaultedImageSpec,
   QuorateBackup,
@@ -14,6 +15,8 @@ import type {
   CheckProgress,
   FoundSnapshot,
   SnapshotLocation,
+  RelayProgress,
+  RelayRequest,
   RestoreRequest,
   BackupPort,
   RestoreProgress,
@@ -25,6 +28,11 @@ import { buildCheckJob, readCheck } from "./jobs/verify.ts";
 import { backupHealth } from "./health.ts";
 import type { TransferImage } from "./jobs/job.ts";
 import { buildRestoreJob, isPermanent, leavesDataAlone, readRestore } from "./jobs/restore.ts";
+import { withOwnProgram } from "./jobs/own-program.ts";
+import { buildRelayJob, buildRelayObjects } from "./jobs/relay.ts";
+import type { Job } from "./objects.ts";
+import { jobOutcome, runningJob } from "./outcome.ts";
+import { readJob } from "./reconcile-backup.ts";
 import { findSnapshot } from "./find-snapshot.ts";
 
 /** Enough for a large snapshot from a slow store. */
@@ -57,7 +65,7 @@ export class BackupService implements BackupPort {
   async start({ pull, ...order }: RestoreRequest): Promise<void> {
     const image = { image: order.image, ...pulled(pull) };
     const job = buildRestoreJob({ ...order, image, deadlineSeconds: DEADLINE_SECONDS });
-    await this.#kube.create(JOB, job);
+    await this.#kube.create(JOB, withOwnProgram(job, order.operatorImage));
   }
 
   async checked(
@@ -73,7 +81,28 @@ export class BackupService implements BackupPort {
   async check({ pull, ...order }: CheckRequest): Promise<void> {
     const image = { image: order.image, ...pulled(pull) };
     const job = buildCheckJob({ ...order, image, deadlineSeconds: DEADLINE_SECONDS });
-    await this.#kube.create(JOB, job);
+    await this.#kube.create(JOB, withOwnProgram(job, order.operatorImage));
+  }
+
+  async relayed(job: ObjectRef, now: number): Promise<RelayProgress> {
+    const seen = await readJob(this.#kube, job);
+    if (seen === null) return { kind: "absent" };
+    const outcome = jobOutcome(seen.job, seen.pods, now);
+    if (outcome.kind !== "running") return { kind: "ended" };
+    const isComplete = (await this.#kube.get(SECRET, job)) !== null;
+    return isComplete ? runningJob(seen, outcome.note, now) : { kind: "absent" };
+  }
+
+  async relay({ pull, ...order }: RelayRequest): Promise<void> {
+    const kube = this.#kube;
+    const ref = { namespace: order.namespace, name: order.name };
+    const image = { image: order.image, ...pulled(pull) };
+    // It serves the check, and then the restore.
+    const wanted = buildRelayJob({ ...order, image, deadlineSeconds: 2 * DEADLINE_SECONDS });
+    const job = (await kube.get<Job>(JOB, ref)) ?? (await kube.create(JOB, wanted));
+    // They are never updated, since a pod may have read the key.
+    for (const { resource, object } of buildRelayObjects(job, randomBytes(32)))
+      if ((await kube.get(resource, ref)) === null) await kube.create(resource, object);
   }
 
   async #find(

@@ -8,6 +8,7 @@ import {
   QUORATE_BACKUP_STORE,
   QUORATE_CLUSTER,
 } from "../kube/resources.ts";
+import { ownImage } from "../runtime/config.ts";
 import type { ControllerDefinition, OperatorContext } from "../runtime/context.ts";
 import { OBJECT_FAILS } from "../runtime/failures.ts";
 import { keyInLabel, ownKey } from "../kube/runner.ts";
@@ -88,7 +89,7 @@ export function backupControllers(
 
 function contextOf(context: OperatorContext): BackupContext {
   const { api, recorder, gauges, time, config, version } = context;
-  const image = config.operatorImage ?? `${config.repository}:${version}`;
+  const image = ownImage(config, version);
   return {
     kube: api,
     recorder,

@@ -23,6 +23,7 @@ export interface JobSpec {
 }
 
 export interface PodSpec {
+  readonly initContainers?: readonly Container[];
   readonly containers: readonly Container[];
   readonly volumes?: readonly Volume[];
   readonly serviceAccountName?: string;
@@ -58,6 +59,7 @@ export interface JobPod extends KubeObject {
     reason?: string;
     message?: string;
     conditions?: readonly Condition[];
+    initContainerStatuses?: readonly { name: string; state?: ContainerState }[];
     containerStatuses?: readonly { name: string; state?: ContainerState }[];
   };
 }

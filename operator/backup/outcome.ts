@@ -1,7 +1,9 @@
 /** The outcome of a Job, from its status and its pods. Pure. */
 import { type Condition, isOverdue, hasStopped } from "../cluster/model/kube-types.ts";
+import type { RunningJob } from "../cluster/model/backup-port.ts";
 import { REMEDIES } from "../cluster/model/remedies.ts";
 import { NODE_LOST, TRANSFER_CONTAINER, isHeld } from "../cluster/model/transfer-pod.ts";
+import { CLAIM_VOLUME } from "./jobs/storage.ts";
 import type { Job, JobPod } from "./objects.ts";
 import {
   EXIT_PERMANENT,
@@ -92,6 +94,43 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
   return { kind: "running", note: whyNotStarted(job, pods) ?? note };
 }
 
+/** Whether an unfinished Job works, and if not, for how long. */
+export function runningJob(
+  { job, pods }: { readonly job: Job; readonly pods: readonly JobPod[] },
+  note: string,
+  now: number,
+): RunningJob {
+  const running = pods.filter(({ status }) =>
+    status?.containerStatuses?.some(
+      ({ name, state }) => name === TRANSFER_CONTAINER && state?.running !== undefined,
+    ),
+  );
+  if (running.some((pod) => silentSince(pod) === undefined)) return { kind: "running", note };
+  const times = [
+    job.metadata.creationTimestamp,
+    ...pods.flatMap((pod) => [endedContainerOf(pod)?.finishedAt, silentSince(pod)]),
+  ];
+  const idleMs = now - Math.max(...times.map((time) => Date.parse(time ?? "") || 0));
+  const cannotMountBackups =
+    pods.some((pod) => conditionOf(pod, "PodScheduled")?.reason === "Unschedulable") &&
+    job.spec.template.spec.volumes?.some(({ name }) => name === CLAIM_VOLUME) === true;
+  const node = running[0]?.spec?.nodeName;
+  const why = node === undefined ? note : `the node ${node} does not answer`;
+  return { kind: "running", note: why, idleMs, cannotMountBackups };
+}
+
+/** When the node controller marked the pod of a silent node as unready. Unlike a kubelet, it gives no reason. */
+function silentSince(pod: JobPod): string | undefined {
+  const ready = conditionOf(pod, "Ready");
+  return ready?.status === "False" && ready.reason === undefined
+    ? ready.lastTransitionTime
+    : undefined;
+}
+
+function conditionOf({ status }: JobPod, type: string): Condition | undefined {
+  return status?.conditions?.find((each) => each.type === type);
+}
+
 /** What keeps the Job's pod from starting; null if nothing does. */
 export function whyNotStarted(job: Job, pods: readonly JobPod[]): string | null {
   return pods.flatMap((pod) => waitingReasonOf(pod) ?? [])[0] ?? missingPodOf(job, pods) ?? null;
@@ -160,9 +199,11 @@ function missingPodOf({ metadata, status }: Job, pods: readonly JobPod[]): strin
 /** Why a pod has not started; null if nothing is wrong. */
 function waitingReasonOf({ metadata, status }: JobPod): string | null {
   if (status?.phase !== "Pending") return null;
-  const waiting = status.containerStatuses?.find(({ name }) => name === TRANSFER_CONTAINER)?.state
-    ?.waiting;
-  if (waiting?.reason !== undefined && waiting.reason !== "ContainerCreating")
+  const own = status.containerStatuses?.filter(({ name }) => name === TRANSFER_CONTAINER) ?? [];
+  const waiting = [...(status.initContainerStatuses ?? []), ...own]
+    .map(({ state }) => state?.waiting)
+    .find((each) => ![undefined, "ContainerCreating", "PodInitializing"].includes(each?.reason));
+  if (waiting !== undefined)
     return `the pod ${metadata.name} is waiting: ${waiting.reason}: ${waiting.message ?? ""}`;
   const scheduled = status.conditions?.find(({ type }) => type === "PodScheduled");
   return scheduled?.status === "False"

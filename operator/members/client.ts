@@ -2,7 +2,8 @@
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
-import { Follow, Usage } from "../../src/api/gen/methods.ts";
+import { eventsRequest } from "../../src/api/gen/events.ts";
+import { Events, Follow, Usage } from "../../src/api/gen/methods.ts";
 import { UsageGrouping, usageRequest } from "../../src/api/gen/usage.ts";
 import { AlarmType, Client, ClientError } from "../../src/client/client.ts";
 import type {
@@ -159,6 +160,14 @@ export class MemberAdmin implements Admin {
       dbSizeQuota: found.dbSizeQuota,
       errors: found.errors,
     };
+  }
+
+  async freeBytes(member: string): Promise<number | null> {
+    const [request, endpoint] = [eventsRequest({ vitalsOnly: true }), this.#endpoint(member)];
+    const { vitals } = await this.#call((client) =>
+      client.call(Events.list, request, "local", { endpoint }),
+    );
+    return vitals?.disk == null || vitals.disk.totalBytes === 0 ? null : vitals.disk.freeBytes;
   }
 
   async linearizableRead(member: string): Promise<number> {

@@ -130,6 +130,8 @@ export interface Admin {
   status(member: string): Promise<MemberState>;
   /** Performs a linearizable read at this member, which shows that it is healthy. Resolves with the revision. */
   linearizableRead(member: string): Promise<number>;
+  /** Free space on the member's volume; null if its file system does not tell. */
+  freeBytes(member: string): Promise<number | null>;
   hashKv(member: string, revision: number): Promise<HistoryHash>;
   alarms(): Promise<readonly RaisedAlarm[]>;
   /** Rejects if the alarm freezes the cluster. */

@@ -148,3 +148,8 @@ export function repositoryOf(image: string): string {
   const colon = name.indexOf(":", slash + 1);
   return colon < 0 ? name : name.slice(0, colon);
 }
+
+/** The image with the operator's program, for Jobs. */
+export function ownImage({ operatorImage, repository }: OperatorConfig, version: string): string {
+  return operatorImage ?? `${repository}:${version}`;
+}

@@ -94,14 +94,19 @@ export const MUTANTS: readonly Mutant[] = [
     claim: "a killed restore that may have replaced the data is abandoned",
     theme: "restore",
     first: 11,
-    edits: [
-      [
-        "operator/cluster/plan/restore-job.ts",
-        "(operation.inPlace ? restore.harmless : restore.lasting)",
-        "operation.inPlace",
-      ],
-    ],
+    edits: [["operator/cluster/plan/restore-job.ts", "(inPlace ? harmless : lasting)", "inPlace"]],
     rule: /./,
+  },
+  {
+    claim:
+      "the members stop although no node can mount both the backup and the first member's volume",
+    theme: "restore",
+    first: 1,
+    edits: [
+      ["operator/cluster/plan/restore-check.ts", "return { ...next, node };", "return next;"],
+      ["operator/cluster/plan/restore-relay.ts", "!cannotMountBackups ||", "true ||"],
+    ],
+    rule: /stopped for nothing.*no node accepts/,
   },
   {
     claim: "the members stop before the snapshot was verified",

@@ -55,7 +55,7 @@ export function endJob(
   result: TransferResult | null,
   isMeshed = false,
 ): void {
-  const { name, uid = "" } = job.metadata;
+  const { name } = job.metadata;
   const lastTransitionTime = new Date(time.wall()).toISOString();
   if (result === null) {
     const condition = { type: "Failed", status: "True", reason: "DeadlineExceeded" };
@@ -63,22 +63,7 @@ export function endJob(
     api.setStatus(JOB, { namespace: NAMESPACE, name }, { conditions });
     return;
   }
-  const owner = { apiVersion: "batch/v1", kind: "Job", name, uid, controller: true };
-  const pod: JobPod = {
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: {
-      name: `${name}-${uid.slice(-4)}`,
-      namespace: NAMESPACE,
-      labels: {
-        ...(job.spec.template.metadata as KubeObject["metadata"]).labels,
-        "batch.kubernetes.io/job-name": name,
-      },
-      ownerReferences: [owner],
-    },
-    spec: { volumes: job.spec.template.spec.volumes } as NonNullable<JobPod["spec"]>,
-  };
-  api.store.create(POD, pod, "job-controller");
+  const pod = createPod(api, job);
   const succeeded = result.kind !== "failure";
   const terminated = {
     exitCode: exitCodeOf(result, purposeOf(job)),
@@ -102,6 +87,52 @@ export function endJob(
   const type = succeeded ? "Complete" : "Failed";
   const conditions = [{ type, status: "True", lastTransitionTime }];
   api.setStatus(JOB, { namespace: NAMESPACE, name }, { conditions });
+}
+
+function createPod(api: FakeApi, job: Job, nodeName?: string): JobPod {
+  const { name, uid = "" } = job.metadata;
+  const { metadata, spec } = job.spec.template;
+  const owner = { apiVersion: "batch/v1", kind: "Job", name, uid, controller: true };
+  const pod: JobPod = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: {
+      name: `${name}-${uid.slice(-4)}`,
+      namespace: NAMESPACE,
+      labels: {
+        ...(metadata as KubeObject["metadata"]).labels,
+        "batch.kubernetes.io/job-name": name,
+      },
+      ownerReferences: [owner],
+    },
+    spec: { volumes: spec.volumes, ...(nodeName === undefined ? {} : { nodeName }) } as NonNullable<
+      JobPod["spec"]
+    >,
+  };
+  api.store.create(POD, pod, "job-controller");
+  return pod;
+}
+
+/**
+ * Gives the Job a pod that does not end. Without a node it is unschedulable. `silentAt`: when the node controller has noticed
+ * that the node is silent.
+ */
+export function keepActive(api: FakeApi, job: Job, node?: string, silentAt?: number): void {
+  const message = "node(s) didn't match PersistentVolume's node affinity";
+  const unscheduled = { type: "PodScheduled", status: "False", reason: "Unschedulable", message };
+  const ready =
+    silentAt === undefined
+      ? { type: "Ready", status: "True" }
+      : { type: "Ready", status: "False", lastTransitionTime: new Date(silentAt).toISOString() };
+  const containerStatuses = [{ name: "transfer", state: { running: {} } }];
+  api.setStatus(
+    POD,
+    { namespace: NAMESPACE, name: createPod(api, job, node).metadata.name },
+    node === undefined
+      ? { phase: "Pending", conditions: [unscheduled] }
+      : { phase: "Running", conditions: [ready], containerStatuses },
+  );
+  api.setStatus(JOB, { namespace: NAMESPACE, name: job.metadata.name }, { active: 1 });
 }
 
 /** The Job has a pod on the machine "off". The pod was deleted, and the kubelet never confirms it. Returns its name. */

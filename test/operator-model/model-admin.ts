@@ -64,6 +64,10 @@ class ModelAdmin implements Admin {
     });
   }
 
+  freeBytes(member: string): Promise<number | null> {
+    return this.#call(`freeBytes ${member}`, () => this.#world.freeBytes);
+  }
+
   largestPrefix(): ReturnType<Admin["largestPrefix"]> {
     return { name: "/registry/events/", share: 0.62 };
   }

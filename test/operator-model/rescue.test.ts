@@ -52,6 +52,39 @@ describe("a recovery of the quorum", () => {
     });
   });
 
+  it("is advised at once if too many disks are empty", async () => {
+    await settled(74, async (sandbox) => {
+      loseDisks(sandbox, "kv-0", "kv-1");
+      await sandbox.time.until("lost", MINUTE, () => sandbox.condition("QuorumLost") === "True");
+      const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
+      assert.match(stalled?.message ?? "", /kv-0, kv-1 are empty.* recover kv .*--survivor kv-2/);
+    });
+  });
+
+  it("is not advised early while the members with data could form a quorum", async () => {
+    await settled(75, async (sandbox) => {
+      sandbox.world.cut.add("kv-1");
+      loseDisks(sandbox, "kv-0");
+      await sandbox.time.run(MINUTE);
+      assert.deepEqual(
+        ["Available", "QuorumLost"].map((type) => sandbox.condition(type)),
+        ["False", "False"],
+      );
+    });
+  });
+
+  it("ends a waiting operation at once if it is requested without a quorum", async () => {
+    await settled(76, async (sandbox) => {
+      const runs = (type: string) => () => sandbox.journal?.operation?.type === type;
+      sandbox.edit({ replicas: 5 });
+      await sandbox.time.until("growing", 5 * MINUTE, runs("AddMember"));
+      sandbox.world.cut.add("kv-0").add("kv-1");
+      await sandbox.time.run(20_000);
+      sandbox.task("rescue", { recoverQuorum: { survivor: "kv-2", acknowledgeDataLoss: true } });
+      await sandbox.time.until("recovering", MINUTE, runs("RecoverQuorum"));
+    });
+  });
+
   it("is rejected while the quorum may return by itself and an operation is in progress", async () => {
     await settled(73, async (sandbox) => {
       sandbox.edit({ replicas: 5 });

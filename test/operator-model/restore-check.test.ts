@@ -11,7 +11,8 @@ import {
 import type { QuorateBackup } from "../../operator/api/gen/types.ts";
 import type { Job } from "../../operator/backup/objects.ts";
 import type { KubeApi } from "../../operator/kube/api.ts";
-import { endJob, purposeOf, strandPod } from "./jobs.ts";
+import { endJob, flagOf, purposeOf, strandPod } from "./jobs.ts";
+import { SPARE_NODE } from "./restores.ts";
 import { CLUSTER, Sandbox } from "./sandbox.ts";
 import { MINUTE, lineageOf, settled } from "./settled.ts";
 import { NAMESPACE } from "./world.ts";
@@ -127,7 +128,7 @@ describe("a restore in place", () => {
       restoreFrom(sandbox, "back", "kv.db");
       await ended(sandbox, "back", "Complete");
       assert.ok(lineageOf(sandbox).has(7));
-      assert.deepEqual(jobs(sandbox, "restore"), []);
+      assert.deepEqual(sandbox.api.store.all(JOB), []);
       sandbox.restores.damage.set("bad.db", "late");
       restoreFrom(sandbox, "again", "bad.db");
       await ended(sandbox, "again", "Failed");
@@ -166,15 +167,20 @@ describe("a restore in place", () => {
 
   it("is checked on nodes that members may run on, even if members exclude other pods from their nodes", async () => {
     const nodeAffinity = {
-      requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [] },
+      requiredDuringSchedulingIgnoredDuringExecution: {
+        nodeSelectorTerms: [{ matchExpressions: [{ key: "rack", operator: "In", values: ["a"] }] }],
+      },
     };
     const podAntiAffinity = { requiredDuringSchedulingIgnoredDuringExecution: [] };
     const spec = { nodeSelector: { disk: "fast" }, affinity: { nodeAffinity, podAntiAffinity } };
     const look = async (sandbox: Sandbox): Promise<void> => {
       shelve(sandbox);
       restoreFrom(sandbox, "back", "kv.db");
-      await sandbox.time.until("a Job", MINUTE, () => jobs(sandbox, "verify").length > 0);
-      const [job] = jobs(sandbox, "verify");
+      sandbox.volumes.makeLocal(SPARE_NODE);
+      const relayed = (): Job | undefined =>
+        jobs(sandbox, "verify").find((each) => flagOf(each, "relay") !== "");
+      await sandbox.time.until("a Job", MINUTE, () => relayed() !== undefined);
+      const job = relayed();
       const pod: Readonly<Record<string, unknown>> = job?.spec.template.spec ?? {};
       assert.deepEqual(pod["nodeSelector"], spec.nodeSelector);
       assert.deepEqual(pod["affinity"], { nodeAffinity });
@@ -299,11 +305,11 @@ describe("a restore on a machine that is off", () => {
   it("goes on with a new volume if the claim of the first member is deleted", async () => {
     await settled(83, async (sandbox) => {
       const { store } = sandbox.api;
-      const pod = { namespace: NAMESPACE, name: await strand(sandbox, "restore") };
+      const pod = { namespace: NAMESPACE, name: await strand(sandbox, "replace") };
       const isStalled = (): boolean => sandbox.condition("Stalled") === "True";
       await sandbox.time.until("stalled", 3 * MINUTE, isStalled);
       store.mergePatch(POD, pod, { metadata: { finalizers: [] } }, "person");
-      const first = jobs(sandbox, "restore")[0]?.metadata.uid;
+      const first = jobs(sandbox, "replace")[0]?.metadata.uid;
       store.delete(PERSISTENT_VOLUME_CLAIM, { namespace: NAMESPACE, name: "data-kv-0" });
       await ended(sandbox, "back", "Complete");
       assert.notEqual(jobs(sandbox, "restore")[0]?.metadata.uid ?? first, first);
@@ -311,21 +317,25 @@ describe("a restore on a machine that is off", () => {
   });
 
   it("starts no second writer, names the machine, and goes on once the pod is gone", async () => {
-    await settled(82, async (sandbox) => {
-      const pod = { namespace: NAMESPACE, name: await strand(sandbox, "restore") };
-      const uids = (): unknown[] => jobs(sandbox, "restore").map(({ metadata }) => metadata.uid);
-      const before = uids();
-      await sandbox.time.until(
-        "stalled",
-        3 * MINUTE,
-        () => sandbox.condition("Stalled") === "True",
-      );
-      const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
-      assert.match(stalled?.message ?? "", /kubectl taint node off .*kubectl delete node off$/);
-      assert.deepEqual(uids(), before);
-      sandbox.api.store.mergePatch(POD, pod, { metadata: { finalizers: [] } }, "person");
-      endJob(sandbox.api, sandbox.time, jobs(sandbox, "restore")[0] ?? assert.fail(), null);
-      await ended(sandbox, "back", "Complete");
-    });
+    await settled(
+      82,
+      async (sandbox) => {
+        const pod = { namespace: NAMESPACE, name: await strand(sandbox, "replace") };
+        const uids = (): unknown[] => jobs(sandbox, "replace").map(({ metadata }) => metadata.uid);
+        const before = uids();
+        await sandbox.time.until(
+          "stalled",
+          3 * MINUTE,
+          () => sandbox.condition("Stalled") === "True",
+        );
+        const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
+        assert.match(stalled?.message ?? "", /kubectl taint node off .*kubectl delete node off$/);
+        assert.deepEqual(uids(), before);
+        sandbox.api.store.mergePatch(POD, pod, { metadata: { finalizers: [] } }, "person");
+        endJob(sandbox.api, sandbox.time, jobs(sandbox, "replace")[0] ?? assert.fail(), null);
+        await ended(sandbox, "back", "Complete");
+      },
+      { replicas: 1 },
+    );
   });
 });

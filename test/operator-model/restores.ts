@@ -1,12 +1,13 @@
 /** Runs the Jobs that verify and restore snapshots. A restore writes a cluster of one member to the disk of the first pod. */
-import { JOB, PERSISTENT_VOLUME_CLAIM } from "../../operator/kube/resources.ts";
+import { JOB, PERSISTENT_VOLUME_CLAIM, SECRET, SERVICE } from "../../operator/kube/resources.ts";
 import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import type { Job } from "../../operator/backup/objects.ts";
 import type { ObjectRef } from "../../operator/kube/api.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { Lineage, emptyDisk } from "./consensus.ts";
-import { dueJobs, endJob, expiredJobs, flagOf, purposeOf } from "./jobs.ts";
+import { dueJobs, endJob, expiredJobs, flagOf, keepActive, purposeOf } from "./jobs.ts";
 import type { Sandbox } from "./sandbox.ts";
+import { feasibleNodes } from "./scheduler.ts";
 import type { Snapshot } from "./stored-backups.ts";
 import { clusterIdOf } from "./identities.ts";
 import { NAMESPACE } from "./world.ts";
@@ -14,12 +15,20 @@ import { NAMESPACE } from "./world.ts";
 /** "early": the check finds the damage. "late": the damage happens after the check, and the restore finds it. */
 export type Damage = "early" | "late";
 
+type Built = Snapshot & { readonly follows?: true };
+
+/** A node without a member. */
+export const SPARE_NODE = "node-spare";
+const NODES = [SPARE_NODE, ...Array.from({ length: 9 }, (_, at) => `node-kv-${at}`)];
+
 export class Restores {
   readonly #sandbox: Sandbox;
   /** Damaged snapshots, by their keys. */
   readonly damage: Map<string, Damage> = new Map();
   /** Whether a service mesh injects a container into the pods. */
   isMeshed = false;
+  /** Whether network policies keep Jobs from reaching each other. */
+  isIsolated = false;
   /** Number of checks that will be killed and not retried before their deadline. */
   checkKills = 0;
   /** Number of restores that will be killed after they wrote the data, before they reported it. */
@@ -36,6 +45,9 @@ export class Restores {
 
   /** Results by nonce: a retry that finds the restored data reports it, and does not read the snapshot again. */
   readonly #done = new Map<string, TransferResult>();
+  /** Data that lie beside those of the member, by nonce and claim. */
+  readonly #built = new Map<string, Built>();
+  #wasServing = false;
 
   constructor(sandbox: Sandbox) {
     this.#sandbox = sandbox;
@@ -45,10 +57,11 @@ export class Restores {
     const { api, time } = this.#sandbox;
     const pass = (): void => {
       for (const job of expiredJobs(api, time, "verify")) api.store.delete(JOB, refTo(job));
-      for (const job of dueJobs(api, time, "verify"))
-        endJob(api, time, job, this.#check(job), this.isMeshed);
-      for (const job of dueJobs(api, time, "restore"))
-        endJob(api, time, job, this.#run(job), this.isMeshed);
+      for (const job of this.#placed("relay")) keepActive(api, job, SPARE_NODE);
+      for (const job of this.#placed("verify"))
+        endJob(api, time, job, this.#cutOff(job) ?? this.#check(job), this.isMeshed);
+      for (const job of [...this.#placed("restore"), ...this.#placed("replace")])
+        endJob(api, time, job, this.#cutOff(job) ?? this.#run(job), this.isMeshed);
       time.after(1_000, pass);
     };
     pass();
@@ -63,9 +76,35 @@ export class Restores {
   /** Called when an operator stops all members. */
   judgeStop(): void {
     const operation = this.#sandbox.journal?.operation;
+    this.#wasServing = false;
     if (operation?.type !== "Restore") return;
+    this.#wasServing = this.#sandbox.condition("Available") === "True";
     const key = operation.source.pvc?.path ?? "";
     if (this.damage.get(key) === "early") this.onIdle(`for ${key}, which was always damaged`);
+  }
+
+  /** The due Jobs that a node accepts. The others stay pending. */
+  #placed(purpose: string): Job[] {
+    const { api, time } = this.#sandbox;
+    return dueJobs(api, time, purpose).filter((job) => {
+      if (feasibleNodes(api, NAMESPACE, job.spec.template.spec, NODES).length > 0) return true;
+      keepActive(api, job);
+      if (purpose === "restore" && this.#wasServing)
+        this.onIdle(`for ${job.metadata.name}, which no node accepts`);
+      return false;
+    });
+  }
+
+  /** Null unless the Job needs a relay that it cannot reach. */
+  #cutOff(job: Job): TransferResult | null {
+    const [name = ""] = flagOf(job, "relay").split(".");
+    const { store } = this.#sandbox.api;
+    const exists = [JOB, SERVICE, SECRET].every(
+      (kind) => store.get(kind, { namespace: NAMESPACE, name }) !== null,
+    );
+    return name === "" || (exists && !this.isIsolated)
+      ? null
+      : { kind: "failure", reason: "StoreUnreachable", message: `${name} does not answer` };
   }
 
   #check(job: Job): TransferResult | null {
@@ -84,28 +123,36 @@ export class Restores {
     const nonce = flagOf(job, "nonce");
     const done = this.#done.get(nonce);
     if (done !== undefined) return done;
-    if (flagOf(job, "follow") !== "") return this.#copy(job);
-    const key = sourceOf(job);
-    const found = this.damage.get(key);
-    if (found !== undefined) return damaged(key);
-    const snapshot = this.#read(job);
-    if (snapshot === null) return gone(key);
-    const result = this.renew(job, snapshot);
+    const ref = { namespace: NAMESPACE, name: `data-${flagOf(job, "member")}` };
+    const place = `${nonce} ${this.#sandbox.api.store.get(PERSISTENT_VOLUME_CLAIM, ref)?.metadata.uid}`;
+    const built =
+      this.#built.get(place) ?? (purposeOf(job) === "replace" ? gone(place) : this.#build(job));
+    if ("kind" in built) return built;
+    this.#built.set(place, built);
+    const clusterId = clusterIdOf(nonce);
+    if (job.spec.template.spec.containers[0]?.args.includes("--build-only") === true)
+      return { kind: "restore", clusterId, memberId: "0", revision: 0, sizeBytes: 1, seconds: 1 };
+    const result = this.renew(job, built);
+    if (built.follows === true) this.#sandbox.world.source.begin(clusterId);
     if (this.kills === 0) return result;
     this.kills--;
     return null;
   }
 
+  #build(job: Job): Built | TransferResult {
+    if (flagOf(job, "follow") !== "") return this.#copy(job);
+    const key = sourceOf(job);
+    return this.damage.has(key) ? damaged(key) : (this.#read(job) ?? gone(key));
+  }
+
   /** The running cluster that the restored one follows from then on. */
-  #copy(job: Job): TransferResult {
+  #copy(job: Job): Built | TransferResult {
     const { source } = this.#sandbox.world;
     if (flagOf(job, "endpoints") === source.wrongEndpoint)
       return { kind: "failure", reason: "Misconfigured", message: "it is another kind of server" };
     if (source.isAway)
       return { kind: "failure", reason: "ClusterUnavailable", message: "no member answers" };
-    const result = this.renew(job, { writes: source.writes, password: null });
-    if (result.kind === "restore") source.begin(result.clusterId);
-    return result;
+    return { writes: [...source.writes], password: null, follows: true };
   }
 
   /** Null if the snapshot was deleted from the store, or the archive lacks the moment. Snapshots on a claim are never deleted. */
@@ -117,7 +164,8 @@ export class Restores {
       return isThere ? { writes: writes.slice(0, revision), password: this.password } : null;
     }
     const stored = this.#sandbox.backups.read(flagOf(job, "key"));
-    if (stored !== null || flagOf(job, "store") !== "claim") return stored;
+    const isOnClaim = flagOf(job, "store") === "claim" || flagOf(job, "relay") !== "";
+    if (stored !== null || !isOnClaim) return stored;
     return { writes: this.snapshot, password: this.password };
   }
 

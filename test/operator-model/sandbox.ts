@@ -160,6 +160,7 @@ export class Sandbox {
       defaults: {
         version: VERSION,
         repository: "example.org/quorate",
+        image: `example.org/quorate:${VERSION}`,
         layoutRevision: "v1",
         clusterDomain: "cluster.local",
         namespace: "quorate-system",

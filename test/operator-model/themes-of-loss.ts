@@ -8,6 +8,7 @@ import {
 } from "../../operator/kube/resources.ts";
 import type { QuorateTask } from "../../operator/api/gen/types.ts";
 import { emptyDisk, idOf } from "./consensus.ts";
+import { SPARE_NODE } from "./restores.ts";
 import { CLUSTER } from "./sandbox.ts";
 import type { Scene, Theme } from "./themes.ts";
 import { tasksLeft } from "./themes-of-care.ts";
@@ -15,10 +16,11 @@ import { NAMESPACE } from "./world.ts";
 
 const GONE_MS = 10 * 60_000;
 
-/** Restores in place to the latest write. Some snapshots are damaged, and some Jobs are killed after they wrote the data. */
+/** Restores in place to the latest write. Some snapshots are damaged or on another node, some Jobs are killed, and some tasks deleted. */
 export const restore: Theme = {
   name: "restore",
-  prepare: ({ sandbox, judges }) => {
+  prepare: ({ sandbox, judges, random }) => {
+    sandbox.volumes.makeLocal(random.chance(0.5) ? SPARE_NODE : "node-kv-0");
     sandbox.restores.onIdle = (what) => judges.breach("stopped for nothing", what);
     const metadata = { name: "shelf", namespace: NAMESPACE };
     const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };
@@ -40,6 +42,12 @@ export const restore: Theme = {
       );
       const from = { pvc: { claimName: "shelf", path } };
       sandbox.task(name, { restore: { from, acknowledgeDataLoss: true } });
+      if (!random.chance(0.25)) return;
+      sandbox.time.after(random.between(5_000, 40_000), () => {
+        const ref = { namespace: NAMESPACE, name };
+        if (sandbox.api.store.get(QUORATE_TASK, ref) !== null)
+          sandbox.api.store.delete(QUORATE_TASK, ref);
+      });
     },
   ],
   missing: ({ sandbox }) =>

@@ -1,8 +1,13 @@
 /** A storage provider: binds claims, and resizes and modifies their volumes. */
-import { PERSISTENT_VOLUME_CLAIM, STORAGE_CLASS } from "../../operator/kube/resources.ts";
+import {
+  PERSISTENT_VOLUME,
+  PERSISTENT_VOLUME_CLAIM,
+  STORAGE_CLASS,
+} from "../../operator/kube/resources.ts";
 import type { Claim } from "../../operator/cluster/model/kube-types.ts";
 import { quantityOf } from "../../operator/api/quantity.ts";
 import type { FakeApi } from "./fake-api/fake-api.ts";
+import { volumeOn } from "./scheduler.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 const EVERY_MS = 500;
@@ -16,6 +21,8 @@ export class Volumes {
   largest: number = Infinity;
   /** While true, volumes neither grow nor change their attributes. */
   isSlow: boolean = false;
+  /** The nodes that can mount the volume of a claim; empty: all. A volume keeps its first nodes. */
+  nodesOf: (claim: string) => readonly string[] = () => [];
   readonly #api: FakeApi;
   readonly #time: VirtualTime;
 
@@ -40,7 +47,23 @@ export class Volumes {
     pass();
   }
 
+  /** Ties members' volumes to their nodes, and all others to `node`. */
+  makeLocal(node: string): void {
+    this.nodesOf = (claim) => [claim.startsWith("data-") ? claim.replace("data", "node") : node];
+  }
+
+  #place({ metadata: { namespace = "", name, uid }, spec }: Claim): void {
+    const nodes = spec?.volumeName === undefined ? this.nodesOf(name) : [];
+    if (nodes.length === 0) return;
+    const volumeName = `pvc-${uid}`;
+    this.#api.store.create(PERSISTENT_VOLUME, volumeOn(volumeName, nodes), "provisioner");
+    this.#api.store.amend(PERSISTENT_VOLUME_CLAIM, { namespace, name }, (object) => {
+      object.spec = { ...object.spec, volumeName };
+    });
+  }
+
   #sync(claim: Claim): void {
+    this.#place(claim);
     const next = this.#next(claim);
     if (next === null) return;
     const { namespace = "", name } = claim.metadata;

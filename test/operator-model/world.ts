@@ -99,6 +99,8 @@ export class World {
   percentBytes = 0;
   /** The memory that the keys take. A member with a lower limit is killed. */
   memoryBytes = 0;
+  /** Free space on each member's volume; null if members do not tell. */
+  freeBytes: number | null = null;
   /** Maintenance calls to members, in order. */
   readonly care: string[] = [];
   /** Null if authentication is off. */

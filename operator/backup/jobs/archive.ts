@@ -61,14 +61,14 @@ function placeArguments(path: string, cluster: string): string[] {
   return [`--path=${path}`, `--cluster=${cluster}`];
 }
 
-/** What a Job needs to read the archive up to a moment. */
-export function attachMoment({ place, archive }: ArchivedState): readonly Attached[] {
+/** What a Job needs to read the archive up to a moment, beside its store. */
+export function attachMoment({ archive }: ArchivedState): readonly Attached[] {
   const { path, cluster, clusterId, keys, at } = archive;
   const flags = { "cluster-id": clusterId, "to-time": at?.time, "to-revision": at?.revision };
   const moment = Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}=${value}`],
   );
-  return [attachStorage(place, true), ...attachArchive(path, cluster, keys, moment)];
+  return attachArchive(path, cluster, keys, moment);
 }
 
 /** What it takes to read an archive, beside its store. */

@@ -2,15 +2,20 @@
  * The Job that restores a snapshot to the volume of ordinal 0. No pod of that ordinal may run meanwhile, since the Job mounts its
  * volume. If it is created again with the same nonce, it continues or reports its result again.
  */
-import type { SnapshotLocation, RestoreTarget } from "../../cluster/model/backup-port.ts";
+import type {
+  RunningJob,
+  SnapshotLocation,
+  RestoreTarget,
+} from "../../cluster/model/backup-port.ts";
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
 import { attachMoment } from "./archive.ts";
 import { attachFollowed } from "./followed.ts";
 import { type Attached, NOTHING } from "./attached.ts";
 import { type TransferImage, buildJob } from "./job.ts";
+import { attachRelay } from "./relay.ts";
 import { attachStorage } from "./storage.ts";
 import type { Job } from "../objects.ts";
-import { type JobOutcome, jobOutcome } from "../outcome.ts";
+import { type JobOutcome, jobOutcome, runningJob } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 import type { FailureReason, RestoreResult } from "../../../src/backup/transfer/result.ts";
 
@@ -20,8 +25,9 @@ const SEED_KEPT_SECONDS = 300;
 export interface RestoreJobInput extends RestoreTarget {
   /** The image of the members, because their version reads the restored data. */
   readonly image: TransferImage;
-  /** Null: the volume is a copy of another member's. */
+  /** Null: the volume has the data, as a copy of another member's or from the stage `Build`. */
   readonly origin: SnapshotLocation | null;
+  readonly relay?: string | undefined;
   readonly deadlineSeconds: number;
 }
 
@@ -45,7 +51,8 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
     deadlineSeconds: input.deadlineSeconds,
     ...(origin !== null && "followed" in origin ? { keptSeconds: SEED_KEPT_SECONDS } : {}),
     args: [
-      origin === null ? "restore-copy" : "restore",
+      input.stage === "Replace" ? "replace" : origin === null ? "restore-copy" : "restore",
+      ...(input.stage === "Build" ? ["--build-only"] : []),
       `--data-dir=${input.dataDir}`,
       `--nonce=${input.nonce}`,
       ...(input.inPlace ? ["--in-place"] : []),
@@ -55,21 +62,27 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
       `--peer-urls=${peerUrl}`,
       `--incarnation=${input.incarnation}`,
     ],
-    attached: [...(origin === null ? [] : attachOrigin(origin)), volume],
+    attached: [...(origin === null ? [] : attachOrigin(origin, input)), volume],
   });
 }
 
 /** What a Job needs to read a snapshot, an archive up to a moment, or a running cluster. */
-export function attachOrigin(origin: SnapshotLocation): readonly Attached[] {
-  if ("archive" in origin) return attachMoment(origin);
+export function attachOrigin(
+  origin: SnapshotLocation,
+  { relay, namespace }: Pick<RestoreJobInput, "relay" | "namespace">,
+): readonly Attached[] {
   if ("followed" in origin) return attachFollowed(origin);
-  const { place, key, sha256 } = origin;
+  const store =
+    relay === undefined ? attachStorage(origin.place, true) : attachRelay(relay, namespace);
+  if ("archive" in origin) return [store, ...attachMoment(origin)];
+  const { key, sha256 } = origin;
   const args = [`--key=${key}`, ...(sha256 === null ? [] : [`--sha256=${sha256}`])];
-  return [attachStorage(place, true), { ...NOTHING, args }];
+  return [store, { ...NOTHING, args }];
 }
 
 export type RestoreOutcome =
-  | Exclude<JobOutcome, { readonly kind: "succeeded" }>
+  | Exclude<JobOutcome, { readonly kind: "succeeded" | "running" }>
+  | RunningJob
   | { readonly kind: "succeeded"; readonly result: RestoreResult }
   | { readonly kind: "absent" };
 
@@ -82,6 +95,7 @@ export async function readRestore(
   const seen = await readJob(kube, ref);
   if (seen === null) return { kind: "absent" };
   const outcome = jobOutcome(seen.job, seen.pods, now);
+  if (outcome.kind === "running") return runningJob(seen, outcome.note, now);
   if (outcome.kind !== "succeeded") return outcome;
   const { result } = outcome;
   return result.kind === "restore" ? { kind: "succeeded", result } : { kind: "lost" };

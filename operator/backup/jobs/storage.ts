@@ -12,6 +12,7 @@ import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 
 /** Mount path of claims with backups. */
 export const CLAIM_ROOT = "/mnt/backups";
+export const CLAIM_VOLUME = "backups";
 const STORE_CA_DIR = "/etc/quorate/store-ca";
 const CREDENTIALS_DIR = "/etc/quorate/store-credentials";
 /** The kubelet replaces tokens in time. */
@@ -37,8 +38,8 @@ function attachClaim({ claimName, isOnOneNode }: ClaimStorage, readOnly: boolean
   return {
     ...NOTHING,
     args: ["--store=claim", `--claim-root=${CLAIM_ROOT}`],
-    volumes: [{ name: "backups", persistentVolumeClaim: { claimName, readOnly } }],
-    mounts: [{ name: "backups", mountPath: CLAIM_ROOT, readOnly }],
+    volumes: [{ name: CLAIM_VOLUME, persistentVolumeClaim: { claimName, readOnly } }],
+    mounts: [{ name: CLAIM_VOLUME, mountPath: CLAIM_ROOT, readOnly }],
     labels: isOnOneNode === true ? { [CLAIM_LABEL]: digestOf(claimName) } : {},
   };
 }
@@ -133,7 +134,7 @@ function attachS3(s3: DefaultedS3StoreSpec, readOnly: boolean): Attached {
   };
 }
 
-/** Only for Jobs that write: those that read may run an older image, which does not know these flags. */
+/** Only for Jobs that write. */
 function objectArguments({ storageClass, encryption, objectLock }: DefaultedS3StoreSpec): string[] {
   const flags = {
     "s3-storage-class": storageClass,

@@ -7,7 +7,7 @@ import type { KubeApi, ObjectRef } from "../../kube/api.ts";
 import { MEMORY_LIMIT, type TransferImage, buildJob } from "./job.ts";
 import { attachOrigin } from "./restore.ts";
 import type { Job } from "../objects.ts";
-import { jobOutcome } from "../outcome.ts";
+import { jobOutcome, runningJob } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 
 /** Normally the restore operation deletes the Job. This removes one that a delayed operator created after the operation ended. */
@@ -16,6 +16,7 @@ const KEPT_SECONDS = 600;
 export interface CheckJobInput extends JobBase {
   readonly image: TransferImage;
   readonly origin: SnapshotLocation;
+  readonly relay?: string | undefined;
   readonly deadlineSeconds: number;
 }
 
@@ -24,8 +25,8 @@ export function buildCheckJob({ origin, ...rest }: CheckJobInput): Job {
     ...rest,
     memoryLimit: MEMORY_LIMIT,
     keptSeconds: KEPT_SECONDS,
-    args: ["verify"],
-    attached: attachOrigin(origin),
+    args: ["verify", ...("archive" in origin ? ["--check-program"] : [])],
+    attached: attachOrigin(origin, rest),
   });
 }
 
@@ -40,10 +41,15 @@ export async function readCheck(
   const outcome = jobOutcome(seen.job, seen.pods, now);
   switch (outcome.kind) {
     case "running":
+      return runningJob(seen, outcome.note, now);
     case "held":
       return outcome;
     case "failed":
       return { kind: "failed", message: outcome.message };
+    case "succeeded":
+      return outcome.result.kind === "verify"
+        ? { kind: "sound", sizeBytes: outcome.result.sizeBytes }
+        : { kind: "sound" };
     default:
       // Success is enough, even if the pod with the detailed result is gone.
       return { kind: "sound" };

@@ -6,7 +6,7 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { PERSISTENT_VOLUME_CLAIM, VOLUME_SNAPSHOT } from "../../kube/resources.ts";
 import { DATA_DIR, MEMBER_DIR } from "../objects/layout.ts";
-import { jobTemplateOf, volumeJobTemplateOf } from "../objects/job-template.ts";
+import { jobTemplateOf, nodeJobTemplateOf, volumeJobTemplateOf } from "../objects/job-template.ts";
 import { ownerOf } from "../objects/owned.ts";
 import { buildClaim, imageOf } from "../objects/stateful-set.ts";
 import type { ObservedState } from "../model/observed-state.ts";
@@ -18,6 +18,7 @@ import {
   claimName,
   labelsOf,
   podName,
+  relayJobName,
   restoreJobName,
 } from "../model/names.ts";
 import type {
@@ -40,12 +41,19 @@ export const RESTORE_HANDLERS = {
     claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal) };
     return kube.create(PERSISTENT_VOLUME_CLAIM, copy === null ? claim : copied(claim, size, copy));
   }),
-  checkJob: restoring(({ restores, observed }, { origin }, journal, operation) =>
-    restores.check(checkRequestOf(observed, journal, operation, origin)),
+  checkJob: restoring(({ restores, observed }, { origin, node }, journal, operation) =>
+    restores.check(checkRequestOf(observed, journal, operation, origin, node)),
   ),
   restoreJob: restoring(({ restores, observed }, { origin }, journal, operation) =>
     restores.start(restoreRequestOf(observed, journal, operation, origin)),
   ),
+  relayJob: restoring(({ restores, observed }, { place }, journal, { nonce }) => {
+    const { cluster, defaults } = observed;
+    const { podTemplate, image: pull } = templateSource(journal).spec;
+    const job = relayJobName(cluster.metadata.name, nonce);
+    const base = jobBaseOf(observed, journal, job, jobTemplateOf(cluster, podTemplate));
+    return restores.relay({ ...base, place, image: defaults.image, pull });
+  }),
   deleteCheckJob: deletingJob(checkJobName),
   deleteRestoreJob: deletingJob(restoreJobName),
   deleteHeldJob: ({ restores, observed }, { job }) => restores.drop(refTo(observed, job)),
@@ -66,9 +74,9 @@ function restoring<One>(
   };
 }
 
-function deletingJob(nameOf: (cluster: string, nonce: string) => string): Handler<unknown> {
-  return restoring(({ restores, observed }, _action, _journal, { nonce }) =>
-    restores.drop(refTo(observed, nameOf(observed.cluster.metadata.name, nonce))),
+function deletingJob(nameOf: typeof restoreJobName): Handler<unknown> {
+  return restoring(({ restores, observed }, _action, _journal, { nonce, stage }) =>
+    restores.drop(refTo(observed, nameOf(observed.cluster.metadata.name, nonce, stage))),
   );
 }
 
@@ -93,12 +101,18 @@ function checkRequestOf(
   journal: Journal,
   operation: Operation<"Restore">,
   origin: SnapshotLocation,
+  node: string | undefined,
 ): CheckRequest {
   const job = checkJobName(observed.cluster.metadata.name, operation.nonce);
   const { podTemplate } = templateSource(journal).spec;
+  const { cluster } = observed;
+  const template =
+    node !== undefined
+      ? nodeJobTemplateOf(cluster, podTemplate, node)
+      : jobTemplateOf(cluster, podTemplate);
   return {
-    ...jobBaseOf(observed, journal, job, jobTemplateOf(observed.cluster, podTemplate)),
-    ...imageFor(journal),
+    ...jobBaseOf(observed, journal, job, template),
+    ...readerOf(observed, journal, operation),
     origin,
   };
 }
@@ -115,10 +129,20 @@ function jobBaseOf(
   return { namespace, name: job, owner, labels: labelsOf(name), template, assignsIds };
 }
 
-/** The image that members run now. After a failed rollout the new one may be the reason for the restore. */
-function imageFor(journal: Journal): Omit<SnapshotSource, "origin"> {
+/** Jobs have the image that members run now. After a failed rollout the new one may be the reason for the restore. */
+function readerOf(
+  { cluster, defaults }: ObservedState,
+  journal: Journal,
+  { nonce, stage, isRelayed }: Operation<"Restore">,
+): Omit<SnapshotSource, "origin"> {
   const { spec, pinned } = templateSource(journal);
-  return { image: imageOf(spec, pinned), pull: spec.image };
+  return {
+    // Renaming directories needs no program of the members.
+    image: stage === "Replace" ? defaults.image : imageOf(spec, pinned),
+    operatorImage: defaults.image,
+    pull: spec.image,
+    relay: isRelayed === true ? relayJobName(cluster.metadata.name, nonce) : undefined,
+  };
 }
 
 function restoreRequestOf(
@@ -131,8 +155,14 @@ function restoreRequestOf(
   const { name, namespace = "" } = cluster.metadata;
   const template = volumeJobTemplateOf(cluster, templateSource(journal).spec.podTemplate);
   return {
-    ...jobBaseOf(observed, journal, restoreJobName(name, operation.nonce), template),
-    ...imageFor(journal),
+    ...jobBaseOf(
+      observed,
+      journal,
+      restoreJobName(name, operation.nonce, operation.stage),
+      template,
+    ),
+    ...readerOf(observed, journal, operation),
+    stage: operation.stage,
     origin,
     claimName: claimName(name, 0),
     mountPath: DATA_DIR,

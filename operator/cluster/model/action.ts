@@ -6,7 +6,7 @@ import type { ManagedCertificate } from "./certificates.ts";
 import type { MetadataChange } from "./inherited.ts";
 import type { Journal } from "./journal.ts";
 import type { Container } from "./kube-types.ts";
-import type { SnapshotLocation, VolumeCopy } from "./backup-port.ts";
+import type { BackupStorage, SnapshotLocation, VolumeCopy } from "./backup-port.ts";
 import type { ClaimChange } from "./volumes.ts";
 
 export interface AppliedObject {
@@ -37,14 +37,15 @@ export type Action =
     }
   /** Creates the claim of an ordinal before its pod exists; `copy`: from a VolumeSnapshot, null if it is empty. */
   | { readonly kind: "createClaim"; readonly ordinal: number; readonly copy: VolumeCopy | null }
-  /** Creates the Job that verifies a snapshot while the members serve. */
-  | { readonly kind: "checkJob"; readonly origin: SnapshotLocation }
+  /** Creates the Job that verifies a snapshot while the members serve. `node`: where it must run. */
+  | { readonly kind: "checkJob"; readonly origin: SnapshotLocation; readonly node?: string }
   | { readonly kind: "deleteCheckJob" }
-  /** `origin` is null if the claim was made from a VolumeSnapshot. */
+  | { readonly kind: "relayJob"; readonly place: BackupStorage }
+  /** `origin` is null if the claim already has the data. */
   | { readonly kind: "restoreJob"; readonly origin: SnapshotLocation | null }
   /** Deletes a Job that has ended with an unknown result. */
   | { readonly kind: "deleteRestoreJob" }
-  /** Deletes a Job that has reported its result, and whose pod does not end. */
+  /** Deletes a Job that is no longer needed, and whose pod may not end. */
   | { readonly kind: "deleteHeldJob"; readonly job: string }
   /** Creates the Secret of the operator's CA. */
   | { readonly kind: "createCa" }

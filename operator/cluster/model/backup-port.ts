@@ -93,8 +93,16 @@ export interface JobBase {
   readonly assignsIds: boolean;
 }
 
+/**
+ * A restore in place has two Jobs. `Build` writes the new data beside the old data, and never touches those. `Replace` exchanges
+ * them.
+ */
+export type RestoreStage = "Build" | "Replace";
+
 /** What the restore Job does. */
 export interface RestoreTarget extends JobBase {
+  /** Absent: both stages. */
+  readonly stage?: RestoreStage | undefined;
   /** Claim of the first member, and where members mount its volume. */
   readonly claimName: string;
   readonly mountPath: string;
@@ -118,8 +126,30 @@ export interface SnapshotSource {
   readonly origin: SnapshotLocation;
   /** The members' image with its tag. */
   readonly image: string;
+  readonly operatorImage: string;
+  readonly pull: DefaultedImageSpec;
+  /** Name of the relay through which the snapshot is read; absent: none. */
+  readonly relay?: string | undefined;
+}
+
+/** The Job that serves a claim to Jobs on other nodes. */
+export interface RelayRequest extends JobBase {
+  readonly place: BackupStorage;
+  readonly image: string;
   readonly pull: DefaultedImageSpec;
 }
+
+export interface RunningJob {
+  readonly kind: "running";
+  /** What it waits for, or how the last attempt failed; else empty. */
+  readonly note: string;
+  /** For how long none of its pods has been running on a node that answers; absent while one is. */
+  readonly idleMs?: number;
+  /** Its pod needs a claim with backups, and no node accepts it. */
+  readonly cannotMountBackups?: boolean;
+}
+
+export type RelayProgress = { readonly kind: "absent" } | { readonly kind: "ended" } | RunningJob;
 
 /** Computed from the journal, so that the same Job can be created again. */
 export interface RestoreRequest extends RestoreTarget, Omit<SnapshotSource, "origin"> {
@@ -139,15 +169,15 @@ export interface HeldAttempt {
 export type CheckProgress =
   /** There is no Job, or it is being deleted. */
   | { readonly kind: "absent"; readonly source: FoundSnapshot }
-  /** `note`: what it waits for, or how the last attempt failed; else empty. */
-  | { readonly kind: "running"; readonly note: string }
+  | RunningJob
   | HeldAttempt
   | { readonly kind: "failed"; readonly message: string }
-  | { readonly kind: "sound" };
+  /** `sizeBytes`: of the uncompressed snapshot; absent if the result is lost. */
+  | { readonly kind: "sound"; readonly sizeBytes?: number };
 
 export type RestoreProgress =
   | { readonly kind: "absent"; readonly source: FoundSnapshot }
-  | { readonly kind: "running"; readonly note: string }
+  | RunningJob
   | HeldAttempt
   /** It has succeeded, but its result is lost: it must be deleted and created again. */
   | { readonly kind: "lost" }
@@ -196,6 +226,9 @@ export interface BackupPort {
   ): Promise<RestoreProgress>;
   /** Creates the Job that restores it. */
   start(order: RestoreRequest): Promise<void>;
+  relayed(job: ObjectRef, now: number): Promise<RelayProgress>;
+  /** Creates the relay, or its missing parts. */
+  relay(order: RelayRequest): Promise<void>;
   drop(job: ObjectRef): Promise<void>;
   /**
    * Whether there is a backup as recent as the schedules promise. `backups`: all of the cluster; `now`: milliseconds since 1970.

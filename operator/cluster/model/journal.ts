@@ -7,7 +7,7 @@
 import type { BootFile } from "../../../src/api/boot.ts";
 import type { DefaultedClusterSpec, RestoreSource } from "../../api/gen/types.ts";
 import type { OperationType } from "../../api/operations.ts";
-import type { SnapshotLocation } from "./backup-port.ts";
+import type { RestoreStage, SnapshotLocation } from "./backup-port.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
 
@@ -80,7 +80,7 @@ interface OperationHead {
 export type MemberReplacement =
   /** It is in the member list and its disk is empty. */
   | "DiskEmpty"
-  /** Its disk belongs to a member that was removed. */
+  /** Its disk belongs to a member that was removed, or an abandoned restore may have changed it. */
   | "DiskOfAnother"
   /** Its claim is being deleted. */
   | "ClaimDeleted"
@@ -210,6 +210,12 @@ interface OperationStates {
     readonly origin: SnapshotLocation | null;
     /** Result of the check that runs before the members stop; null before it ends, or if no member runs. */
     readonly verdict: RestoreCheckResult | null;
+    /** Absent if one Job does both: in a new cluster, or if an earlier release has stopped the members. */
+    readonly stage?: RestoreStage | undefined;
+    /** Whether the other members were a quorum without the first one when they stopped. */
+    readonly isFirstSpare?: boolean;
+    /** Whether Jobs read the claim with the backups through a relay. */
+    readonly isRelayed?: boolean;
     /** Result of the Job; null before it has succeeded. */
     readonly restored: {
       readonly clusterId: string;
@@ -373,4 +379,9 @@ export function isBeforeStop(
   { inPlace, restored }: Operation<"Restore">,
 ): boolean {
   return inPlace && restored === null && size > 0;
+}
+
+/** Whether an abandoned restore may have replaced this member's data. Only then is a fence ahead of the cluster. */
+export function isDiskInDoubt({ boot, incarnation }: Journal, member: string): boolean {
+  return (boot[member]?.fence?.incarnation ?? 0) > incarnation;
 }

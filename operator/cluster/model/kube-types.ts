@@ -115,7 +115,7 @@ export interface Secret extends KubeObject {
 
 export interface Node extends KubeObject {
   metadata: ObjectMeta;
-  spec?: { taints?: readonly { key: string; effect?: string }[] };
+  spec?: { unschedulable?: boolean; taints?: readonly { key: string; effect?: string }[] };
   status?: { conditions?: readonly Condition[] };
 }
 

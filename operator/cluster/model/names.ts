@@ -72,9 +72,21 @@ export function claimName(cluster: string, ordinal: number): string {
   return `data-${podName(cluster, ordinal)}`;
 }
 
-/** Deterministic, so that two operators cannot create two Jobs for one restore. */
-export function restoreJobName(cluster: string, nonce: string): string {
-  return `${cluster}-restore-${digestOf(nonce).slice(0, 8)}`;
+/**
+ * Deterministic, so that two operators cannot create two Jobs for one restore. Earlier releases take the success of "restore" to
+ * mean that the data are replaced.
+ */
+export function restoreJobName(cluster: string, nonce: string, stage?: string): string {
+  return `${cluster}-${stage === "Build" ? "build" : "restore"}-${digestOf(nonce).slice(0, 8)}`;
+}
+
+export function relayJobName(cluster: string, nonce: string): string {
+  return `${cluster}-relay-${digestOf(nonce).slice(0, 8)}`;
+}
+
+/** The word that says what a Job of a restore does; null for other Jobs. */
+export function restoreJobPurpose(cluster: string, job: string): string | null {
+  return new RegExp(`^${cluster}-(build|relay|restore)-[0-9a-f]{8}$`).exec(job)?.[1] ?? null;
 }
 
 /** The Job that verifies the snapshot before the members stop. */

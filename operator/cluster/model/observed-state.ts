@@ -20,7 +20,7 @@ import type { KubeObject } from "../../kube/api.ts";
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Journal } from "./journal.ts";
-import type { ArchiveState, CheckProgress, RestoreProgress } from "./backup-port.ts";
+import type { ArchiveState, CheckProgress, RelayProgress, RestoreProgress } from "./backup-port.ts";
 import type { Claim, Pod, Secret, StatefulSet } from "./kube-types.ts";
 
 /** An answer, or why it is missing. */
@@ -100,6 +100,14 @@ export interface ObservedState {
   readonly heldJobs: readonly string[];
   /** Progress of that check; null if there is none. */
   readonly check: CheckProgress | null;
+  /** Absent unless a restore reads through a relay. */
+  readonly relay?: RelayProgress;
+  /** On the first member's volume. Absent unless the check has just succeeded, and the member tells. */
+  readonly freeBytes?: number;
+  /** Names of the cluster's Jobs, without those that are being deleted. */
+  readonly jobs: readonly string[];
+  /** Nodes of members that accept no new pods. Empty if nodes cannot be read. */
+  readonly cordonedNodes: ReadonlySet<string>;
   /** By node name. Empty if nodes cannot be read. */
   readonly zones: ReadonlyMap<string, string>;
   /** Names of the nodes that report to Kubernetes. Empty if nodes cannot be read. */
@@ -132,6 +140,8 @@ export interface OperatorDefaults {
   readonly version: string;
   /** Without a tag. */
   readonly repository: string;
+  /** The operator's own image, with its tag. */
+  readonly image: string;
   readonly layoutRevision: string;
   readonly clusterDomain: string;
   /** The namespace in which the operator runs. */

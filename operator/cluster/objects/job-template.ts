@@ -51,6 +51,20 @@ export function volumeJobTemplateOf(
   return templateOf(cluster, { ...Object.fromEntries(free), ...placementOf(podTemplate) });
 }
 
+/** For a Job that proves that a volume can be mounted on the node of a member. */
+export function nodeJobTemplateOf(
+  cluster: QuorateCluster,
+  podTemplate: PodTemplateSpec | undefined,
+  node: string,
+): JobTemplateSpec {
+  const template = volumeJobTemplateOf(cluster, podTemplate);
+  const term = { matchFields: [{ key: "metadata.name", operator: "In", values: [node] }] };
+  const nodeAffinity = {
+    requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [term] },
+  };
+  return { ...template, spec: { ...template.spec, affinity: { nodeAffinity } } };
+}
+
 function templateOf({ spec: cluster }: QuorateCluster, spec: JsonObject): JobTemplateSpec {
   const { inheritedMetadata, jobTemplate, image } = cluster;
   // Jobs pull in the members' namespace. Those of a backup may still do so when the cluster is gone.

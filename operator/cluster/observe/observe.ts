@@ -37,22 +37,15 @@ import {
   specOf,
   valueOf,
 } from "../model/observed-state.ts";
-import { isBeforeStop } from "../model/journal.ts";
 import { belongsTo } from "../model/drift.ts";
-import {
-  CLUSTER_LABEL,
-  checkJobName,
-  claimOrdinalOf,
-  clusterNames,
-  ordinalOf,
-  restoreJobName,
-} from "../model/names.ts";
+import { CLUSTER_LABEL, claimOrdinalOf, clusterNames, ordinalOf } from "../model/names.ts";
 import type { Claim, ConfigMap, Node, Pod, Secret, StatefulSet } from "../model/kube-types.ts";
 import type { BackupPorts } from "../model/backup-port.ts";
 import { SPACE_LOW, shareOf } from "../model/space.ts";
 import { heldJobs } from "../model/transfer-pod.ts";
 import { findFollowed } from "./followed.ts";
 import { findRefusedResizes } from "./resizes.ts";
+import { readRestore } from "./restore.ts";
 import { refusedClaimChanges, strandedClaims } from "./volumes.ts";
 import { readIssuance } from "./issuance.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -140,7 +133,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     ...members,
     secrets,
     ...nodes,
-    ...(await readRestore(observer, cluster, journal)),
+    ...(await readRestore(observer, admin, cluster, journal)),
     heldJobs: heldJobs(pods.items, ownClaims),
     refusedResizes: new Set(),
     refusedClaimChanges: await refusedClaimChanges(kube, cluster, ownClaims, statefulSet),
@@ -262,19 +255,21 @@ async function readOwned(
 async function readNodes(
   kube: KubeApi,
   pods: readonly Pod[],
-): Promise<Pick<ObservedState, "zones" | "readyNodes">> {
+): Promise<Pick<ObservedState, "zones" | "readyNodes" | "cordonedNodes">> {
   const names = new Set(pods.flatMap(({ spec }) => spec?.nodeName ?? []));
   const zones = new Map<string, string>();
   const readyNodes = new Set<string>();
+  const cordonedNodes = new Set<string>();
   for (const name of names) {
     const node = await readOrNull(kube.get<Node>(NODE, { namespace: null, name }));
     const zone = node?.metadata.labels?.["topology.kubernetes.io/zone"];
     if (zone !== undefined) zones.set(name, zone);
+    if (node?.spec?.unschedulable === true) cordonedNodes.add(name);
     const conditions = node?.status?.conditions ?? [];
     if (conditions.some(({ type, status }) => type === "Ready" && status === "True"))
       readyNodes.add(name);
   }
-  return { zones, readyNodes };
+  return { zones, readyNodes, cordonedNodes };
 }
 
 async function readOrNull<T>(reading: Promise<T | null>): Promise<T | null> {
@@ -378,25 +373,6 @@ function whyNone(members: ReadonlyMap<string, ObservedMember>): string {
     if (boot.known && boot.value.phase === "Running" && !state.known)
       return `${name}: ${state.why}`;
   return "no member runs";
-}
-
-async function readRestore(
-  { kube, restores, now }: Observer,
-  { metadata }: QuorateCluster,
-  journal: StoredJournal | null,
-): Promise<Pick<ObservedState, "restore" | "check">> {
-  const operation = journal?.document.operation;
-  if (journal === null || operation?.type !== "Restore" || operation.restored !== null)
-    return { restore: null, check: null };
-  const { name, namespace = "" } = metadata;
-  const { nonce, source, origin } = operation;
-  const port = restores(kube);
-  if (isBeforeStop(journal.document, operation)) {
-    const job = { namespace, name: checkJobName(name, nonce) };
-    return { restore: null, check: await port.checked(job, source, origin, now()) };
-  }
-  const job = { namespace, name: restoreJobName(name, nonce) };
-  return { restore: await port.progress(job, source, origin, now()), check: null };
 }
 
 /** Only while members are compared, since each has to read its whole history. */

@@ -7,6 +7,7 @@ import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { valueOf } from "../model/observed-state.ts";
 import { begin, write } from "../model/step.ts";
+import { reasonNotToStop } from "./restore-cancel.ts";
 import { restoreInPlace } from "./restore.ts";
 import { rolloutStateFor } from "./rollout-rollback.ts";
 import { mayAccept } from "./spec-acceptance.ts";
@@ -51,6 +52,6 @@ export function planSeedAgain(view: ClusterView): Action | null {
     .map(({ finishedAt }) => observed.now - Date.parse(finishedAt))
     .filter((age) => age < DAY_MS);
   const delay = Math.min(SEED_AGAIN_MS_MAX, MINUTE_MS * 2 ** ages.length);
-  if (ages.some((age) => age < delay)) return null;
+  if (ages.some((age) => age < delay) || reasonNotToStop(view) !== null) return null;
   return begin(view, restoreInPlace(view, { followed: { clusterId: report.clusterId } }));
 }

@@ -16,7 +16,7 @@ import {
   isOutdated,
   containerOf,
 } from "../model/cluster-view.ts";
-import type { MemberReplacement } from "../model/journal.ts";
+import { type MemberReplacement, isDiskInDoubt } from "../model/journal.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { isOutdatedReplica } from "../model/observed-state.ts";
 
@@ -107,7 +107,7 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
     boot !== null &&
     boot.phase === "Fenced" &&
     boot.memberId !== null &&
-    boot.memberId !== member.id
+    (boot.memberId !== member.id || isDiskInDoubt(view.journal, slot.name))
   )
     return "DiskOfAnother";
   if (isStranded(view, slot)) return "NodeGone";

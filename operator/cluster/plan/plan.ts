@@ -96,7 +96,8 @@ import {
 import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./version-skew.ts";
 import { type ClusterView, buildView, slotOf } from "../model/cluster-view.ts";
-import { planHeldJob } from "./restore-job.ts";
+import { planRestoreTimeout } from "./restore-cancel.ts";
+import { planHeldJob, planLeftoverJobs } from "./restore-job.ts";
 
 /** `held`: why there may be no disruptions; null if there may. */
 type Decision<Result = Action> = (view: ClusterView, held: Wait | null) => Result | null;
@@ -137,6 +138,7 @@ const ALWAYS: readonly Upkeep[] = [
   },
   { decide: planPodLabels, holdsUp: "nothing" },
   { decide: planHeldJob, holdsUp: "nothing" },
+  { decide: planLeftoverJobs, holdsUp: "nothing" },
   { decide: planUpgradedMembers, holdsUp: "nothing" },
   { decide: planPasswordRecord, holdsUp: "nothing" },
   { decide: planEarlyRolloutFailure, holdsUp: "nothing" },
@@ -286,6 +288,7 @@ function planStep(walk: Walk, operation: Operation): Action {
         ? proceed(view, operation, { step: operation.step })
         : null,
     () => (isOvertaken(view, operation, next) ? abort(view, operation, why) : null),
+    () => planRestoreTimeout(view, operation, next),
     () => planRecoveryPreemption(view, operation, next),
     () => planRepairPreemption(view, operation, next),
     planForcedDeletion,

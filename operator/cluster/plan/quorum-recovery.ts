@@ -4,14 +4,17 @@
  * join with empty disks.
  */
 import { type BootFile, CANNOT_FORCE } from "../../../src/api/boot.ts";
+import { hasTrait } from "../../api/operations.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import type { Journal, Operation } from "../model/journal.ts";
+import { type Journal, type Operation, isDiskInDoubt } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
+import { ROLE_LABEL } from "../model/names.ts";
 import { begin, finish, proceed } from "../model/step.ts";
 import {
   type MemberSlot,
   type ClusterView,
   bootFileOf,
+  quorumOf,
   slotOf,
   isDown,
 } from "../model/cluster-view.ts";
@@ -24,9 +27,31 @@ export function expectsQuorum({ journal: { clusterId, operation }, slots }: Clus
   return clusterId !== null || (isExamining && slots.some(({ boot }) => boot?.memberId != null));
 }
 
+/**
+ * The voters with empty disks, if the others are too few for a quorum; otherwise none. There is no member list without a quorum, so
+ * the fences and the pods' labels tell which members vote.
+ */
+export function emptiedMajority({ journal, slots, memberList }: ClusterView): MemberSlot[] {
+  if (memberList !== null || hasTrait(journal.operation, "replacesData")) return [];
+  const voters = slots.filter(
+    ({ name, pod }) =>
+      journal.boot[name]?.fence?.memberId != null &&
+      pod?.metadata.labels?.[ROLE_LABEL] !== "learner",
+  );
+  const empty = voters.filter(
+    ({ name, boot }) =>
+      boot?.phase === "AwaitingTicket" &&
+      boot.memberId === null &&
+      journal.boot[name]?.ticket === null,
+  );
+  return voters.length - empty.length < quorumOf(voters.length) ? empty : [];
+}
+
 /** The member of the newest incarnation with the highest term and log index; null if none reports them. */
-export function bestSurvivor({ slots }: ClusterView): MemberSlot | null {
-  const reporting = slots.filter(({ boot }) => boot !== null && boot.lastIndex !== null);
+export function bestSurvivor({ journal, slots }: ClusterView): MemberSlot | null {
+  const reporting = slots.filter(
+    ({ name, boot }) => boot !== null && boot.lastIndex !== null && !isDiskInDoubt(journal, name),
+  );
   const [best = null] = reporting.toSorted(
     (a, b) =>
       (b.boot?.incarnation ?? 0) - (a.boot?.incarnation ?? 0) ||
@@ -38,7 +63,8 @@ export function bestSurvivor({ slots }: ClusterView): MemberSlot | null {
 
 /** The newest incarnation. Disks know it better than a journal that was created after them. */
 export function incarnationReached({ journal, slots }: ClusterView): number {
-  return Math.max(journal.incarnation, ...slots.map(({ boot }) => boot?.incarnation ?? 1));
+  const known = slots.flatMap(({ name, boot }) => [boot, journal.boot[name]?.fence]);
+  return Math.max(journal.incarnation, ...known.map((each) => each?.incarnation ?? 1));
 }
 
 /** Fences that keep all present disks out. */

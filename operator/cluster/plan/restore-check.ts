@@ -1,40 +1,66 @@
 /** The first part of a restore in place: a Job verifies the snapshot while the members run. */
 import { unreachable } from "../../../src/base/assert.ts";
+import { spaceShortage } from "../../../src/backup/transfer/space.ts";
 import { type Action, wait } from "../model/action.ts";
 import type { RestoreCheckResult, Operation } from "../model/journal.ts";
-import { finish, proceed } from "../model/step.ts";
-import type { ClusterView } from "../model/cluster-view.ts";
+import { finish, proceed, stepMs } from "../model/step.ts";
+import type { SnapshotLocation } from "../model/backup-port.ts";
+import { type ClusterView, slotOf } from "../model/cluster-view.ts";
+import { isOnSilentNode } from "./pod-diagnosis.ts";
+import {
+  TASK_DELETED,
+  firstMemberOf,
+  isCanceled,
+  isFirstSpare,
+  reasonNotToStop,
+  wasDown,
+} from "./restore-cancel.ts";
 import { ONLY_NEW, withOrigin } from "./restore-job.ts";
+import { planDetour } from "./restore-relay.ts";
 
 /** How long to wait for a snapshot that may still appear, while the members run. */
 const SOURCE_MS = 600_000;
+/** Enough for a pod to restart. Other obstacles may need a repair, which cannot begin during the restore. */
+const OBSTACLE_MS = 60_000;
 
 export function stopMembers(view: ClusterView, operation: Operation<"Restore">): Action {
-  return proceed(view, operation, { step: "StopMembers" }, { size: 0, wakeSize: null });
+  const stage = operation.inPlace ? "Build" : undefined;
+  return proceed(
+    view,
+    operation,
+    { step: "StopMembers", stage, isFirstSpare: isFirstSpare(view) },
+    { size: 0, wakeSize: null },
+  );
 }
 
 /** Verifies the snapshot before any member stops. */
 export function planSnapshotCheck(view: ClusterView, operation: Operation<"Restore">): Action {
   const { check, now } = view.observed;
   if (check === null) return wait("AwaitSource", "the snapshot has not been looked up yet");
-  if (operation.verdict !== null)
+  const { verdict } = operation;
+  if (verdict?.refusal == null && isCanceled(view, operation))
+    return recordResult(view, operation, TASK_DELETED);
+  if (verdict !== null)
     return check.kind === "absent"
-      ? applyResult(view, operation, operation.verdict)
+      ? applyResult(view, operation, verdict)
       : { kind: "deleteCheckJob" };
-  if (isCanceled(view, operation))
-    return recordResult(view, operation, "its QuorateTask was deleted");
   const isLate = now - Date.parse(operation.startedAt) > SOURCE_MS;
   switch (check.kind) {
     case "absent": {
       const { source } = check;
-      if (source.kind === "found") return withOrigin(view, operation, source.origin, "checkJob");
+      if (source.kind === "found") {
+        const next = planCheckJob(view, operation, source.origin);
+        return next.kind === "wait" && isLate ? recordResult(view, operation, next.message) : next;
+      }
       if (source.kind === "volume") return recordResult(view, operation, ONLY_NEW);
       return source.kind === "refused" || isLate
         ? recordResult(view, operation, source.message)
         : wait(source.reason, source.message, 5_000);
     }
     case "running": {
-      const { note } = check;
+      const detour = planDetour(view, operation, check, "deleteCheckJob");
+      if (detour !== null) return detour;
+      const note = check.note || ((check.idleMs ?? 0) > SOURCE_MS ? "its pod does not start" : "");
       // Without a problem the check may take as long as a large snapshot needs.
       if (note !== "" && isLate)
         return recordResult(
@@ -50,15 +76,43 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
     case "failed":
       return recordResult(view, operation, check.message);
     case "sound":
-      return recordResult(view, operation, null);
+      return recordResult(view, operation, spaceRefusal(view, check.sizeBytes));
     default:
       return unreachable(check);
   }
 }
 
-/** Whether the task was deleted, which cancels the restore before any member stops. */
-function isCanceled({ observed }: ClusterView, { task }: Operation<"Restore">): boolean {
-  return task !== null && !observed.tasks.some(({ metadata }) => metadata.uid === task);
+/** A check that mounts a claim runs on the first member's node, because the restore has to mount it there. */
+function planCheckJob(
+  view: ClusterView,
+  operation: Operation<"Restore">,
+  origin: SnapshotLocation,
+): Action {
+  const next = withOrigin(view, operation, origin, "checkJob");
+  const mountsClaim =
+    "place" in origin && origin.place.kind === "claim" && operation.isRelayed !== true;
+  if (next.kind !== "checkJob" || !mountsClaim) return next;
+  const first = slotOf(view, firstMemberOf(view));
+  const node = first?.pod?.spec?.nodeName;
+  if (first !== null && node !== undefined && !isOnSilentNode(view, first))
+    return { ...next, node };
+  return awaitObstacle(view, operation) ?? next;
+}
+
+/** Null if the members may stop. */
+function awaitObstacle(view: ClusterView, operation: Operation<"Restore">): Action | null {
+  const obstacle = wasDown(view, operation) ? null : reasonNotToStop(view);
+  if (obstacle === null) return null;
+  return stepMs(view, operation) < OBSTACLE_MS
+    ? wait("AwaitMembers", `the members are not stopped yet: ${obstacle}`)
+    : recordResult(view, operation, obstacle);
+}
+
+/** Null if the first member's volume has room for the snapshot, or if that is unknown. */
+function spaceRefusal({ observed: { freeBytes } }: ClusterView, sizeBytes?: number): string | null {
+  return freeBytes === undefined || sizeBytes === undefined
+    ? null
+    : spaceShortage(freeBytes, sizeBytes);
 }
 
 /** The result is recorded before its Job is deleted. */
@@ -75,11 +129,7 @@ function applyResult(
   operation: Operation<"Restore">,
   { refusal }: RestoreCheckResult,
 ): Action {
-  return refusal === null
-    ? stopMembers(view, operation)
-    : finish(
-        view,
-        "Failed",
-        `the snapshot cannot be restored: ${refusal}. No member was stopped, and nothing was changed`,
-      );
+  if (refusal === null) return awaitObstacle(view, operation) ?? stopMembers(view, operation);
+  const message = `the snapshot cannot be restored: ${refusal}. No member was stopped, and nothing was changed`;
+  return finish(view, "Failed", message);
 }

@@ -5,35 +5,49 @@ import { isSameJson } from "../../base/json.ts";
 import { PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
 import type { WaitReason } from "../../api/conditions.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
-import type { Journal, Operation } from "../model/journal.ts";
-import { COPY_ANNOTATION, claimName, podName } from "../model/names.ts";
+import { type Journal, type Operation, isDiskInDoubt } from "../model/journal.ts";
+import {
+  COPY_ANNOTATION,
+  claimName,
+  relayJobName,
+  restoreJobName,
+  restoreJobPurpose,
+} from "../model/names.ts";
 import { type Claim, isOverdue, isTerminating } from "../model/kube-types.ts";
 import type {
   FoundSnapshot,
+  RestoreProgress,
   RestoredCluster,
   SnapshotLocation,
   VolumeCopy,
 } from "../model/backup-port.ts";
-import { finish, proceed } from "../model/step.ts";
+import { proceed } from "../model/step.ts";
 import { type ClusterView, quorumOf } from "../model/cluster-view.ts";
 import { NODE_LOST } from "../model/transfer-pod.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { TASK_DELETED, firstMemberOf, isCanceled, startAgain } from "./restore-cancel.ts";
+import { planDetour, planRelay } from "./restore-relay.ts";
 
 export const ONLY_NEW = `a VolumeSnapshot can only be the beginning of a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
 
-export function firstMemberOf({ observed }: ClusterView): string {
-  return podName(observed.cluster.metadata.name, 0);
-}
-
 export function planRestoreJob(view: ClusterView, operation: Operation<"Restore">): Action {
   const { observed } = view;
+  const { stage, step, nonce } = operation;
+  const { name } = observed.cluster.metadata;
+  const claim = observed.claims.get(claimName(name, 0));
+  // One Job does both stages if an earlier release has taken over in between, or if the built data went with their claim.
+  const isTakenOver = stage === "Build" && observed.jobs.includes(restoreJobName(name, nonce));
+  const isLost = stage === "Replace" && claim === undefined && observed.restore?.kind === "absent";
+  if (isTakenOver || isLost) return proceed(view, operation, { step, stage: undefined });
+  if (stage === "Build" && isCanceled(view, operation))
+    return startAgain(view, operation, TASK_DELETED);
   if (mayStillServe(view, operation))
     return wait("AwaitPodsGone", `${observed.pods.size} pods have not stopped yet`);
   const { restore } = observed;
   if (restore === null) return wait("AwaitJob", "the restore Job has not been read yet");
-  const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
   if (claim !== undefined && isTerminating(claim))
     return wait("AwaitDiskGone", "the old claim of the first member is still being deleted");
+  if (restore.kind === "absent" && stage === "Replace") return { kind: "restoreJob", origin: null };
   if (restore.kind === "absent")
     return planFromSource(view, operation, claim, runningSource(view, operation) ?? restore.source);
   // A Job without its claim has nothing to report. Its source says how the claim is made again.
@@ -43,24 +57,41 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
       return { kind: "deleteRestoreJob" };
     case "running": {
       const note = restore.note === "" ? "" : `: ${restore.note}`;
-      return wait("AwaitJob", `the snapshot is being restored${note}`);
+      return (
+        planDetour(view, operation, restore, "deleteRestoreJob") ??
+        wait("AwaitJob", `the snapshot is being restored${note}`)
+      );
     }
     case "held":
       return { kind: "deletePod", ...restore.pod };
     case "failed":
-      // Its pod may still write to the volume, so no other one may start.
-      if (restore.reason === NODE_LOST)
-        return stalled("PodNotStopped", `the restore cannot go on: ${restore.message}`);
-      // A new Job completes what the old one may have started, or finds that the store answers again.
-      return (operation.inPlace ? restore.harmless : restore.lasting) &&
-        !isCorrected(view, operation)
-        ? fail(view, operation, restore.reason, restore.message)
-        : { kind: "deleteRestoreJob" };
+      return planFailedJob(view, operation, restore);
     case "succeeded":
+      // This write is the point of no return.
+      if (stage === "Build")
+        return proceed(view, operation, { step: "ReplaceData", stage: "Replace" });
       return planCopyEnd(claim) ?? raiseFences(view, operation, restore.result);
     default:
       return unreachable(restore);
   }
+}
+
+function planFailedJob(
+  view: ClusterView,
+  operation: Operation<"Restore">,
+  { reason, message, harmless, lasting }: Extract<RestoreProgress, { readonly kind: "failed" }>,
+): Action {
+  const { stage, step, inPlace, isRelayed = false } = operation;
+  if (stage === "Build") return startAgain(view, operation, message);
+  // Its pod may still write to the volume, so no other one may start.
+  if (reason === NODE_LOST) return stalled("PodNotStopped", `the restore cannot go on: ${message}`);
+  if ((inPlace ? harmless : lasting) && !isCorrected(view, operation))
+    return fail(view, operation, reason, message);
+  // The network may forbid the relay, and a node that can mount both volumes may have been added since.
+  if (isRelayed && reason === "StoreUnreachable")
+    return proceed(view, operation, { step, isRelayed: false });
+  // A new Job completes what the old one may have started, or finds that the store answers again.
+  return { kind: "deleteRestoreJob" };
 }
 
 /** The cluster that this one follows, with the present settings of the spec; null if the source is another one. */
@@ -151,10 +182,7 @@ function fail(
   reason: WaitReason,
   message: string,
 ): Action {
-  if (operation.inPlace)
-    return finish(view, "Failed", `${message}. The members start again with their old data`, {
-      size: operation.size,
-    });
+  if (operation.inPlace) return startAgain(view, operation, message);
   const remedy =
     operation.source.followed === undefined
       ? REMEDIES.createFromAnotherSource()
@@ -201,7 +229,7 @@ export function withOrigin(
   if ("followed" in origin && !isSameJson(origin, operation.origin))
     return proceed(view, operation, { step: operation.step, origin });
   return !operation.inPlace || operation.origin !== null
-    ? { kind, origin: operation.origin ?? origin }
+    ? (planRelay(view, operation, origin) ?? { kind, origin: operation.origin ?? origin })
     : proceed(view, operation, { step: operation.step, origin });
 }
 
@@ -214,4 +242,21 @@ export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const isLost = claim !== undefined && isTerminating(claim) && journal.size === 0;
   const isAwaited = operation?.type === "Restore" && operation.restored === null && !isLost;
   return job === undefined || isAwaited ? null : { kind: "deleteHeldJob", job };
+}
+
+/** Deletes the Jobs that have prepared a restore, and all Jobs of an abandoned one. */
+export function planLeftoverJobs(view: ClusterView): Action[] {
+  const { observed, journal } = view;
+  const { operation } = journal;
+  const { name } = observed.cluster.metadata;
+  const needed: string[] = [];
+  if (operation?.type === "Restore" && operation.restored === null) {
+    needed.push(restoreJobName(name, operation.nonce, operation.stage));
+    if (operation.isRelayed === true) needed.push(relayJobName(name, operation.nonce));
+  }
+  const isAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
+  const purposes = ["build", "relay", ...(isAbandoned ? ["restore"] : [])];
+  return observed.jobs
+    .filter((job) => purposes.includes(restoreJobPurpose(name, job) ?? "") && !needed.includes(job))
+    .map((job) => ({ kind: "deleteHeldJob", job }));
 }

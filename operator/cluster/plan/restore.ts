@@ -1,7 +1,7 @@
 /**
  * Restores a snapshot into a new cluster, or into a running one. A Job writes it to the disk of the first member while no member
  * runs. The first member starts with these data, and the others join it. Old data are not deleted before the Job has succeeded,
- * and running members stop only after another Job has verified the snapshot.
+ * and running members stop only after another Job has verified the snapshot. DESIGN.md has the stages.
  */
 import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../api/gen/types.ts";
 import { isSameJson } from "../../base/json.ts";
@@ -14,7 +14,8 @@ import { type OperationStart, finish, proceed } from "../model/step.ts";
 import { type ClusterView, slotOf } from "../model/cluster-view.ts";
 import { describePod } from "./pod-diagnosis.ts";
 import { planSnapshotCheck, stopMembers } from "./restore-check.ts";
-import { firstMemberOf, planRestoreJob } from "./restore-job.ts";
+import { firstMemberOf } from "./restore-cancel.ts";
+import { planRestoreJob } from "./restore-job.ts";
 
 /**
  * An archive is that of the same cluster unless it names another one. `clusterId`: null if the cluster has no data yet. Its own
@@ -61,6 +62,7 @@ export function restoreInPlace(
     step: source.followed === undefined ? "CheckSource" : "StopMembers",
     source,
     inPlace: true,
+    stage: "Build",
     nonce: observed.entropy,
     size: size === 0 ? (wakeSize ?? spec.replicas) : size,
     claimUids,
@@ -93,6 +95,7 @@ export function firstRestore(
 /** Progress, for the status of the task. */
 export function restoreStage({ journal }: ClusterView, operation: Operation<"Restore">): string {
   if (operation.restored !== null) return "the cluster starts with the restored data";
+  if (operation.stage === "Replace") return "the restored data replace the old data";
   return isBeforeStop(journal, operation)
     ? "the snapshot is being verified while the members run"
     : "the members are stopped, and the snapshot is being restored";

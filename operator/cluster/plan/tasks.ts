@@ -122,18 +122,24 @@ export function planRecoveryTask(view: ClusterView): Action | null {
 }
 
 /**
- * An operation that waits for lost members would wait for ever, and keep a recovery task waiting. Abandons it for the task, once
- * the status has reported `QuorumLost`. Null if it continues.
+ * An operation that waits for lost members would wait for ever, and keep a recovery task waiting. Abandons it at once for a task
+ * that was created without a quorum. An older task waits for `QuorumLost`, or any election would start it. Null if it continues.
  */
 export function planRecoveryPreemption(
   view: ClusterView,
   operation: Operation,
   { message }: Wait,
 ): Action | null {
-  const lost = findCondition(view.observed.cluster.status?.conditions, "QuorumLost");
-  const isBlocked =
-    view.memberList === null && lost?.status === "True" && !hasTrait(operation, "needsNoQuorum");
-  if (!isBlocked || recoveryTaskOf(view) === null) return null;
+  const task = recoveryTaskOf(view);
+  if (task === null || view.memberList !== null || hasTrait(operation, "needsNoQuorum"))
+    return null;
+  const { conditions } = view.observed.cluster.status ?? {};
+  const available = findCondition(conditions, "Available");
+  const isForThisOutage =
+    available?.status === "False" &&
+    !hasTrait(operation, "startsOrStops") &&
+    Date.parse(available.lastTransitionTime) < Date.parse(task.metadata.creationTimestamp ?? "");
+  if (!isForThisOutage && findCondition(conditions, "QuorumLost")?.status !== "True") return null;
   return abort(view, operation, `the quorum was lost while the operation waited: ${message}`);
 }
 

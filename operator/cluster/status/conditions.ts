@@ -15,7 +15,7 @@ import { isFrozen } from "../model/freeze.ts";
 import { type ObservedState, valueOf } from "../model/observed-state.ts";
 import { refusedCertificate } from "../model/external-certificate.ts";
 import { nextRotationPhase } from "../plan/ca-rotation.ts";
-import { bestSurvivor, expectsQuorum } from "../plan/quorum-recovery.ts";
+import { bestSurvivor, emptiedMajority, expectsQuorum } from "../plan/quorum-recovery.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { describePod } from "../plan/pod-diagnosis.ts";
 import { followingState } from "./following.ts";
@@ -313,7 +313,8 @@ function buildQuorumLost(
   const before = findCondition(observed.cluster.status?.conditions, "Available");
   const since = before?.status === "False" ? Date.parse(before.lastTransitionTime) : observed.now;
   const hasLeader = view.slots.some(({ boot }) => boot?.leader != null);
-  if (hasLeader || observed.now - since < LOST_AFTER_MS)
+  const isEmptied = emptiedMajority(view).length > 0;
+  if (hasLeader || (!isEmptied && observed.now - since < LOST_AFTER_MS))
     return condition(
       "QuorumLost",
       false,
@@ -329,7 +330,7 @@ function buildQuorumLost(
   return condition(
     "QuorumLost",
     true,
-    pending ? "Transient" : "Suspected",
-    `a majority of the voters does not answer; ${hint}`,
+    pending && !isEmptied ? "Transient" : "Suspected",
+    `${isEmptied ? "too many voters have empty disks" : "a majority of the voters does not answer"}; ${hint}`,
   );
 }

@@ -10,6 +10,7 @@ import { fenceRefusal } from "../plan/fencing.ts";
 import { deletedClaimsWait } from "../plan/keep-copies.ts";
 import { overduePodsMessage, silentNodesMessage } from "../plan/overdue-pods.ts";
 import { lacksMemory, lacksStorageClass } from "../plan/pod-diagnosis.ts";
+import { bestSurvivor, emptiedMajority, recoveryCommand } from "../plan/quorum-recovery.ts";
 import { failedRolloutMessage } from "../plan/rollout-rollback.ts";
 import { refusedAuth } from "../plan/root-password.ts";
 import { spaceAlarms, spaceRefusal } from "../plan/space-repair.ts";
@@ -41,6 +42,7 @@ export function problemsOf(
   const deleted = deletedClaimsWait(view);
   const starved = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [
+    ...stalling("DataLost", lostQuorumMessage(view)),
     ...(deleted?.stalled === true ? stalling(deleted.reason, deleted.message) : []),
     ...stalling("PodNotStopped", overduePodsMessage(view)),
     ...stalling("RollFailed", failedRolloutMessage(view)),
@@ -104,6 +106,13 @@ function lostDataMessage({ journal, slots }: ClusterView): string | null {
     !hasTrait(journal.operation, "replacesData")
     ? `the disks of all members are empty: ${REMEDIES.restoreBackup()}`
     : null;
+}
+
+function lostQuorumMessage(view: ClusterView): string | null {
+  const names = emptiedMajority(view).map(({ name }) => name);
+  return names.length === 0 || bestSurvivor(view) === null
+    ? null
+    : `the quorum cannot return, because the disks of ${names.join(", ")} are empty. To continue with the newest data that are left: ${recoveryCommand(view)}`;
 }
 
 function spaceProblem(view: ClusterView): Problem[] {

@@ -16,6 +16,8 @@ export interface ToolboxOptions {
   readonly secrets?: readonly string[];
   /** Name of a PersistentVolumeClaim. */
   readonly claim?: string;
+  /** The node to run on. A new claim gets its volume there. */
+  readonly node?: string;
 }
 
 /** Directories in the toolbox with the files for a TLS connection. */
@@ -119,8 +121,9 @@ export class Toolbox {
   }
 }
 
-function podSpec(cluster: string, { secrets = [], claim }: ToolboxOptions): object {
+function podSpec(cluster: string, { secrets = [], claim, node }: ToolboxOptions): object {
   return {
+    ...(node === undefined ? {} : { nodeSelector: { "kubernetes.io/hostname": node } }),
     automountServiceAccountToken: false,
     terminationGracePeriodSeconds: 0,
     securityContext: {

@@ -1,5 +1,6 @@
 /** The operator's client for members, against real member processes. */
 import assert from "node:assert/strict";
+import { statfsSync } from "node:fs";
 import { describe, it } from "node:test";
 import type { AdminAccess } from "../../../../operator/members/port.ts";
 import { MemberAdminPool } from "../../../../operator/members/client.ts";
@@ -146,6 +147,20 @@ describe("the client for members", () => {
     } finally {
       admins.close();
     }
+  });
+
+  it("tells the free space on a member's volume", async () => {
+    await BootCluster.with(1, async (cluster) => {
+      await cluster.bootstrap();
+      const admins = new MemberAdminPool();
+      try {
+        const free = (await admins.connect("kv", accessTo(cluster, 0)).freeBytes("m0")) ?? 0;
+        const { blocks, bsize } = statfsSync(cluster.member(0).dataDir);
+        assert.ok(free > 2 ** 20 && free < blocks * bsize, `${free} bytes`);
+      } finally {
+        admins.close();
+      }
+    });
   });
 
   it("tells the largest prefix once a member has counted, and never a single key", async () => {

@@ -187,7 +187,13 @@ describe("readCheck", () => {
     const { kube } = sandbox.host;
     assert.equal(await readCheck(kube, at("c"), 0), null);
     await sandbox.make(JOB, "c", { spec: {} });
-    assert.deepEqual(await readCheck(kube, at("c"), 0), { kind: "running", note: "" });
+    const created = Date.parse((await kube.get(JOB, at("c")))?.metadata.creationTimestamp ?? "");
+    assert.deepEqual(await readCheck(kube, at("c"), created + 5), {
+      kind: "running",
+      note: "",
+      idleMs: 5,
+      cannotMountBackups: false,
+    });
     sandbox.setJob("c", "Complete");
     assert.deepEqual(await readCheck(kube, at("c"), 0), { kind: "sound" });
     const other = new BackupSandbox();

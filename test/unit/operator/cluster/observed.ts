@@ -183,6 +183,8 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     hashes: new Map(),
     restore: null,
     heldJobs: [],
+    jobs: [],
+    cordonedNodes: new Set(),
     check: null,
     zones: new Map(),
     readyNodes: new Set(),
@@ -205,6 +207,7 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     defaults: {
       version: "1.4.2",
       repository: "example.org/quorate",
+      image: "example.org/quorate:operator",
       layoutRevision: "v1",
       clusterDomain: "cluster.local",
       namespace: "quorate-system",

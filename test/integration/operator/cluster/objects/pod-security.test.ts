@@ -71,7 +71,7 @@ describe("on OpenShift", () => {
       sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
       const isDone = (): boolean => sandbox.taskStatus("back")?.phase === "Complete";
       await sandbox.time.until("the restore is complete", 20 * MINUTE, isDone);
-      assert.deepEqual([...seen.keys()].toSorted(), ["restore", "verify"]);
+      assert.deepEqual([...seen.keys()].toSorted(), ["replace", "restore", "verify"]);
       const pods = (store.all(POD) as unknown as WithSpec[]).flatMap(({ spec }) => spec ?? []);
       assert.ok(pods.length > 0);
       for (const spec of [...pods, ...seen.values()]) assert.deepEqual(refusalsOf(spec), []);

@@ -1,0 +1,66 @@
+/** The Job that serves a claim with backups to the other Jobs of a restore, which run where they cannot mount it. Pure. */
+import type { AppliedObject } from "../../cluster/model/action.ts";
+import type { BackupStorage, JobBase } from "../../cluster/model/backup-port.ts";
+import { CLUSTER_LABEL } from "../../cluster/model/names.ts";
+import { JOB_NAME_LABEL, TRANSFER_NAME } from "../../cluster/model/transfer-pod.ts";
+import { tcp } from "../../cluster/objects/policies.ts";
+import type { Resource } from "../../kube/api.ts";
+import { NETWORK_POLICY, SECRET, SERVICE, apiVersion } from "../../kube/resources.ts";
+import type { Job } from "../objects.ts";
+import { type Attached, attachSecret } from "./attached.ts";
+import { MEMORY_LIMIT, type TransferImage, buildJob } from "./job.ts";
+import { attachStorage } from "./storage.ts";
+
+const RELAY_PORT = 8443;
+const KEY_DIR = "/etc/quorate/relay";
+
+export interface RelayJobInput extends JobBase {
+  readonly image: TransferImage;
+  readonly place: BackupStorage;
+  readonly deadlineSeconds: number;
+}
+
+export function buildRelayJob({ place, ...rest }: RelayJobInput): Job {
+  return buildJob({
+    ...rest,
+    memoryLimit: MEMORY_LIMIT,
+    args: ["relay", `--port=${RELAY_PORT}`],
+    attached: [attachStorage(place, true), attachKey(rest.name)],
+  });
+}
+
+/** What a Job needs to read through the relay with this name. */
+export function attachRelay(name: string, namespace: string): Attached {
+  const key = attachKey(name);
+  return { ...key, args: [`--relay=${name}.${namespace}.svc:${RELAY_PORT}`, ...key.args] };
+}
+
+function attachKey(name: string): Attached {
+  return attachSecret("relay", name, KEY_DIR, `--relay-key-file=${KEY_DIR}/key`);
+}
+
+/** The objects that have the name of the Job, and that Kubernetes deletes with it. Its pod cannot start before the last one exists. */
+export function buildRelayObjects(job: Job, key: Buffer): readonly AppliedObject[] {
+  const { name, namespace = "", uid = "" } = job.metadata;
+  // The cluster controller deletes unknown objects with this label.
+  const { [CLUSTER_LABEL]: _, ...labels } = job.metadata.labels ?? {};
+  const ownerReferences = [{ apiVersion: job.apiVersion, kind: job.kind, name, uid }];
+  const metadata = { name, namespace, labels, ownerReferences };
+  const owned = (resource: Resource, content: object): AppliedObject => ({
+    resource,
+    object: { apiVersion: apiVersion(resource), kind: resource.kind, metadata, ...content },
+  });
+  const selector = { [JOB_NAME_LABEL]: name };
+  const from = [{ podSelector: { matchLabels: { "app.kubernetes.io/name": TRANSFER_NAME } } }];
+  return [
+    owned(SERVICE, { spec: { selector, ports: [{ name: "tcp-relay", ...tcp(RELAY_PORT) }] } }),
+    owned(NETWORK_POLICY, {
+      spec: {
+        podSelector: { matchLabels: selector },
+        policyTypes: ["Ingress"],
+        ingress: [{ from, ports: [tcp(RELAY_PORT)] }],
+      },
+    }),
+    owned(SECRET, { data: { key: key.toString("base64") } }),
+  ];
+}

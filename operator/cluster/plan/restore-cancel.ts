@@ -1,0 +1,100 @@
+/** When a restore may stop the members, and when it starts them again with their old data. */
+import { findCondition } from "../../api/conditions.ts";
+import type { Action, Wait } from "../model/action.ts";
+import { type ClusterView, healthyVoters, quorumOf, slotOf } from "../model/cluster-view.ts";
+import { type Journal, type Operation, withBootFile } from "../model/journal.ts";
+import { isOverdue, isReady, isTerminating } from "../model/kube-types.ts";
+import { podName } from "../model/names.ts";
+import { votersOnDeletedClaims } from "../model/safe-copies.ts";
+import { finish, stepMs } from "../model/step.ts";
+import { describePod, isOnSilentNode } from "./pod-diagnosis.ts";
+import { recordOf } from "./task-records.ts";
+
+/** How long the members stay stopped while no Job works. Attaching a volume to another node can take two minutes. */
+const IDLE_MS_MAX = 180_000;
+
+export const TASK_DELETED = "its QuorateTask was deleted";
+
+export function firstMemberOf({ observed }: ClusterView): string {
+  return podName(observed.cluster.metadata.name, 0);
+}
+
+/** A task that a tool has deleted and created again at once still stands for the operation. */
+export function isCanceled(view: ClusterView, { task }: Operation<"Restore">): boolean {
+  const uids = view.observed.tasks
+    .filter((each) => !isTerminating(each))
+    .flatMap((each) => [each.metadata.uid, recordOf(view, each)?.uid]);
+  return task !== null && !uids.includes(task);
+}
+
+/** Whether the cluster was hibernating, or had no quorum, before the restore began. Then stopped members cost nothing. */
+export function wasDown({ observed }: ClusterView, { startedAt }: Operation<"Restore">): boolean {
+  const available = findCondition(observed.cluster.status?.conditions, "Available");
+  // The times of conditions are rounded down to seconds.
+  return (
+    available?.status === "False" &&
+    Date.parse(available.lastTransitionTime) + 1_000 <= Date.parse(startedAt)
+  );
+}
+
+/** Why a restore could not finish, or not be canceled, if the members stopped now; null if it could. */
+export function reasonNotToStop(view: ClusterView): string | null {
+  const [deleted] = votersOnDeletedClaims(view);
+  if (deleted !== undefined)
+    return `the claim of ${deleted.name} is being deleted, so its data would go with its pod`;
+  const first = slotOf(view, firstMemberOf(view));
+  if (first === null) return null;
+  const needed = `the restore needs the volume of ${first.name}`;
+  const node = first.pod?.spec?.nodeName;
+  if (first.pod === null || node === undefined || isTerminating(first.pod))
+    return `${needed}: ${describePod(view, first)}`;
+  // Kubernetes needs a minute to notice a node that has failed. Until then its pods look ready.
+  if (isOnSilentNode(view, first) || (first.boot === null && isReady(first.pod)))
+    return `${needed}, but its node ${node} does not answer`;
+  return view.observed.cordonedNodes.has(node)
+    ? `${needed}, but its node ${node} is cordoned`
+    : null;
+}
+
+/** The caller knows that no Job has replaced the data or can still do so, or else it fences the first member in `boot`. */
+export function startAgain(
+  view: ClusterView,
+  { size }: Operation<"Restore">,
+  why: string,
+  boot: Journal["boot"] = view.journal.boot,
+): Action {
+  return finish(view, "Failed", `${why}. The members start again with their old data`, {
+    size,
+    boot,
+  });
+}
+
+/** Ends a restore that keeps the members stopped while no Job works. Null if it goes on waiting. */
+export function planRestoreTimeout(
+  view: ClusterView,
+  operation: Operation,
+  { message }: Wait,
+): Action | null {
+  const { journal, observed } = view;
+  const { restore, pods, now } = observed;
+  if (operation.type !== "Restore" || wasDown(view, operation)) return null;
+  if (restore === null || restore.kind === "succeeded") return null;
+  // Members may use their whole grace period.
+  if ([...pods.values()].some((pod) => isTerminating(pod) && !isOverdue(pod, now))) return null;
+  const idleMs = restore.kind === "running" ? (restore.idleMs ?? 0) : stepMs(view, operation);
+  if (idleMs < IDLE_MS_MAX) return null;
+  const why = `the restore made no progress for three minutes: ${message}`;
+  if (operation.stage === "Build") return startAgain(view, operation, why);
+  if (operation.stage !== "Replace" || operation.isFirstSpare !== true) return null;
+  // The disk may have the old data or the restored data. The incarnation keeps out the former, and the cluster id the latter.
+  const name = firstMemberOf(view);
+  const memberId = journal.boot[name]?.fence?.memberId ?? null;
+  const fence = { incarnation: journal.incarnation + 1, clusterId: journal.clusterId, memberId };
+  const boot = withBootFile(journal, name, { ticket: null, fence });
+  return startAgain(view, operation, `${why}. ${name} will get a new disk`, boot);
+}
+
+/** Whether the other members are a quorum without the first one. */
+export function isFirstSpare(view: ClusterView): boolean {
+  return healthyVoters(view, firstMemberOf(view)) >= quorumOf(view.voters.length);
+}
