@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { Timer } from "../../src/base/timer.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
@@ -27,7 +28,7 @@ export class Integrity {
   readonly #onFatal: (error: unknown) => void;
   readonly scrub: Scrub;
   readonly checks: HashCheck;
-  readonly #timers: NodeJS.Timeout[] = [];
+  readonly #timers: Timer[] = [];
   /** How often this member, as the leader, has had each peer rebuilt. */
   readonly #repairs = new Map<MemberId, number>();
   #checking = false;
@@ -86,7 +87,7 @@ export class Integrity {
 
   stop(): void {
     this.scrub.stop();
-    for (const timer of this.#timers) clearInterval(timer);
+    for (const timer of this.#timers) timer.cancel();
   }
 
   /**
@@ -137,8 +138,10 @@ export class Integrity {
 
   #every(milliseconds: number, check: () => Promise<Difference | null>): void {
     if (milliseconds === 0) return;
-    const timer = setInterval(() => void this.#check(check), milliseconds);
-    timer.unref();
+    const timer: Timer = new Timer(milliseconds, () => {
+      timer.restart(milliseconds);
+      void this.#check(check);
+    }).unref();
     this.#timers.push(timer);
   }
 

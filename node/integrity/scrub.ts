@@ -9,6 +9,7 @@ import { type ErrorCode, QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { isReadError, withStorageErrors } from "../../src/backend/level/errors.ts";
 import { verifyRecords } from "../../src/backend/verify.ts";
+import { Timer } from "../../src/base/timer.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { VOTE_FILE, VOTE_FILE_SIZE } from "../../src/wal/format.ts";
 import { verifyLog } from "../../src/wal/verify.ts";
@@ -50,7 +51,7 @@ export class Scrub {
   readonly #onDamage: (error: QuorateError) => void;
   readonly #share: number;
   readonly #stop = new AbortController();
-  #timer: NodeJS.Timeout | null = null;
+  #timer: Timer | null = null;
   /** Scrubs in a row that had a read error. */
   #unreadableRuns = 0;
   /** A read has failed, and it is not yet known whether that lasts. */
@@ -79,7 +80,7 @@ export class Scrub {
 
   stop(): void {
     this.#stop.abort();
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer?.cancel();
   }
 
   /** Called when a read has failed elsewhere. A scrub finds out soon whether that lasts. */
@@ -91,9 +92,8 @@ export class Scrub {
 
   #schedule(afterMs: number): void {
     if (this.#intervalMs === 0 || this.#stop.signal.aborted) return;
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#scheduled(), afterMs);
-    this.#timer.unref();
+    this.#timer?.cancel();
+    this.#timer = new Timer(afterMs, () => void this.#scheduled()).unref();
   }
 
   async #scheduled(): Promise<void> {

@@ -1,4 +1,5 @@
 /** Lets long work run in steps on the event loop. */
+import { Timer } from "../../src/base/timer.ts";
 import type { Scheduler } from "../../src/mvcc/scheduler.ts";
 
 export const systemScheduler: Scheduler = {
@@ -6,6 +7,6 @@ export const systemScheduler: Scheduler = {
   turn: () => new Promise((resolve) => setImmediate(resolve)),
   sleep: (milliseconds) =>
     new Promise((resolve) => {
-      setTimeout(resolve, milliseconds).unref();
+      new Timer(milliseconds, resolve).unref();
     }),
 };

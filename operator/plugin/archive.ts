@@ -1,4 +1,5 @@
 /** `archive`: shows to which moments a cluster can go back. The archive tells it, since the status may be a minute old. */
+import { Timer } from "../../src/base/timer.ts";
 import type { ArchiveStatus, MomentSpec, QuorateCluster, RestoreSource } from "../api/gen/types.ts";
 import { statusOf } from "../backup/archive-health.ts";
 import { parseReport } from "../backup/archive-report.ts";
@@ -88,12 +89,12 @@ async function askPod(
   const pod = items.find(({ status }) => status?.phase === "Running");
   if (pod === undefined) throw new KubeError("unavailable", "its pod does not run");
   const stream = await session.api.portForward(refOf(session, pod.metadata.name), ARCHIVE_PORT);
-  const timer = setTimeout(() => stream.destroy(new Error("its pod is silent")), timeoutMs);
+  const timer = new Timer(timeoutMs, () => stream.destroy(new Error("its pod is silent")));
   try {
     const url = new URL(`http://${pod.metadata.name}:${ARCHIVE_PORT}/status`);
     return statusOf(parseReport(await fetchText(url, stream)));
   } finally {
-    clearTimeout(timer);
+    timer.cancel();
     stream.destroy();
   }
 }

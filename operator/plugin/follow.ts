@@ -1,5 +1,6 @@
 /** Waits until the operator has finished a task or backup, and prints its progress. */
 import { QuorateError } from "../../src/base/errors.ts";
+import { timeoutSignal } from "../../src/base/timer.ts";
 import { KubeError, type KubeObject, type Resource } from "../kube/api.ts";
 import { sleep } from "../../src/process/time.ts";
 import { type Session, refOf } from "./session.ts";
@@ -18,7 +19,7 @@ export async function follow<T extends Phased>(
   name: string,
   timeoutMs: number,
 ): Promise<T> {
-  const timeout = AbortSignal.timeout(timeoutMs);
+  const timeout = timeoutSignal(timeoutMs);
   const signal = AbortSignal.any([session.signal, timeout]);
   let printed = "";
   const check = (object: T | null): T | null => {

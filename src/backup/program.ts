@@ -1,6 +1,7 @@
 /** What `archive` and `transfer` have in common: how a command is declared, found, explained and given its flags. */
 import type { Writable } from "node:stream";
 import { columnsOf, fitText } from "../base/terminal-text.ts";
+import { timeoutSignal } from "../base/timer.ts";
 import { type Command, commandHelp, commandLines } from "../process/command.ts";
 import {
   type Dialect,
@@ -85,7 +86,7 @@ export async function runOnce<Result>(
   io: TransferIo,
   aborts: Readonly<Record<"Interrupted" | "DeadlineExceeded", string>>,
 ): Promise<Result> {
-  const deadline = AbortSignal.timeout(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
+  const deadline = timeoutSignal(optionsOf(ONE_TIME, given)["deadline-seconds"] * 1000);
   try {
     return await run(given, { ...io, signal: AbortSignal.any([io.signal, deadline]) });
   } catch (thrown) {

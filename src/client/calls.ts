@@ -10,6 +10,7 @@ import { API_ERRORS, codeOfStatus } from "../api/api-errors.ts";
 import { Auth } from "../api/gen/methods.ts";
 import type { MethodSpec } from "../api/method.ts";
 import { assert } from "../base/assert.ts";
+import { Timer } from "../base/timer.ts";
 import {
   BOOLEAN,
   type Fields,
@@ -237,6 +238,9 @@ async function assertAlive(endpoint: Endpoint, timeoutMs: number): Promise<void>
   );
 }
 
+/** The header grpc-timeout has at most eight digits of hours. grpc-js throws if a deadline is further away. */
+const GRPC_TIMEOUT_MS_MAX = 99_999_999 * 3_600_000;
+
 async function callOnce<Request, Response>(
   method: MethodSpec<Request, Response>,
   bytes: Buffer,
@@ -244,7 +248,7 @@ async function callOnce<Request, Response>(
 ): Promise<Response> {
   const allowedMs = Math.min(timeoutMs, deadline.leftMs);
   let undo = (): void => {};
-  let healthCheck: NodeJS.Timeout | null = null;
+  let healthCheck: Timer | undefined;
   let aborted: ClientError | null = null;
   try {
     return await new Promise<Response>((resolve, reject) => {
@@ -254,7 +258,7 @@ async function callOnce<Request, Response>(
         (encoded: Buffer) => method.decodeResponse(encoded),
         bytes,
         metadataOf(token, kind !== "local"),
-        { deadline: Date.now() + allowedMs },
+        { deadline: allowedMs > GRPC_TIMEOUT_MS_MAX ? Infinity : Date.now() + allowedMs },
         (error, response) => {
           if (error === null && response !== undefined) resolve(response);
           else reject(new AttemptError(failureOf(error), error));
@@ -267,20 +271,19 @@ async function callOnce<Request, Response>(
         call.cancel();
       });
       if (Number.isFinite(timeoutMs)) {
-        healthCheck = setTimeout(() => {
+        healthCheck = new Timer(allowedMs * HEALTH_CHECK_AT, () => {
           void endpoint.probe().then((isAlive) => {
             // A write continues to wait, because a later reply would still tell its outcome.
             if (!isAlive && kind !== "write") call.cancel();
           });
-        }, allowedMs * HEALTH_CHECK_AT);
-        healthCheck.unref();
+        }).unref();
       }
     });
   } catch (thrown) {
     throw aborted ?? thrown;
   } finally {
     undo();
-    if (healthCheck !== null) clearTimeout(healthCheck);
+    healthCheck?.cancel();
   }
 }
 

@@ -2,6 +2,7 @@
  * The client library for Quorate and etcd; this module is what the package exports. A program needs only one client. It keeps a
  * connection to each member, and uses another member when one fails.
  */
+import { DELAY_MS_MAX } from "../base/timer.ts";
 import { Auth } from "./auth.ts";
 import type { KeyRange } from "./bytes.ts";
 import { type CallDefaults, Calls, type MemberCallOptions, optionsOf } from "./calls.ts";
@@ -285,7 +286,8 @@ export class Client implements AsyncDisposable {
   }
 
   #settings(): EndpointSettings {
-    const { attemptTimeoutMs } = this.#defaults;
+    // grpc-js passes the dial timeout to a timer of Node.
+    const attemptTimeoutMs = Math.min(this.#defaults.attemptTimeoutMs, DELAY_MS_MAX);
     const probeTimeoutMs = Math.max(PROBE_MIN_MS, attemptTimeoutMs * PROBE_SHARE);
     return {
       credentials: this.#tls === null ? null : readCredentials(this.#tls),

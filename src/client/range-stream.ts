@@ -4,6 +4,7 @@ import type { KeyValue } from "../api/gen/mvcc.ts";
 import { KV } from "../api/gen/methods.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
 import { checkRangeStream } from "../api/validate.ts";
+import { Timer } from "../base/timer.ts";
 import type { Calls, MemberCallOptions } from "./calls.ts";
 import { ClientError } from "./error.ts";
 import { readServerStream } from "./server-stream.ts";
@@ -91,13 +92,13 @@ export class RangeStreams {
     const { leftMs } = this.#calls.deadline(options);
     const text = API_ERRORS.deadlineExceeded.text;
     const timer = Number.isFinite(leftMs)
-      ? setTimeout(() => late.abort(new ClientError("deadlineExceeded", text)), leftMs)
+      ? new Timer(leftMs, () => late.abort(new ClientError("deadlineExceeded", text)))
       : undefined;
     const signals = [late.signal, this.#calls.closed, options.signal];
     try {
       return await read(AbortSignal.any(signals.filter((each) => each !== undefined)));
     } finally {
-      clearTimeout(timer);
+      timer?.cancel();
     }
   }
 }

@@ -1,5 +1,6 @@
 /** Deadlines and abort signals, which end every wait of the client. */
 import { API_ERRORS } from "../api/api-errors.ts";
+import { Timer } from "../base/timer.ts";
 import { abortedError, ClientError } from "./error.ts";
 
 export interface CallOptions {
@@ -49,17 +50,17 @@ export class Deadline {
   /** Waits for `promise`, at most `ms`, until the deadline, or until a signal is aborted. Rejects only if `promise` does. */
   async wait(ms: number, promise: Promise<unknown> | null = null): Promise<void> {
     let undo = (): void => {};
-    let timer: NodeJS.Timeout | null = null;
+    let timer: Timer | undefined;
     const over = new Promise<void>((resolve) => {
       undo = this.onAbort(() => resolve());
       const waitMs = Math.min(ms, this.leftMs);
-      if (Number.isFinite(waitMs)) timer = setTimeout(resolve, Math.ceil(waitMs));
+      if (Number.isFinite(waitMs)) timer = new Timer(Math.ceil(waitMs), resolve);
     });
     try {
       await (promise === null ? over : Promise.race([promise, over]));
     } finally {
       undo();
-      if (timer !== null) clearTimeout(timer);
+      timer?.cancel();
     }
   }
 }

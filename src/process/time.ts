@@ -1,5 +1,6 @@
 /** Clock and timers of the operator, an interface so that tests control them. */
 import type { Clock } from "../base/ports.ts";
+import { Timer } from "../base/timer.ts";
 
 /** Monotonic time (`now`), the wall clock and timers. */
 export interface Time extends Clock {
@@ -9,16 +10,13 @@ export interface Time extends Clock {
   after(milliseconds: number, act: () => void): () => void;
 }
 
-/** The longest delay that Node's timers support. */
-const DELAY_MS_MAX = 2 ** 31 - 1;
-
 /** The system's clock. Its timers keep the process alive. */
 export const systemTime: Time = {
   now: () => performance.now(),
   wall: () => Date.now(),
   after: (milliseconds, act) => {
-    const timer = setTimeout(act, Math.min(Math.max(0, Math.ceil(milliseconds)), DELAY_MS_MAX));
-    return () => clearTimeout(timer);
+    const timer = new Timer(Math.ceil(milliseconds), act);
+    return () => timer.cancel();
   },
 };
 

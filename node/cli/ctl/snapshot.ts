@@ -1,6 +1,7 @@
 /** The command snapshot save. The file appears once it is complete. */
 import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { timeoutSignal } from "../../../src/base/timer.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { type Context, command } from "./context.ts";
 import { CtlError, Exit, fileMessage, messageOf } from "./exit.ts";
@@ -31,7 +32,7 @@ async function download(ctl: Context, path: string): Promise<string> {
 
 async function copy(ctl: Context, client: Client, file: FileHandle): Promise<string> {
   const limited = ctl.isSet("command-timeout");
-  const deadline = limited ? [AbortSignal.timeout(ctl.flags["command-timeout"])] : [];
+  const deadline = limited ? [timeoutSignal(ctl.flags["command-timeout"])] : [];
   const signal = AbortSignal.any([ctl.io.signal, ...deadline]);
   const hash = createHash("sha256");
   let tail = Buffer.alloc(0);

@@ -1,9 +1,7 @@
 /** The header Grpc-Timeout of a gateway request. */
 
+import { Timer } from "../../../src/base/timer.ts";
 import { UNIT_MS } from "../../../src/grpc/timeout.ts";
-
-/** Node's timers fire at once if the time is longer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Returns milliseconds, NaN if the text is invalid, or null for zero, which grpc-gateway treats as no timeout. */
 export function parseTimeout(text: string): number | null {
@@ -13,10 +11,7 @@ export function parseTimeout(text: string): number | null {
 }
 
 /** Calls back after `timeoutMs`. If that is null, there is no timer. */
-export function startDeadline(
-  timeoutMs: number | null,
-  onDeadline: () => void,
-): NodeJS.Timeout | null {
+export function startDeadline(timeoutMs: number | null, onDeadline: () => void): Timer | null {
   if (timeoutMs === null) return null;
-  return setTimeout(onDeadline, Math.min(TIMER_MS_MAX, Math.max(0, timeoutMs)));
+  return new Timer(timeoutMs, onDeadline);
 }

@@ -7,6 +7,7 @@ import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { AnyMethod } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
+import type { Timer } from "../../../src/base/timer.ts";
 import { Status, type HttpReceiver } from "../../../src/grpc/service.ts";
 import type { LocalStream } from "../../rpc/local-call.ts";
 import { startDeadline } from "./deadline.ts";
@@ -21,7 +22,7 @@ export class StreamRequest implements HttpReceiver {
   readonly #exchange: Exchange;
   readonly #method: AnyMethod;
   readonly #body: JsonSplitter;
-  readonly #timer: NodeJS.Timeout | null;
+  readonly #timer: Timer | null;
   #call: LocalStream | null = null;
   /** Replies that the client cannot take yet, from `#next` on. */
   #waiting: Uint8Array[] = [];
@@ -64,7 +65,7 @@ export class StreamRequest implements HttpReceiver {
     this.#closed = true;
     this.#ignoresBody = true;
     this.#waiting = [];
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#call?.cancel(Status.cancelled);
   }
 

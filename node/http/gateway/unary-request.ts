@@ -3,6 +3,7 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { AnyMethod } from "../../../src/api/method.ts";
 import { API_ERRORS, toError } from "../../../src/api/api-errors.ts";
+import type { Timer } from "../../../src/base/timer.ts";
 import type { HttpReceiver } from "../../../src/grpc/service.ts";
 import { startDeadline } from "./deadline.ts";
 import type { Exchange } from "./exchange.ts";
@@ -16,7 +17,7 @@ export class UnaryRequest implements HttpReceiver {
   readonly #method: AnyMethod;
   readonly #body: JsonSplitter;
   readonly #abort = new AbortController();
-  readonly #timer: NodeJS.Timeout | null;
+  readonly #timer: Timer | null;
   /** The message is complete, and the rest of the body is ignored. */
   #ignoresBody = false;
   #answered = false;
@@ -47,7 +48,7 @@ export class UnaryRequest implements HttpReceiver {
   onClose(): void {
     this.#exchange.body.hold(0);
     this.#ignoresBody = true;
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    this.#timer?.cancel();
     // An abort makes an error with a stack trace, which is too slow for every request.
     if (!this.#answered) this.#abort.abort();
     this.#answered = true;
