@@ -1,5 +1,5 @@
 /**
- * A store that the last release wrote goes to format 2 and back while it serves. `FORMAT_KILLS=50 FORMAT_KEYS=20000` kills the
+ * A store that a release without value files wrote goes to format 2 and back while it serves. `FORMAT_KILLS=50 FORMAT_KEYS=20000` kills the
  * member more often, and in a longer conversion.
  */
 import assert from "node:assert/strict";
@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
 import { offlineHash, PATIENT, quorate } from "../released/programs.ts";
-import { RELEASES } from "../released/releases.ts";
+import { FORMAT_1_RELEASES } from "../released/releases.ts";
 import { commandOf, freePorts, Member } from "../support/cluster.ts";
 import { assertFormat1, awaitFormat, recordedFormat, valueFiles } from "../support/store-format.ts";
 import { run, until } from "../support/tools.ts";
@@ -124,7 +124,7 @@ function fingerprint(folder: string): unknown {
 }
 
 describe(
-  "a store with large values that the last release wrote",
+  "a store with large values that a release without value files wrote",
   { skip: NO_RELEASED_BUILD },
   () => {
     let builds: readonly ReleasedBuild[] = [];
@@ -132,7 +132,7 @@ describe(
     let subject: Subject;
 
     before(async () => {
-      builds = RELEASES.map(unpackReleasedBuild);
+      builds = FORMAT_1_RELEASES.map(unpackReleasedBuild);
       last = builds.at(-1)?.command ?? [];
       subject = new Subject(await freePorts(2));
       await using client = await subject.start(last);
@@ -157,7 +157,7 @@ describe(
       assert.notDeepEqual(valueFiles(subject.member.dataDir), []);
     });
 
-    it("is then rejected by each release, which changes no file", async () => {
+    it("is then rejected by each such release, which changes no file", async () => {
       const { dataDir, clientUrl, peerUrl } = subject.member;
       const urls = [`--listen-peer-urls=${peerUrl}`, `--listen-client-urls=${clientUrl}`];
       const serve = [`--data-dir=${dataDir}`, ...urls, `--advertise-client-urls=${clientUrl}`];

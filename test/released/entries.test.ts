@@ -37,6 +37,7 @@ type MachineClass = Pick<typeof StateMachine, "open">;
 const MACHINES: Readonly<Record<Release, readonly [file: string, name: string]>> = {
   ca9daa4: ["src/machine/machine.ts", "Machine"],
   "9eda67a4": ["src/state-machine/state-machine.ts", "StateMachine"],
+  "743dfa22": ["src/state-machine/state-machine.ts", "StateMachine"],
 };
 const [READ, WRITE, READ_WRITE] = [0, 1, 2];
 const USERS = ["root", "writer", "editor"];
@@ -194,9 +195,10 @@ describe("entries that this build proposes", { skip: NO_RELEASED_BUILD }, () => 
       assert.deepEqual([machine.store.revision, machine.store.compactRevision], [1004, 1004]);
       return await finish(machine);
     };
-    for (const released of classes) {
+    for (const [at, released] of classes.entries()) {
       const old = await open(released);
-      assert.throws(() => apply(old, promotion, INTERNAL_ORIGIN), /the release that wrote it/);
+      if (at < RELEASES.indexOf("743dfa22"))
+        assert.throws(() => apply(old, promotion, INTERNAL_ORIGIN), /the release that wrote it/);
       assert.deepEqual(await continueWith(released), await continueWith(StateMachine));
     }
   });

@@ -9,7 +9,7 @@ import { Client, ClientError } from "../../src/client/client.ts";
 import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
 import { type History, KEYS, LARGE, LEASE, READER, ROOT_USER, startMembers } from "./members.ts";
 import { offlineHash, quorate } from "./programs.ts";
-import { fileOf, jsonOf, RELEASES, unpack } from "./releases.ts";
+import { fileOf, FORMAT_1_RELEASES, jsonOf, RELEASES, unpack } from "./releases.ts";
 
 for (const release of RELEASES)
   describe(`data of release ${release}`, () => {
@@ -27,7 +27,8 @@ for (const release of RELEASES)
         await using root = new Client({ ...reach, user: ROOT_USER });
         for (const endpoint of members.endpoints.slice(1))
           await awaitFormat(`http://${endpoint}`, 2);
-        assertFormat1(join(folder, "a"));
+        if (FORMAT_1_RELEASES.includes(release)) assertFormat1(join(folder, "a"));
+        else assert.notDeepEqual(valueFiles(join(folder, "a")), []);
         assert.notDeepEqual(valueFiles(join(folder, "b")), []);
         for (const endpoint of members.endpoints) {
           const found = await root.maintenance.hashKv({ revision: history.hashRevision, endpoint });

@@ -7,7 +7,9 @@ import { recordCopies } from "./copies.ts";
 import { recordMembers } from "./members.ts";
 import { recordOperatorObjects } from "./operator-objects.ts";
 import { pack } from "./programs.ts";
+import { recordRequests } from "./request-records.ts";
 import { surface } from "./surface.ts";
+import { recordValueFiles } from "./value-files.ts";
 
 const [, , name] = process.argv;
 if (name === undefined) throw new Error("usage: node test/released/record.ts FOLDER");
@@ -22,9 +24,11 @@ pack(built, types, join(target, "client-types.tar.gz"));
 
 const folder = mkdtempSync(join(tmpdir(), "released-"));
 try {
+  await recordValueFiles(folder, target);
   await recordMembers(folder, target);
   await recordCopies(folder, target);
 } finally {
   rmSync(folder, { recursive: true });
 }
+await recordRequests(target);
 await recordOperatorObjects(target);

@@ -7,11 +7,17 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { gunzipSync } from "node:zlib";
 
-export type Release = "ca9daa4" | "9eda67a4";
+export type Release = "ca9daa4" | "9eda67a4" | "743dfa22";
 
-export const RELEASES: readonly Release[] = ["ca9daa4", "9eda67a4"];
+export const RELEASES: readonly Release[] = ["ca9daa4", "9eda67a4", "743dfa22"];
 /** The first release has no standby and no archive, and its custom resources were not recorded. */
-export const LATER_RELEASES: readonly Release[] = RELEASES.slice(1);
+export const LATER_RELEASES: readonly Release[] = releasesSince("9eda67a4");
+/** These know only store format 1. */
+export const FORMAT_1_RELEASES: readonly Release[] = ["ca9daa4", "9eda67a4"];
+
+export function releasesSince(first: Release): readonly Release[] {
+  return RELEASES.slice(RELEASES.indexOf(first));
+}
 
 export function fileOf(release: Release, name: string): string {
   return fileURLToPath(new URL(`${release}/${name}`, import.meta.url));

@@ -1,0 +1,64 @@
+/** The operator understands what a release has recorded about tasks and backups. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { KubeObject } from "../../operator/kube/api.ts";
+import {
+  CONFIG_MAP,
+  PERSISTENT_VOLUME_CLAIM,
+  QUORATE_BACKUP,
+  QUORATE_TASK,
+  VOLUME_SNAPSHOT,
+} from "../../operator/kube/resources.ts";
+import { MINUTE, settled } from "../operator-model/settled.ts";
+import { jsonOf, releasesSince } from "./releases.ts";
+import { at, type RequestRecords, runBackup } from "./request-records.ts";
+
+/** The object as a backup tool creates it again: without its UID and its status. */
+function copyOf({ status: _, ...object }: KubeObject & { readonly status?: unknown }): KubeObject {
+  const { name, labels = {}, annotations = {} } = object.metadata;
+  return { ...object, metadata: { ...at(name), labels, annotations } };
+}
+
+for (const release of releasesSince("743dfa22"))
+  describe(`records of release ${release}`, () => {
+    const { task, claim, backup, backupMap, snapshot } = jsonOf(
+      release,
+      "requests.json.gz",
+    ) as RequestRecords;
+
+    it("keep a copy of a restore task from running", async () => {
+      await settled(32, async (sandbox) => {
+        sandbox.api.store.create(QUORATE_TASK, copyOf(task), "person");
+        await sandbox.time.run(MINUTE);
+        assert.equal(sandbox.taskStatus("back")?.conditions?.[0]?.reason, "NotRepeated");
+      });
+    });
+
+    it("on a volume claim tell a new journal which tasks have run", async () => {
+      await settled(32, async (sandbox) => {
+        const text = claim.metadata.annotations?.["quorate.io/tasks"] ?? "";
+        const metadata = { annotations: { "quorate.io/tasks": text } };
+        sandbox.api.store.mergePatch(
+          PERSISTENT_VOLUME_CLAIM,
+          at(claim.metadata.name),
+          { metadata },
+          "person",
+        );
+        await sandbox.time.run(MINUTE);
+        assert.match(text, /"back\/.*"Complete"/);
+        assert.partialDeepStrictEqual(sandbox.journal?.tasks, JSON.parse(text));
+      });
+    });
+
+    it("let a copy of a backup stand for the same data", async () => {
+      await settled(32, async (sandbox) => {
+        const { store } = sandbox.api;
+        if (backupMap !== null) store.create(CONFIG_MAP, copyOf(backupMap), "person");
+        store.create(VOLUME_SNAPSHOT, copyOf(snapshot), "person");
+        store.create(QUORATE_BACKUP, copyOf(backup), "person");
+        const { uri, revision, completedAt } = backup.status ?? {};
+        const { status } = await runBackup(sandbox, "kept");
+        assert.partialDeepStrictEqual(status, { phase: "Complete", uri, revision, completedAt });
+      });
+    });
+  });

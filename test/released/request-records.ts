@@ -1,0 +1,84 @@
+/** The objects in which the operator records that a task has run, and which data a backup stands for. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import type { QuorateBackup, QuorateTask } from "../../operator/api/gen/types.ts";
+import { reconcileBackup } from "../../operator/backup/reconcile-backup.ts";
+import type { KubeObject, ObjectRef } from "../../operator/kube/api.ts";
+import {
+  CONFIG_MAP,
+  PERSISTENT_VOLUME_CLAIM,
+  QUORATE_BACKUP,
+  QUORATE_TASK,
+  VOLUME_SNAPSHOT,
+} from "../../operator/kube/resources.ts";
+import { ModelAdmins } from "../operator-model/model-admin.ts";
+import { CLUSTER, type Sandbox } from "../operator-model/sandbox.ts";
+import { MINUTE, settled } from "../operator-model/settled.ts";
+import { NAMESPACE } from "../operator-model/world.ts";
+
+export interface RequestRecords {
+  readonly task: QuorateTask;
+  readonly claim: KubeObject;
+  readonly backup: QuorateBackup;
+  readonly backupMap: KubeObject | null;
+  readonly snapshot: KubeObject;
+}
+
+export function at(name: string): ObjectRef & { readonly namespace: string } {
+  return { namespace: NAMESPACE, name };
+}
+
+/** Reconciles a backup for a minute. */
+export async function runBackup(
+  { api, time, gauges, world }: Sandbox,
+  name: string,
+): Promise<QuorateBackup> {
+  const context = {
+    kube: api.operator,
+    admins: new ModelAdmins(world, async () => {}),
+    recorder: { event: (): void => {} },
+    gauges,
+    wall: () => time.wall(),
+    image: { image: "example.org/quorate:1", pullPolicy: "IfNotPresent", pullSecrets: [] },
+  } as const;
+  for (let second = 0; second < 60; second++) {
+    await reconcileBackup(context, at(name));
+    await time.run(1_000);
+  }
+  return api.store.get(QUORATE_BACKUP, at(name)) as unknown as QuorateBackup;
+}
+
+export async function recordRequests(target: string): Promise<void> {
+  await settled(31, async (sandbox) => {
+    const { store } = sandbox.api;
+    const shelf = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: at("shelf") };
+    store.create(PERSISTENT_VOLUME_CLAIM, shelf, "person");
+    const from = { pvc: { claimName: "shelf", path: "kv.db" } };
+    sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
+    await sandbox.time.until(
+      "it is restored",
+      20 * MINUTE,
+      () => sandbox.taskStatus("back")?.phase === "Complete" && sandbox.isSettled(3),
+    );
+    const spec = { clusterRef: { name: CLUSTER }, destination: { volumeSnapshot: {} } };
+    const backup = {
+      apiVersion: "quorate.io/v1alpha1",
+      kind: "QuorateBackup",
+      metadata: at("kept"),
+      spec,
+    };
+    store.create(QUORATE_BACKUP, backup, "person");
+    const records: Record<keyof RequestRecords, unknown> = {
+      backup: await runBackup(sandbox, "kept"),
+      backupMap: store.get(CONFIG_MAP, at("kept-record")),
+      snapshot: store.get(VOLUME_SNAPSHOT, at("kept")),
+      task: store.get(QUORATE_TASK, at("back")),
+      claim: store.get(PERSISTENT_VOLUME_CLAIM, at(`data-${CLUSTER}-0`)),
+    };
+    writeFileSync(
+      join(target, "requests.json.gz"),
+      gzipSync(JSON.stringify(records), { level: 9 }),
+    );
+  });
+}
