@@ -1,16 +1,10 @@
 /** Notifies systemd that the service is ready (sd_notify), for units with `Type=notify`. */
 import { spawn } from "node:child_process";
-import { createRequire } from "node:module";
 import { constants, endianness } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { QuorateError } from "../../src/base/errors.ts";
+import { loadKoffi } from "../../src/base/koffi.ts";
 import type { Logger } from "../../src/base/ports.ts";
-
-/** The part of the package koffi that is needed here. It is optional, so its own types may be missing. */
-interface Koffi {
-  load(library: null): { func(declaration: string): (...values: unknown[]) => number };
-  errno(): number;
-}
 
 const READY = Buffer.from("READY=1");
 /** The values of Linux. */
@@ -48,7 +42,7 @@ export function notifyReady(
  */
 function sendDatagram(path: string, message: Buffer): boolean {
   if (process.platform !== "linux") throw new Error("systemd exists only on Linux");
-  const koffi = createRequire(import.meta.url)("koffi") as Koffi;
+  const koffi = loadKoffi();
   const libc = koffi.load(null);
   const checked = (call: string, result: number): number => {
     if (result < 0) throw new Error(`${call}: ${getSystemErrorName(-koffi.errno())}`);

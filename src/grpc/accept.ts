@@ -1,5 +1,5 @@
 /** How TCP connections are accepted, on the event loop and in network threads. */
-import { createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server } from "node:net";
 
 /** Without `host`, all addresses of the machine: IPv4, and IPv6 if there is any. */
 export interface TcpAddress {
@@ -14,14 +14,6 @@ const BACKLOG = 65_535;
 /** Another member holds the lock of a port until its threads have started. */
 const LOCK_RETRY_MS = 20;
 const LOCK_ATTEMPTS = 500;
-
-/**
- * Finds clients that disappeared without closing the connection, as etcd does: after 30 s of silence, by nine probes 15 s apart.
- * With Node's ten probes a second apart, a short outage of the network would end each idle watch.
- */
-export function keepAlive(socket: Socket): void {
-  socket.setKeepAlive(true, 30_000, 15_000, 9);
-}
 
 /**
  * Resolves with the port, which is 0 for a Unix socket; rejects with the system's error. With `reusePort` several listeners have

@@ -1,13 +1,7 @@
 /** The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes the connections on. */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import { type SecureContextOptions, type Server as TlsServer, TLSSocket } from "node:tls";
-import {
-  keepAlive,
-  type ListenAddress,
-  listenOn,
-  listenShared,
-  type TcpAddress,
-} from "./accept.ts";
+import { type ListenAddress, listenOn, listenShared, type TcpAddress } from "./accept.ts";
 import { Connection, type ConnectionTraffic } from "./connection.ts";
 import { Crowding } from "./crowding.ts";
 import { type Counters, Engine, type EngineOptions } from "./engine.ts";
@@ -17,6 +11,7 @@ import { decryptInPlace, readInPlace } from "./receive/in-place.ts";
 import { HTTP_METHODS } from "./node-http.ts";
 import { closeAfter, detectTls } from "./detect-tls.ts";
 import { addressOf, type ServerSocket } from "./peer.ts";
+import { keepAlive } from "./tcp-keepalive.ts";
 import type { NetworkThreads } from "./threads/network-threads.ts";
 import { ThreadSocket } from "./threads/thread-socket.ts";
 import {

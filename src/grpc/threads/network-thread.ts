@@ -6,11 +6,12 @@ import { createServer, type Server, type Socket } from "node:net";
 import { serialize } from "node:v8";
 import type { TLSSocket, Server as TlsServer } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
-import { keepAlive, listenOn } from "../accept.ts";
+import { listenOn } from "../accept.ts";
 import { Crowding } from "../crowding.ts";
 import { closeAfter, detectTls } from "../detect-tls.ts";
 import { readInPlace } from "../receive/in-place.ts";
 import type { Limits } from "../service.ts";
+import { keepAlive } from "../tcp-keepalive.ts";
 import { createTlsListener, HandshakeQueue, setCertificates } from "../tls.ts";
 import { RingReceiver, RingSender } from "./byte-ring.ts";
 import {
