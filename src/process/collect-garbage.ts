@@ -4,6 +4,10 @@
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { assertDefined } from "../base/assert.ts";
+
+/** More than a process has threads that collect. */
+const ATTEMPTS = 100;
 
 let collect: NodeJS.GCFunction | null = null;
 
@@ -22,12 +26,16 @@ export function postponeCollections(): void {
   setFlagsFromString("--heap-growing-percent=0");
 }
 
+/**
+ * Only contexts that are created while the flag is set have the function. All threads share the flag, so another one may clear it
+ * too early. Each thread clears it only once, which bounds the attempts.
+ */
 function exposeCollector(): NodeJS.GCFunction {
-  setFlagsFromString("--expose-gc");
-  try {
-    // Only contexts that are created while the flag is set have the function.
-    return runInNewContext("gc") as NodeJS.GCFunction;
-  } finally {
-    setFlagsFromString("--no-expose-gc");
+  let found: NodeJS.GCFunction | undefined;
+  for (let left = ATTEMPTS; found === undefined && left > 0; left--) {
+    setFlagsFromString("--expose-gc");
+    found = runInNewContext("globalThis.gc") as NodeJS.GCFunction | undefined;
   }
+  setFlagsFromString("--no-expose-gc");
+  return assertDefined(found, "V8 exposes its garbage collector");
 }
