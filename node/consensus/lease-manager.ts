@@ -10,8 +10,9 @@ import { toError } from "../../src/api/api-errors.ts";
 import { encodeLeaseCheckpoint } from "../../src/api/gen/command.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { encodeLeaseRevokeRequest } from "../../src/api/gen/lease.ts";
-import type { Clock, Logger } from "../../src/base/ports.ts";
+import type { Logger } from "../../src/base/ports.ts";
 import type { Renewer } from "../../src/lease/lessor.ts";
+import type { Time } from "../../src/process/time.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { RaftLoop } from "./raft-loop.ts";
@@ -33,6 +34,8 @@ export interface LeaseManagerContext {
   readonly stats: Pick<MemberStats, "requests">;
 }
 
+type Clocks = Pick<Time, "now" | "wall">;
+
 const RETRY_EXPIRING_MS = 50;
 const RENEW_ATTEMPTS = 100;
 /**
@@ -43,18 +46,20 @@ const CONFIRMED_ELECTIONS = 1 / 20;
 
 export class LeaseManager {
   readonly #context: LeaseManagerContext;
-  readonly #clock: Clock;
+  readonly #clock: Clocks;
   readonly #electionMs: number;
   #lastTickMs: number;
   /** The read index that is awaited after a stall; null if no stall is being checked. */
   #confirming: Promise<void> | null = null;
   /** When the last read index that a renewal has waited for was requested. No later leader was elected before. */
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
+  /** The same by the wall clock. The monotonic clock stands still while the machine is suspended. */
+  #confirmedAtUnixMs = 0;
   #isFrozen = false;
   expiredCount = 0;
   renewedCount = 0;
 
-  constructor(context: LeaseManagerContext, electionMs: number, clock: Clock) {
+  constructor(context: LeaseManagerContext, electionMs: number, clock: Clocks) {
     this.#clock = clock;
     this.#context = context;
     this.#electionMs = electionMs;
@@ -105,7 +110,9 @@ export class LeaseManager {
     this.#noteStall(now);
     const { loop, machine } = this.#context;
     if (!machine.lessor.isPrimary) return { kind: "notLeader" };
-    const isConfirmed = now - this.#confirmedAtMs < CONFIRMED_ELECTIONS * this.#electionMs;
+    const wallMs = Math.abs(this.#clock.wall() - this.#confirmedAtUnixMs);
+    const ageMs = Math.max(now - this.#confirmedAtMs, wallMs);
+    const isConfirmed = ageMs < CONFIRMED_ELECTIONS * this.#electionMs;
     if (!isConfirmed || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
     this.#assertNotFrozen();
     const outcome = machine.lessor.renew(id, now, renewer);
@@ -137,11 +144,13 @@ export class LeaseManager {
 
   async #renewSlowly(id: bigint): Promise<Renewal> {
     const askedAtMs = this.#clock.now();
+    const askedAtUnixMs = this.#clock.wall();
     try {
       await linearize(this.#context);
     } catch {
       return { kind: "lost" };
     }
+    if (askedAtMs >= this.#confirmedAtMs) this.#confirmedAtUnixMs = askedAtUnixMs;
     this.#confirmedAtMs = Math.max(this.#confirmedAtMs, askedAtMs);
     this.#assertNotFrozen();
     const { lessor } = this.#context.machine;

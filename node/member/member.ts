@@ -4,6 +4,7 @@ import type { ApiError } from "../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Backend } from "../../src/backend/backend.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
+import { systemTime } from "../../src/process/time.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import { Raft } from "../../src/raft/raft.ts";
@@ -163,7 +164,7 @@ export class Member {
       streamBytesMax: config.watchStreamBytes,
     });
     this.integrity = new Integrity(this, opened.rebuilt, options.onFatal);
-    this.leases = new LeaseManager(this, config.electionMs, performance);
+    this.leases = new LeaseManager(this, config.electionMs, systemTime);
     this.holders = new LeaseHolders(this);
     this.#retention = new LogRetention({
       wal: this.wal,

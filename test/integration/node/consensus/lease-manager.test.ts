@@ -21,6 +21,7 @@ class LeaseLeader {
   readonly cluster: Cluster;
   readonly member: Member;
   readonly manager: LeaseManager;
+  wallAheadMs = 0;
   readonly #stats = new MemberStats();
   readonly #ids = new RequestIds(BigInt(PREFIX) as MemberId, 1_000_000);
 
@@ -38,7 +39,10 @@ class LeaseLeader {
   private constructor(cluster: Cluster, member: Member) {
     this.cluster = cluster;
     this.member = member;
-    this.manager = new LeaseManager(this.#context(), ELECTION_MS, { now: () => cluster.nowMs });
+    this.manager = new LeaseManager(this.#context(), ELECTION_MS, {
+      now: () => cluster.nowMs,
+      wall: () => cluster.nowMs + this.wallAheadMs,
+    });
     this.manager.onLeadershipGained();
     member.onRole = (leads): void => {
       if (!leads) this.manager.onLeadershipLost();
@@ -163,6 +167,18 @@ describe("the lease manager", () => {
     const renewed = watched(leader.manager.renew(7n));
     await leader.tick(2);
     assert.deepEqual(renewed, []);
+    await leader.cluster.close();
+  });
+
+  it("needs a new confirmation after a pause that only the wall clock shows, or a step back", async () => {
+    const leader = await LeaseLeader.of(3);
+    await leader.confirm();
+    for (const stepMs of [5_000, -60_000]) {
+      leader.wallAheadMs += stepMs;
+      assert.ok(leader.manager.renew(7n) instanceof Promise);
+      await leader.cluster.settle();
+      assert.deepEqual(leader.manager.renew(7n), { kind: "renewed", ttl: TTL_S });
+    }
     await leader.cluster.close();
   });
 
