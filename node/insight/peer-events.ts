@@ -1,5 +1,7 @@
 /** Records slow and unreachable peers, from the probe that each link sends once a second. */
 import type { PeerVitals } from "../../src/api/gen/events.ts";
+import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
+import { type LookupFault, lookupFaultOf } from "../../src/client/lookups.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import type { Link } from "../peer/link.ts";
 import { Condition } from "./condition.ts";
@@ -23,7 +25,8 @@ export class PeerEvents {
   /** Called once a second. */
   tick(): void {
     const links = this.#links();
-    for (const link of links) this.#peerOf(link).tick();
+    const { members } = this.#context.machine;
+    for (const link of links) this.#peerOf(link).tick(members.get(link.peer)?.peerUrls ?? []);
     for (const [link, peer] of this.#peers) {
       if (links.includes(link)) continue;
       peer.unreachable.end();
@@ -69,11 +72,11 @@ class Peer {
     this.unreachable = new Condition(record);
   }
 
-  tick(): void {
+  tick(peerUrls: readonly string[]): void {
     const { count, sum } = this.#link.roundTrips;
     const seen = this.#seen;
     this.#seen = { count, sum };
-    if (count === seen.count || this.#link.activeSinceMs === null) this.#onMissed();
+    if (count === seen.count || this.#link.activeSinceMs === null) this.#onMissed(peerUrls);
     else this.#onAnswer((1000 * (sum - seen.sum)) / (count - seen.count));
   }
 
@@ -100,15 +103,21 @@ class Peer {
     this.#record.tally(this.#record.episode(fields, PROBES_IN_A_ROW * 1000), 1, ms, ms);
   }
 
-  #onMissed(): void {
+  #onMissed(peerUrls: readonly string[]): void {
     const { peer, isGone, refusal, protocolMax } = this.#link;
     const needed = isGone ? 1 : PROBES_IN_A_ROW;
     if (++this.#missed < (protocolMax === 0 ? FIRST_PROBES : needed)) return;
     this.#roundTrips.clear();
     this.#slow = 0;
-    const unanswered = isGone ? "gone" : "silent";
+    const unanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
     const cause = refusal === "" ? unanswered : "rejecting";
     const sinceMs = performance.now() - this.#answeredMs;
     this.unreachable.holds({ kind: "peerUnreachable", cause, peer }, sinceMs);
   }
+}
+
+/** Null if one of the URLs leads to an address. */
+function nameFaultOf(peerUrls: readonly string[]): LookupFault | null {
+  const faults = peerUrls.map((url) => lookupFaultOf(dialHost(parseHostUrl(url)?.hostname ?? "")));
+  return faults.includes(null) ? null : (faults[0] ?? null);
 }

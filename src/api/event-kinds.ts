@@ -32,8 +32,11 @@ export interface EventCauses {
   readonly memoryPressure: "limit" | "reclaim";
   /** An episode in which `count` round trips to `peer` were slow, several in a row. */
   readonly slowPeer: "";
-  /** An episode without a link to `peer`: nothing listens at its address, it does not answer, or it rejects this member. */
-  readonly peerUnreachable: "gone" | "silent" | "rejecting";
+  /**
+   * An episode without a link to `peer`: nothing listens at its address, it does not answer, it rejects this member, the lookup of
+   * its name fails, or that name does not exist.
+   */
+  readonly peerUnreachable: "gone" | "silent" | "rejecting" | "dnsFailing" | "unknownName";
   /**
    * An episode of `count` calls. The cause is a name in `API_ERRORS`, or else of a gRPC status, such as "noSpace" or
    * "deadlineExceeded". `method`, `address`, and `user` are those of the first call.

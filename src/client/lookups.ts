@@ -16,6 +16,9 @@ const LOOKUP_MS_MAX = 30_000;
 /** The names in the certificates of peers are looked up too, and may be many. */
 const NAMES_MAX = 1_024;
 
+/** DNS fails or has not answered yet, or it says that the name does not exist. */
+export type LookupFault = "dnsFailing" | "unknownName";
+
 interface Caller<Answer> {
   readonly resolve: (answer: Answer) => void;
   readonly reject: (error: Error) => void;
@@ -26,6 +29,8 @@ export class SharedLookups<Answer> {
   readonly #running = new Map<string, Set<Caller<Answer>>>();
   /** The last answer for each name, the oldest first. */
   readonly #answers = new Map<string, Answer>();
+  /** The names whose last lookup has failed, the oldest first. */
+  readonly #faults = new Map<string, LookupFault>();
 
   constructor(lookUp: (name: string) => Promise<Answer>) {
     this.#lookUp = lookUp;
@@ -53,31 +58,38 @@ export class SharedLookups<Answer> {
     }
   }
 
+  faultOf(name: string): LookupFault | null {
+    const isAwaited = this.#running.has(name) && !this.#answers.has(name);
+    return this.#faults.get(name) ?? (isAwaited ? "dnsFailing" : null);
+  }
+
   #begin(name: string): Set<Caller<Answer>> {
     const callers = new Set<Caller<Answer>>();
     this.#running.set(name, callers);
     this.#lookUp(name).then(
       (answer) => {
         this.#running.delete(name);
-        this.#remember(name, answer);
+        this.#faults.delete(name);
+        remember(this.#answers, name, answer);
         for (const { resolve } of callers) resolve(answer);
       },
       (error: NodeJS.ErrnoException) => {
         this.#running.delete(name);
         // The name is gone, and its address may belong to another machine by now.
         if (error.code === "ENOTFOUND") this.#answers.delete(name);
+        remember(this.#faults, name, error.code === "ENOTFOUND" ? "unknownName" : "dnsFailing");
         for (const { reject } of callers) reject(error);
       },
     );
     return callers;
   }
+}
 
-  #remember(name: string, answer: Answer): void {
-    this.#answers.delete(name);
-    this.#answers.set(name, answer);
-    const [oldest = name] = this.#answers.keys();
-    if (this.#answers.size > NAMES_MAX) this.#answers.delete(oldest);
-  }
+function remember<Value>(values: Map<string, Value>, name: string, value: Value): void {
+  values.delete(name);
+  values.set(name, value);
+  const [oldest = name] = values.keys();
+  if (values.size > NAMES_MAX) values.delete(oldest);
 }
 
 /** One for the process, like the threads that they use. */
@@ -88,6 +100,11 @@ const NAMES = new SharedLookups(async (address) => await dns.reverse(address));
 export async function addressesOf(host: string): Promise<readonly LookupAddress[]> {
   const family = isIP(host);
   return family === 0 ? await ADDRESSES.get(host) : [{ address: host, family }];
+}
+
+/** Why `addressesOf` has no current answer for `host`; null if it has one, or was never asked. */
+export function lookupFaultOf(host: string): LookupFault | null {
+  return ADDRESSES.faultOf(host);
 }
 
 export async function namesOf(address: string): Promise<readonly string[]> {

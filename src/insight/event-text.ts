@@ -131,6 +131,8 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
         gone: "nothing listens at its address",
         silent: "it does not answer",
         rejecting: "it rejects this member",
+        dnsFailing: "DNS does not answer for its name",
+        unknownName: "DNS does not know its name",
       })}`,
     severity: warning,
   },

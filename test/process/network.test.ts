@@ -65,14 +65,19 @@ class Network {
     return ["nsenter", target, ...namespaces, process.execPath, ...command];
   }
 
-  /** Starts a member, and waits until it serves clients. */
-  async start(context: TestContext, name: string, flags: readonly string[]): Promise<void> {
+  /** Starts a member, and waits until it serves clients or logs `awaited`. */
+  async start(
+    context: TestContext,
+    name: string,
+    flags: readonly string[],
+    awaited: string = "ready to serve client requests",
+  ): Promise<void> {
     const own = [`--name=${name}`, `--data-dir=${mkdtempSync(join(folder, `${name}-`))}`];
     const member = new Running(this.#inside([MAIN, ...own, ...flags]), { timeoutMs: LIFETIME_MS });
     context.after(() => member.child.kill("SIGKILL"));
-    await until(`${name} serves clients`, 60_000, () => {
+    await until(`${name} logs "${awaited}"`, 60_000, () => {
       assert.equal(member.child.exitCode, null, member.stdout + member.stderr);
-      return (member.stdout + member.stderr).includes("ready to serve client requests");
+      return (member.stdout + member.stderr).includes(awaited);
     });
   }
 
@@ -198,6 +203,36 @@ describe("members that know each other by name", () => {
       strict.stderr,
       /^ignoring discovered insecure endpoint "http:\/\/localhost:2479"\n/,
     );
+  });
+
+  it("tell `doctor` that DNS is silent", async (context) => {
+    const settings = join(folder, "silent.conf");
+    writeFileSync(settings, "nameserver 127.0.0.1\noptions timeout:1 attempts:1\n");
+    const network = await Network.open(
+      context,
+      `ip link set lo up && mount --bind ${settings} /etc/resolv.conf`,
+    );
+    if (network === null) return;
+    await network.serveNames(context, []);
+    const peer = (at: number): string => `http://m${at}.test:${2380 + 100 * at}`;
+    const client = (at: number): string => `http://127.0.0.1:${2379 + 100 * at}`;
+    const flagsOf = (at: number): string[] => [
+      `--listen-client-urls=${client(at)}`,
+      `--advertise-client-urls=${client(at)}`,
+      `--listen-peer-urls=http://127.0.0.1:${2380 + 100 * at}`,
+      `--initial-advertise-peer-urls=${peer(at)}`,
+      `--initial-cluster=m0=${peer(0)},m1=${peer(1)}`,
+    ];
+    await Promise.all(
+      [0, 1].map((at) => network.start(context, `m${at}`, flagsOf(at), "EAI_AGAIN")),
+    );
+    let report = "";
+    await until("doctor finds the cut", 60_000, async () => {
+      report = (await network.ctl(`--endpoints=${client(0)},${client(1)}`, "doctor", "-w=json"))
+        .stdout;
+      return report.includes("firewalls");
+    });
+    assert.match(report, /DNS did not answer.*Check the DNS servers/s);
   });
 
   it("serve together if each lookup takes seconds, and those for two lost members hang", async (context) => {

@@ -17,6 +17,19 @@ const SLOW_EPISODE = { meanMs: 150, trips: 5 };
 /** If all links are slow, the members are probably in distant sites on purpose. As for the alert. */
 const DISTANT_TRIP_MS = 150;
 
+/** By the cause of the event `peerUnreachable`. */
+export const LOOKUP_FAULTS = {
+  dnsFailing: {
+    what: "DNS did not answer",
+    remedy:
+      "Check the DNS servers of the members, and that firewalls and network policies allow port 53.",
+  },
+  unknownName: {
+    what: "DNS did not know the name",
+    remedy: "Check the host names in the peer URLs, and their DNS records.",
+  },
+} as const;
+
 /** A period in which `observer` had trouble with `peer`. */
 interface Spell extends Period {
   readonly observer: string;
@@ -131,6 +144,24 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
     const cause = `${list(run.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It does not tell why.`;
     const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
     return { ...fault, ...advice, kind: "down", member: peer, severity, cause };
+  }
+  for (const [name, { what, remedy }] of Object.entries(LOOKUP_FAULTS)) {
+    const spells = run.filter(
+      ({ cause, isOngoing }) => cause === name && isOngoing === period.isOngoing,
+    );
+    // The name of a pod is gone for a moment at each restart, which does not explain a long cut.
+    if (
+      !spells.some(
+        ({ fromMs, untilMs, isOngoing }) => isOngoing || untilMs - fromMs >= lastedMs / 2,
+      )
+    )
+      continue;
+    const [observers, peers] = [
+      spells.map((spell) => spell.observer),
+      spells.map((spell) => spell.peer),
+    ];
+    const cause = `${list(observers)} could not reach ${list(peers)}${lasted}: ${what}.`;
+    return { ...fault, severity, cause, remedy };
   }
   if (member === null) {
     const cause = `The network between ${list([...common, ...others])} ${was} cut${lasted}.`;

@@ -3,6 +3,7 @@ import { size } from "../../base/columns.ts";
 import { NEVER_STARTED } from "../members.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, quorumOf } from "./fault.ts";
+import { LOOKUP_FAULTS } from "./link-rules.ts";
 import { counted, list, span } from "./words.ts";
 
 const QUOTA_SHARE = 0.8;
@@ -64,6 +65,12 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
         cause: `${name} has been down${since || " for some time"}: nothing listens at its address.`,
       },
     ];
+  if (seen?.cause === "dnsFailing") {
+    const { what, remedy } = LOOKUP_FAULTS.dnsFailing;
+    return [
+      { ...fault, ...grade, cause: `${name} could not be reached${since}: ${what}.`, remedy },
+    ];
+  }
   const whom = links.length === 0 ? "this command" : `its peers${since}, nor this command`;
   const cause = `${name} has not answered ${whom}: ${silence}. Its process is paused or hangs, or its machine is off or cut off.`;
   const remedy = "Check its machine and its network, and restart it if it hangs.";

@@ -48,3 +48,24 @@ describe("the lookups of a name", () => {
     await assert.rejects(get(fail("EAI_AGAIN")), /EAI_AGAIN/);
   });
 });
+
+it("a name has a fault until it is first found, and while its last lookup has failed", async () => {
+  let code = "";
+  const lookups = new SharedLookups(async () => {
+    if (code !== "") throw Object.assign(new Error(code), { code });
+    return "address";
+  });
+  const faults: string[] = [];
+  for (code of ["", "EAI_AGAIN", "ENOTFOUND", ""]) {
+    const answer = lookups.get("a").catch(() => null);
+    const during = lookups.faultOf("a");
+    await answer;
+    faults.push(`${during} ${lookups.faultOf("a")}`);
+  }
+  assert.deepEqual(faults, [
+    "dnsFailing null",
+    "null dnsFailing",
+    "dnsFailing unknownName",
+    "unknownName null",
+  ]);
+});

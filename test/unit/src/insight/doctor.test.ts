@@ -382,3 +382,28 @@ describe("a disk before the installation", () => {
     assert.deepEqual(of({ storage: "memory" }), ["problem volatileDisk -"]);
   });
 });
+
+describe("a failed lookup", () => {
+  const causeOf = (events: readonly ShownEvent[], more: Partial<Evidence> = {}): string =>
+    judge(evidence(events, more)).findings[0]?.cause ?? "";
+
+  it("is named as the cause of a cut, unless it was a small part of it", () => {
+    const both = ["b", "c"].map((peer) => cut("a", peer, 0, 60, "dnsFailing"));
+    assert.match(causeOf(both), /^a could not reach b and c for .*: DNS did not answer/);
+    assert.match(causeOf([cut("a", "b", 0, 60, "unknownName")]), /DNS did not know/);
+    assert.match(causeOf([cut("a", "b", 0, 60), cut("a", "b", 60, 3, "unknownName")]), /was cut/);
+  });
+
+  it("is named if the command cannot reach the member either", () => {
+    const silent = {
+      ...healthy("c"),
+      silence: "timeout",
+      status: null,
+      readings: null,
+      vitals: null,
+    };
+    const members = [healthy("a"), healthy("b"), silent];
+    const seen = { ...cut("a", "c", 0, 36_000, "dnsFailing"), isOngoing: true };
+    assert.match(causeOf([seen], { members }), /^c could not be reached: DNS did not answer/);
+  });
+});
