@@ -36,6 +36,7 @@ import { Log } from "./log.ts";
 import { Maintenance } from "./maintenance.ts";
 import type { MethodSpec } from "../api/method.ts";
 import type { CallKind } from "./retry.ts";
+import { namesTls } from "./route.ts";
 import type { CallOptions } from "./time.ts";
 import { type Pem, type TlsOptions, readCredentials } from "./tls.ts";
 import type { UserPassword } from "./token.ts";
@@ -178,6 +179,7 @@ export class Client implements AsyncDisposable {
   readonly #closer = new AbortController();
   readonly #defaults: CallDefaults;
   readonly #useHttpsProxy: boolean;
+  readonly #hasLogin: boolean;
   #tls: TlsOptions | null;
 
   /** Starts to connect. Throws a "configuration" error for invalid options. */
@@ -199,6 +201,7 @@ export class Client implements AsyncDisposable {
     this.#endpoints = new Endpoints(options.endpoints, this.#settings());
     const { user = null, token } = options;
     const identity = token ? { token } : user;
+    this.#hasLogin = identity !== null;
     this.#calls = new Calls(this.#endpoints, identity, this.#defaults, this.#closer.signal);
     this.kv = new Kv(this.#calls);
     this.leases = new Leases(this.#calls);
@@ -217,10 +220,24 @@ export class Client implements AsyncDisposable {
     this.#endpoints.replace(endpoints);
   }
 
-  /** Replaces the endpoints by the client URLs that the voters advertise. */
+  /**
+   * Those of one member's client URLs that this client may use. If all its endpoints have TLS, it uses a URL without TLS only if the
+   * member has no other, and never with a password or a token.
+   */
+  usableUrls(clientUrls: readonly string[]): readonly string[] {
+    check("clientUrls", clientUrls, ENDPOINTS);
+    const hasTls = (url: string): boolean => namesTls(url) ?? this.#tls !== null;
+    if (!this.endpoints.every(hasTls)) return clientUrls;
+    const secure = clientUrls.filter(hasTls);
+    return secure.length > 0 || this.#hasLogin ? secure : clientUrls;
+  }
+
+  /** Replaces the endpoints by the usable client URLs that the voters advertise. */
   async sync(options: CallOptions = {}): Promise<readonly string[]> {
     const members = await this.cluster.list(options);
-    const found = members.flatMap(({ isLearner, clientUrls }) => (isLearner ? [] : clientUrls));
+    const found = members.flatMap(({ isLearner, clientUrls }) =>
+      isLearner ? [] : this.usableUrls(clientUrls),
+    );
     if (found.length > 0) this.setEndpoints(found);
     return this.endpoints;
   }

@@ -17,7 +17,7 @@ export interface Route {
 
 const DEFAULT_PORT = 2379;
 const UNIX = /^unix(s?):(?:\/\/)?(.+)$/;
-const TCP = /^(?:(https?):\/\/)?(\[[\da-fA-F:.]+(?:%[\w.~-]+)?\]|[\w.-]+|(?=:))(?::(\d{1,5}))?\/?$/;
+const TCP = /^(?:https?:\/\/)?(\[[\da-fA-F:.]+(?:%[\w.~-]+)?\]|[\w.-]+|(?=:))(?::(\d{1,5}))?\/?$/;
 
 /**
  * Parses `host`, `host:port`, `:port`, `http://…`, `https://…`, `unix://path` or `unixs://path`. Throws a "configuration" error
@@ -26,12 +26,12 @@ const TCP = /^(?:(https?):\/\/)?(\[[\da-fA-F:.]+(?:%[\w.~-]+)?\]|[\w.-]+|(?=:))(
 export function routeTo(endpoint: string, useHttpsProxy: boolean): Route {
   const [, withTls, path] = UNIX.exec(endpoint) ?? [];
   if (path !== undefined) return routeToSocket(path, withTls === "s");
-  const [, scheme, written, digits] = TCP.exec(endpoint) ?? [];
+  const [, written, digits] = TCP.exec(endpoint) ?? [];
   if (written === undefined) {
     const message = `'${endpoint}' is not an endpoint: use host:port or a URL`;
     throw new ClientError("configuration", message);
   }
-  const secure = scheme === undefined ? null : scheme === "https";
+  const secure = namesTls(endpoint);
   const [host, port] = [written === "" ? "localhost" : written, Number(digits ?? DEFAULT_PORT)];
   const address = grpcTarget(experimental, host, port);
   // A zone only has a meaning on this machine.
@@ -52,6 +52,12 @@ export function routeTo(endpoint: string, useHttpsProxy: boolean): Route {
     secure,
     proxy: `${proxy.host}:${proxy.port}`,
   };
+}
+
+/** Whether the endpoint's scheme asks for TLS; null if it has no scheme. */
+export function namesTls(endpoint: string): boolean | null {
+  const [, withTls] = UNIX.exec(endpoint) ?? /^http(s?):\/\//.exec(endpoint) ?? [];
+  return withTls === undefined ? null : withTls === "s";
 }
 
 /** As in etcd, the certificate is for the name of the socket's file, without what follows a colon. */

@@ -8,6 +8,8 @@ import { idText, printable, type Report } from "./report.ts";
 const STATUS_TIMEOUT_MS = 2_000;
 /** The `reason` of a member without client URLs. */
 export const NEVER_STARTED = "it has never started";
+const NO_TLS_URL =
+  "it advertises no URL with TLS, which the login needs, so name it in --endpoints";
 
 export interface ListedMember extends Member {
   /** Its name, or its ID if it has never started. Printable. */
@@ -44,7 +46,7 @@ export async function surveyMembers(client: Client): Promise<Survey> {
   const found = await Promise.all(
     listed.map(async ({ id, clientUrls }) => {
       // The advertised URLs may work only inside the cluster's network, and a given endpoint may be a load balancer.
-      const advertised = await firstOf(id, clientUrls.map(probe));
+      const advertised = await firstOf(id, client.usableUrls(clientUrls).map(probe));
       return advertised ?? (await firstOf(id, client.endpoints.map(probe)));
     }),
   );
@@ -52,7 +54,12 @@ export async function surveyMembers(client: Client): Promise<Survey> {
     const label = member.name === "" ? idText(member.id) : printable(member.name);
     const answer = found[at];
     if (answer) reached.push({ ...member, label, ...answer });
-    else unreached.push({ ...member, label, reason: await reasonOf(member.clientUrls.map(probe)) });
+    else
+      unreached.push({
+        ...member,
+        label,
+        reason: await reasonOf(member, client.usableUrls(member.clientUrls).map(probe)),
+      });
   }
   return { reached, unreached };
 }
@@ -129,8 +136,11 @@ async function firstOf(
   return await Promise.any(matches).catch(() => null);
 }
 
-async function reasonOf([first]: readonly Promise<Probe>[]): Promise<string> {
-  const probe = (await first) ?? NEVER_STARTED;
+async function reasonOf(
+  { clientUrls }: Member,
+  [first]: readonly Promise<Probe>[],
+): Promise<string> {
+  const probe = (await first) ?? (clientUrls.length === 0 ? NEVER_STARTED : NO_TLS_URL);
   return typeof probe === "string"
     ? probe
     : `another member answers at ${printable(probe.endpoint)}`;

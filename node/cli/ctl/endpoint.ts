@@ -30,8 +30,17 @@ export const CLUSTER_FLAG = {
 export async function endpointsOf(ctl: Context<typeof CLUSTER_FLAG>): Promise<string[]> {
   if (!ctl.flags.cluster) return await ctl.endpoints();
   try {
-    const members = await (await ctl.client()).cluster.list();
-    return members.flatMap(({ clientUrls }) => clientUrls);
+    const client = await ctl.client();
+    // Without a login nothing is disclosed, and each URL is checked, as by etcdctl.
+    const hasLogin = ctl.flags.user !== "" || ctl.flags["auth-jwt-token"] !== "";
+    return (await client.cluster.list()).flatMap(({ name, clientUrls }) => {
+      const urls = hasLogin ? client.usableUrls(clientUrls) : clientUrls;
+      if (urls.length === 0 && clientUrls.length > 0)
+        throw new Error(
+          `${quote(name)} advertises no URL with TLS, which the login needs: use --endpoints instead of --cluster`,
+        );
+      return urls;
+    });
   } catch (thrown) {
     const why = `failed to fetch endpoints from etcd cluster member list: ${messageOf(thrown)}`;
     throw new CtlError(Exit.error, why);
