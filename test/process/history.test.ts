@@ -224,11 +224,29 @@ created by ann
       assert.doesNotMatch(stdout + stderr, /swordfish/);
     }
     const shown = history.with("app/login", at, "--show-secrets");
-    assert.match((await shown.run()).stderr, /a manifest for kubectl apply/);
+    assert.match((await shown.run("--manifest")).stderr, /a manifest for kubectl apply/);
     assert.equal(await shown.text("--raw"), stored("swordfish2"));
   });
 
+  it("prints the stored bytes of a key whatever they look like, and a manifest for an object's name", async () => {
+    const key = "/registry/configmaps/prod/pool";
+    const json = JSON.stringify({ kind: "ConfigMap", apiVersion: "v1", metadata: { uid: "f571" } });
+    let at = "";
+    for (const value of ["k8s:enc:aescbc:v1:one:data", "k8s\0torn", json]) {
+      at = `--revision=${(await root.kv.put(key, value)).revision}`;
+      assert.equal(await history.text(key, at), value);
+    }
+    assert.match((await history.run(key, at)).stderr, /--manifest prints/);
+    assert.match(await history.text(key, at, "--manifest"), /^kind: ConfigMap$/m);
+    assert.match(await history.text("configmaps/prod/pool", at), /^kind: ConfigMap$/m);
+    assert.equal(await history.text("configmaps/prod/pool", at, "--raw"), json);
+    at = `--revision=${(await root.kv.put(key, "text")).revision}`;
+    await history.fails(/not a Kubernetes object/, key, at, "--manifest");
+  });
+
   it("rejects flags that do not fit together", async () => {
+    await history.fails(/exclude each other/, "k", "--at=1h", "--raw", "--manifest");
+    await history.fails(/--manifest needs/, "k", "--manifest");
     await history.fails(/exclude each other/, "k", "--at=1h", "--revision=2");
     await history.fails(/--at=soon is not a time/, "k", "--at=soon");
     await history.fails(/--raw needs/, "k", "--raw");

@@ -34,7 +34,14 @@ const FLAGS = {
     false,
     "take KEY as it is, even if it looks like a Kubernetes object or has \\xNN",
   ),
-  raw: flag.boolean(false, "print that version's stored bytes, even of a Kubernetes object"),
+  raw: flag.boolean(
+    false,
+    "print that version's stored bytes, even if KEY names a Kubernetes object",
+  ),
+  manifest: flag.boolean(
+    false,
+    "print that version as a manifest for kubectl apply, even if KEY is a plain key",
+  ),
   limit: flag.integer(20, "most versions to list", { min: 1, max: 1_000 }),
   "before-revision": flag.integer(null, "list only versions below this revision", {
     min: 1,
@@ -68,17 +75,20 @@ export const HISTORY_COMMAND = command({
     const resolved = ctl.flags.literal ? name : await resolveKey(await ctl.client(), name);
     if (resolved !== name) ctl.warn(`Key: ${printable(resolved)} (see --literal)`);
     const key = ctl.flags.literal ? Buffer.from(name) : fromPrintable(resolved);
+    // The content must not decide this: a pipe to put would write the manifest in place of the value.
+    const asManifest = ctl.flags.manifest || (resolved !== name && !ctl.flags.raw);
     if (point === null) await list(ctl, key, archive);
-    else await printVersion(ctl, key, point, archive);
+    else await printVersion(ctl, key, point, archive, asManifest);
   },
 });
 
-function pointOf({ flags: { at, revision, raw } }: Ctl): HistoryPoint | null {
+function pointOf({ flags: { at, revision, raw, manifest } }: Ctl): HistoryPoint | null {
+  if (raw && manifest) throw badArgs("--raw and --manifest exclude each other: leave one out");
   if (at !== null && revision !== null)
     throw badArgs("--at and --revision exclude each other: leave one out");
   if (at !== null) return { kind: "time", unixMs: at };
   if (revision !== null) return { kind: "revision", revision };
-  if (raw) throw badArgs("--raw needs --at or --revision");
+  if (raw || manifest) throw badArgs(`--${raw ? "raw" : "manifest"} needs --at or --revision`);
   return null;
 }
 
@@ -115,6 +125,7 @@ async function printVersion(
   key: Uint8Array,
   point: HistoryPoint,
   archive: KeyArchive | undefined,
+  asManifest: boolean,
 ): Promise<void> {
   const { readVersion } = await import("../../../src/insight/version-at.ts");
   const { describeChanges } = await import("../../../src/insight/history.ts");
@@ -123,7 +134,7 @@ async function printVersion(
   const versions = await describeChanges([change], { showsSecrets: ctl.flags["show-secrets"] });
   const report = { key: shownKey(key), versions, nextBeforeRevision: null, gaps };
   if (ctl.format !== "simple") return showReport(ctl, report, () => "");
-  const output = await outputOf(ctl, change, versions[0]?.value ?? null);
+  const output = await outputOf(ctl, change, versions[0]?.value ?? null, asManifest);
   ctl.io.stderr.write(historyText(report, false, columnsOf(ctl.io.stderr)));
   for (const gap of gaps) ctl.warn(gap);
   ctl.print(output);
@@ -133,9 +144,10 @@ async function outputOf(
   ctl: Ctl,
   { kv }: Change,
   shown: KeyVersion["value"],
+  asManifest: boolean,
 ): Promise<string | Uint8Array> {
   const { applicable } = await import("../../../src/insight/value.ts");
-  if (!ctl.flags.raw || shown?.isHidden) {
+  if (asManifest || shown?.isHidden) {
     const found = await applicable(kv.key, kv.value, { showsSecrets: ctl.flags["show-secrets"] });
     if (found.kind === "unavailable") {
       const hint = shown?.isHidden ? "" : " --raw prints the stored bytes.";
@@ -146,7 +158,10 @@ async function outputOf(
       for (const note of found.notes) ctl.warn(note);
       return found.text;
     }
-  }
+    if (ctl.flags.manifest)
+      throw new CtlError(Exit.error, "the value is not a Kubernetes object: leave out --manifest");
+  } else if (!ctl.flags.raw && shown?.format.startsWith("kubernetes-"))
+    ctl.warn("This is the stored value. For kubectl apply, --manifest prints a manifest.");
   // The bytes could control a terminal.
   return columnsOf(ctl.io.stdout) === null ? kv.value : `${shown?.text ?? ""}\n`;
 }
