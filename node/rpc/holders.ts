@@ -241,7 +241,7 @@ async function findWatchers(asked: Listing): Promise<WatchersResponse> {
     const { id, key, end, isSingleKey, stream } = watcher;
     const client = { ...clientOfWatcher(watcher), member: identity.memberId, closedUnixMs: 0 };
     return {
-      watchId: id,
+      watchId: BigInt(id),
       key: fromKey(key),
       rangeEnd: isSingleKey ? EMPTY : end === null ? ALL_KEYS : fromKey(end),
       client: asked.client(client),

@@ -4,7 +4,7 @@ import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import type { StreamCall } from "../../src/grpc/service.ts";
 import { varintSize, writeVarint } from "../../src/mvcc/record.ts";
 import { revisionOfEvent } from "../../src/mvcc/watch/watch-event.ts";
-import type { WatchResponseParts } from "../../src/mvcc/watch/watcher.ts";
+import type { WatchId, WatchResponseParts } from "../../src/mvcc/watch/watcher.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 
 /** A fragment may exceed the maximum request size by this, as in etcd. */
@@ -89,7 +89,7 @@ function smallParts(events: Events): Events[] | null {
 function sendOne(
   call: StreamCall,
   header: HeaderFields,
-  watchId: number,
+  watchId: WatchId,
   events: Events,
   fragment: boolean,
 ): void {

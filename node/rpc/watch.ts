@@ -11,11 +11,12 @@ import type { WatchCreateRequest, WatchResponse } from "../../src/api/gen/watch.
 import type { Grants } from "../../src/auth/permission.ts";
 import { copyBytes, toKey } from "../../src/base/bytes.ts";
 import type { StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
-import type {
-  Watcher,
-  WatchResponseParts as Delivery,
-  WatchSink,
-  WatchStream,
+import {
+  toWatchId,
+  type Watcher,
+  type WatchResponseParts as Delivery,
+  type WatchSink,
+  type WatchStream,
 } from "../../src/mvcc/watch/watcher.ts";
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
 import { certificateName } from "../insight/lease-holders.ts";
@@ -27,7 +28,7 @@ import { sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
 
 /** Watch id of a response that rejects a create request. */
-const NO_WATCHER = -1;
+const NO_WATCHER = -1n;
 
 export function openWatch(context: MemberContext, call: StreamCall): StreamReceiver {
   return new WatchCall(context, call);
@@ -99,7 +100,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
           this.#onCreate(requestUnion.value, message, isCurrent);
           break;
         case "cancelRequest":
-          this.#context.watch.cancel(this.#stream, requestUnion.value.watchId);
+          this.#context.watch.cancel(this.#stream, toWatchId(requestUnion.value.watchId));
           break;
         case "progressRequest":
           this.#context.watch.requestProgress(this.#stream);
@@ -197,11 +198,11 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
         sendEvents(this.#context, this.#call, delivery);
         break;
       case "created":
-        this.#respond(delivery.revision, { watchId: delivery.watchId, created: true });
+        this.#respond(delivery.revision, { watchId: BigInt(delivery.watchId), created: true });
         break;
       case "canceled":
         this.#respond(delivery.revision, {
-          watchId: delivery.watchId,
+          watchId: BigInt(delivery.watchId),
           canceled: true,
           cancelReason: this.#cancelReason,
         });
@@ -209,13 +210,13 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
       case "compacted":
         // As in etcd, this header has no revision.
         this.#respond(0, {
-          watchId: delivery.watchId,
+          watchId: BigInt(delivery.watchId),
           canceled: true,
           compactRevision: delivery.compactRevision,
         });
         break;
       case "progress":
-        this.#respond(delivery.revision, { watchId: delivery.watchId });
+        this.#respond(delivery.revision, { watchId: BigInt(delivery.watchId) });
         break;
     }
   }
@@ -244,7 +245,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
       noPut: request.filters.includes(FilterType.noput),
       noDelete: request.filters.includes(FilterType.nodelete),
       prevKv: request.prevKv,
-      watchId: request.watchId,
+      watchId: toWatchId(request.watchId),
       fragment: request.fragment,
     });
     if (outcome.kind !== "created") this.#rejectCreate(WATCH_REASONS[outcome.kind]);

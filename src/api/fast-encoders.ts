@@ -132,14 +132,15 @@ export function encodeLeaseKeepAliveResponseRaw(
 /** Encodes a WatchResponse with events. `events` are encoded mvccpb.Event messages. */
 export function encodeWatchEventsRaw(
   header: HeaderFields,
-  watchId: number,
+  watchId: number | bigint,
   events: readonly Uint8Array[],
   fragment: boolean,
 ): Uint8Array {
   const writer = openWriter();
   for (let at = events.length - 1; at >= 0; at--) writer.bytes(90, events[at] as Uint8Array);
   if (fragment) writer.bool(56, true);
-  if (watchId !== 0) writer.int(16, watchId);
+  if (typeof watchId === "bigint") writer.id(16, watchId);
+  else if (watchId !== 0) writer.int(16, watchId);
   appendHeader(writer, header.ids, header.revision, header.raftTerm);
   return writer.finish();
 }

@@ -142,7 +142,9 @@ export class Writer {
       this.#buffer[--this.#at] = value;
       return;
     }
-    this.#varint(value >>> 0, Math.floor(value / U32) >>> 0);
+    // The largest int64, which users give for "no limit", rounds up to this number. It would arrive as the smallest.
+    if (value === 2 ** 63) this.#varint(0xffff_ffff, 0x7fff_ffff);
+    else this.#varint(value >>> 0, Math.floor(value / U32) >>> 0);
   }
 
   /** Like `integer`, for all 64 bits. */

@@ -88,7 +88,8 @@ export interface Locks extends Report {
 export interface ShownWatcher {
   readonly member: string;
   /** Unique within its stream. */
-  readonly watchId: number;
+  /** In decimal digits if a number cannot hold it. */
+  readonly watchId: number | string;
   readonly key: ShownKey;
   /** One key, the keys that begin with it, those up to `end`, or all from it on. */
   readonly kind: "key" | "prefix" | "range" | "fromKey";

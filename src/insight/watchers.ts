@@ -26,7 +26,9 @@ export async function readWatchers(
   const watchers = answers.flatMap(({ member, response }) =>
     response.watchers.map((watcher): ShownWatcher => ({
       member: member.label,
-      watchId: watcher.watchId,
+      watchId: Number.isSafeInteger(Number(watcher.watchId))
+        ? Number(watcher.watchId)
+        : String(watcher.watchId),
       ...showRange(watcher),
       client: showClient(watcher.client ?? clientInfo({}), survey),
       lagRevisions: watcher.lagRevisions,

@@ -10,6 +10,7 @@ import { DEPTH_MAX } from "../../src/api/reader.ts";
 import type { Fields, MemberClient } from "../support/client.ts";
 import { type Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
+import { command } from "../unit/node/cli/command-io.ts";
 import { withClient, withMembers } from "./support.ts";
 
 const ALL = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
@@ -125,5 +126,42 @@ it("a request that could not be decoded from the log does not get there", async 
     const notUtf8 = Buffer.of(0x0a, 1, 0xff);
     assert.match(await errorOf(Auth.userDelete.path, notUtf8), /invalid UTF-8/);
     await withClient(member, (client) => client.call("KV/Put", { key: KEYS[0] }, 30_000));
+  });
+});
+
+it("watch IDs keep all 64 bits in each response, and the largest quota keeps its sign", async () => {
+  await withMembers(1, ["--quota-backend-bytes=9223372036854775807"], async (cluster) => {
+    const { clientUrl, endpoint } = cluster.member(0);
+    const ids = [
+      "9007199254740991",
+      "9007199254740992",
+      "9223372036854775807",
+      "-9223372036854775808",
+    ];
+    const canceled = "9007199254740993";
+    const body = [
+      ...[...ids, canceled].map((id) => ({ create_request: { key: btoa("k"), watch_id: id } })),
+      { cancel_request: { watch_id: canceled } },
+    ]
+      .map((request) => JSON.stringify(request))
+      .join("");
+    const response = await fetch(`${clientUrl}/v3/watch`, { method: "POST", body });
+    const reader = (response.body ?? assert.fail())
+      .pipeThrough(new TextDecoderStream())
+      .getReader();
+    const next = async (count: number): Promise<string[]> => {
+      let text = "";
+      while (text.split("\n").length <= count) text += (await reader.read()).value ?? assert.fail();
+      return text.match(/(?<="watch_id":")[^"]+/g) ?? [];
+    };
+    assert.deepEqual(await next(6), [...ids, canceled, canceled]);
+    await command(["ctl", `--endpoints=${endpoint}`, "put", "k", "v"]);
+    assert.deepEqual((await next(4)).toSorted(), ids.toSorted());
+    const { stdout } = await command(["ctl", `--endpoints=${endpoint}`, "watchers", "-w=json"]);
+    assert.match(stdout, /"watchId": ?9007199254740991,/);
+    assert.match(stdout, /"watchId": ?"9223372036854775807"/);
+    await reader.cancel();
+    const status = await fetch(`${clientUrl}/v3/maintenance/status`, { method: "POST" });
+    assert.match(await status.text(), /"dbSizeQuota":"9\d{15,}"/);
   });
 });

@@ -787,7 +787,7 @@ export function decodeWatchersResponse(buffer: Uint8Array, start = 0, end: numbe
 
 export interface WatcherInfo {
   /** Unique within its stream. */
-  watchId: number;
+  watchId: bigint;
   /** As in a WatchCreateRequest. */
   key: Uint8Array;
   rangeEnd: Uint8Array;
@@ -799,7 +799,7 @@ export interface WatcherInfo {
 }
 
 export function watcherInfo(init: Partial<WatcherInfo> | null = null): WatcherInfo {
-  const m: WatcherInfo = { watchId: 0, key: EMPTY, rangeEnd: EMPTY, client: null, lagRevisions: 0, queuedBytes: 0 };
+  const m: WatcherInfo = { watchId: 0n, key: EMPTY, rangeEnd: EMPTY, client: null, lagRevisions: 0, queuedBytes: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
@@ -821,8 +821,8 @@ export function appendWatcherInfo(w: Writer, m: WatcherInfo): void {
   if (m.key.length > 0) {
     w.bytes(18, m.key);
   }
-  if (m.watchId !== 0) {
-    w.int(8, m.watchId);
+  if (m.watchId !== 0n) {
+    w.id(8, m.watchId);
   }
 }
 
@@ -839,7 +839,7 @@ export function mergeWatcherInfo(r: Reader, m: WatcherInfo): WatcherInfo {
     const tag = r.tag();
     switch (tag) {
       case 8: {
-        m.watchId = r.int64();
+        m.watchId = r.int64Id();
         break;
       }
       case 18: {

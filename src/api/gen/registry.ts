@@ -653,7 +653,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"total","property":"total","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   WatcherInfo: defineMessage("quorate.WatcherInfo", watcherInfo, encodeWatcherInfo, decodeWatcherInfo, [
-    {"name":"watch_id","property":"watchId","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"watch_id","property":"watchId","number":1,"type":"int64","typeName":null,"repeated":false,"id":true,"oneof":null},
     {"name":"key","property":"key","number":2,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"range_end","property":"rangeEnd","number":3,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"client","property":"client","number":4,"type":"message","typeName":"ClientInfo","repeated":false,"id":false,"oneof":null},
@@ -1263,17 +1263,17 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"progress_notify","property":"progressNotify","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"filters","property":"filters","number":5,"type":"enum","typeName":"FilterType","repeated":true,"id":false,"oneof":null},
     {"name":"prev_kv","property":"prevKv","number":6,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
-    {"name":"watch_id","property":"watchId","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"watch_id","property":"watchId","number":7,"type":"int64","typeName":null,"repeated":false,"id":true,"oneof":null},
     {"name":"fragment","property":"fragment","number":8,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   WatchCancelRequest: defineMessage("etcdserverpb.WatchCancelRequest", watchCancelRequest, encodeWatchCancelRequest, decodeWatchCancelRequest, [
-    {"name":"watch_id","property":"watchId","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"watch_id","property":"watchId","number":1,"type":"int64","typeName":null,"repeated":false,"id":true,"oneof":null},
   ]),
   WatchProgressRequest: defineMessage("etcdserverpb.WatchProgressRequest", watchProgressRequest, encodeWatchProgressRequest, decodeWatchProgressRequest, [
   ]),
   WatchResponse: defineMessage("etcdserverpb.WatchResponse", watchResponse, encodeWatchResponse, decodeWatchResponse, [
     {"name":"header","property":"header","number":1,"type":"message","typeName":"ResponseHeader","repeated":false,"id":false,"oneof":null},
-    {"name":"watch_id","property":"watchId","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"watch_id","property":"watchId","number":2,"type":"int64","typeName":null,"repeated":false,"id":true,"oneof":null},
     {"name":"created","property":"created","number":3,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"canceled","property":"canceled","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"compact_revision","property":"compactRevision","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},

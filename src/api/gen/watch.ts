@@ -99,12 +99,12 @@ export interface WatchCreateRequest {
   filters: readonly number[];
   prevKv: boolean;
   /** Unique within the stream; 0: the server chooses. In a response, -1 stands for no single watch. */
-  watchId: number;
+  watchId: bigint;
   fragment: boolean;
 }
 
 export function watchCreateRequest(init: Partial<WatchCreateRequest> | null = null): WatchCreateRequest {
-  const m: WatchCreateRequest = { key: EMPTY, rangeEnd: EMPTY, startRevision: 0, progressNotify: false, filters: [], prevKv: false, watchId: 0, fragment: false };
+  const m: WatchCreateRequest = { key: EMPTY, rangeEnd: EMPTY, startRevision: 0, progressNotify: false, filters: [], prevKv: false, watchId: 0n, fragment: false };
   return init === null ? m : Object.assign(m, init);
 }
 
@@ -112,8 +112,8 @@ export function appendWatchCreateRequest(w: Writer, m: WatchCreateRequest): void
   if (m.fragment) {
     w.bool(64, m.fragment);
   }
-  if (m.watchId !== 0) {
-    w.int(56, m.watchId);
+  if (m.watchId !== 0n) {
+    w.id(56, m.watchId);
   }
   if (m.prevKv) {
     w.bool(48, m.prevKv);
@@ -181,7 +181,7 @@ export function mergeWatchCreateRequest(r: Reader, m: WatchCreateRequest): Watch
         break;
       }
       case 56: {
-        m.watchId = r.int64();
+        m.watchId = r.int64Id();
         break;
       }
       case 64: {
@@ -200,17 +200,17 @@ export function decodeWatchCreateRequest(buffer: Uint8Array, start = 0, end: num
 }
 
 export interface WatchCancelRequest {
-  watchId: number;
+  watchId: bigint;
 }
 
 export function watchCancelRequest(init: Partial<WatchCancelRequest> | null = null): WatchCancelRequest {
-  const m: WatchCancelRequest = { watchId: 0 };
+  const m: WatchCancelRequest = { watchId: 0n };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendWatchCancelRequest(w: Writer, m: WatchCancelRequest): void {
-  if (m.watchId !== 0) {
-    w.int(8, m.watchId);
+  if (m.watchId !== 0n) {
+    w.id(8, m.watchId);
   }
 }
 
@@ -227,7 +227,7 @@ export function mergeWatchCancelRequest(r: Reader, m: WatchCancelRequest): Watch
     const tag = r.tag();
     switch (tag) {
       case 8: {
-        m.watchId = r.int64();
+        m.watchId = r.int64Id();
         break;
       }
       default:
@@ -277,7 +277,7 @@ export function decodeWatchProgressRequest(buffer: Uint8Array, start = 0, end: n
 
 export interface WatchResponse {
   header: ResponseHeader | null;
-  watchId: number;
+  watchId: bigint;
   created: boolean;
   canceled: boolean;
   compactRevision: number;
@@ -288,7 +288,7 @@ export interface WatchResponse {
 }
 
 export function watchResponse(init: Partial<WatchResponse> | null = null): WatchResponse {
-  const m: WatchResponse = { header: null, watchId: 0, created: false, canceled: false, compactRevision: 0, cancelReason: "", fragment: false, events: [] };
+  const m: WatchResponse = { header: null, watchId: 0n, created: false, canceled: false, compactRevision: 0, cancelReason: "", fragment: false, events: [] };
   return init === null ? m : Object.assign(m, init);
 }
 
@@ -313,8 +313,8 @@ export function appendWatchResponse(w: Writer, m: WatchResponse): void {
   if (m.created) {
     w.bool(24, m.created);
   }
-  if (m.watchId !== 0) {
-    w.int(16, m.watchId);
+  if (m.watchId !== 0n) {
+    w.id(16, m.watchId);
   }
   if (m.header !== null) {
     const before = w.size;
@@ -343,7 +343,7 @@ export function mergeWatchResponse(r: Reader, m: WatchResponse): WatchResponse {
         break;
       }
       case 16: {
-        m.watchId = r.int64();
+        m.watchId = r.int64Id();
         break;
       }
       case 24: {

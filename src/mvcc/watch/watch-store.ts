@@ -18,6 +18,7 @@ import {
   ALL_WATCHERS,
   lowestIfEmpty,
   Watcher,
+  type WatchId,
   type WatchRequest,
   type WatchResponseKind,
   type WatchSink,
@@ -56,7 +57,7 @@ export interface WatchStoreOptions {
 
 export type WatchCreateOutcome =
   /** "created" was delivered. */
-  | { readonly kind: "created"; readonly watchId: number }
+  | { readonly kind: "created"; readonly watchId: WatchId }
   /** Nothing was delivered. The caller responds with created and canceled, the watch id -1 and the reason. */
   | { readonly kind: "emptyRange" | "duplicateId" | "compacted" };
 
@@ -202,7 +203,7 @@ export class WatchStore {
   }
 
   /** Ends a watcher and delivers "canceled" as its last response. Returns false if there is no such watcher. */
-  cancel(stream: WatchStream, watchId: number): boolean {
+  cancel(stream: WatchStream, watchId: WatchId): boolean {
     const watcher = stream.watchers.get(watchId);
     if (watcher === undefined) return false;
     this.#remove(watcher);
@@ -484,7 +485,7 @@ export class WatchStore {
   #deliver(
     stream: WatchStream,
     kind: WatchResponseKind,
-    watchId: number,
+    watchId: WatchId,
     events: readonly Uint8Array[],
   ): void {
     const compactRevision = kind === "compacted" ? this.#history.compactRevision : 0;

@@ -1,6 +1,14 @@
 /** Watchers, the streams to which they belong, and their responses. */
 import type { Key } from "../../base/bytes.ts";
 
+/** Clients may choose any 64 bits. It is a bigint only if it is not a safe integer, since each event's response has it. */
+export type WatchId = number | bigint;
+
+export function toWatchId(wire: bigint): WatchId {
+  const id = Number(wire);
+  return Number.isSafeInteger(id) ? id : wire;
+}
+
 /** The watch id of a response that is valid for all watchers of a stream. */
 export const ALL_WATCHERS = -1;
 
@@ -18,7 +26,7 @@ export type WatchResponseKind =
 /** The content of a WatchResponse. */
 export interface WatchResponseParts {
   readonly kind: WatchResponseKind;
-  readonly watchId: number;
+  readonly watchId: WatchId;
   /** The current revision of the store, for the header. */
   readonly revision: number;
   /** 0 except for the kind "compacted". */
@@ -53,7 +61,7 @@ export interface WatchRequest {
   /** 0 for changes from now on. */
   readonly startRevision: number;
   /** 0 to let the stream choose one. */
-  readonly watchId: number;
+  readonly watchId: WatchId;
   readonly progressNotify: boolean;
   readonly prevKv: boolean;
   readonly noPut: boolean;
@@ -63,7 +71,7 @@ export interface WatchRequest {
 
 export class Watcher {
   readonly stream: WatchStream;
-  readonly id: number;
+  readonly id: WatchId;
   readonly key: Key;
   /** Exclusive; null for no upper bound. Not used if `isSingleKey`. */
   readonly end: Key | null;
@@ -90,7 +98,7 @@ export class Watcher {
   /** Whether it got no events since the last progress notification was due. */
   idle = false;
 
-  constructor(stream: WatchStream, id: number, request: WatchRequest) {
+  constructor(stream: WatchStream, id: WatchId, request: WatchRequest) {
     const { key, rangeEnd } = request;
     this.stream = stream;
     this.id = id;
@@ -110,7 +118,7 @@ export class Watcher {
 /** The watchers of a client's stream. Only `WatchStore` changes it. */
 export class WatchStream {
   readonly sink: WatchSink;
-  readonly watchers: Map<number, Watcher> = new Map();
+  readonly watchers: Map<WatchId, Watcher> = new Map();
   /** Whether it has too much unsent data. Its watchers continue from history when that is sent. */
   blocked = false;
   closed = false;
