@@ -3,7 +3,7 @@ import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { MemoryReport } from "../../src/api/boot.ts";
 import { buildMemoryReport } from "../config/memory.ts";
-import { memoryLimitBytes } from "../runtime/process-limits.ts";
+import { heapLimitBytes, memoryLimitBytes } from "../runtime/process-limits.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../src/process/metrics.ts";
 import { lacksDiskSpace } from "../member/disk-watch.ts";
@@ -61,19 +61,27 @@ function exposeBudgets(registry: Registry, member: Member): void {
 
 function exposeMemory(registry: Registry, member: Member): void {
   const { gauge } = prefixed(registry, "quorate_memory_");
-  const room = (): MemoryReport => buildMemoryReport(member.config, 0, memoryLimitBytes());
-  gauge("keys_bytes", "Estimated memory of all keys and their revisions, without values.", () =>
-    member.machine.store.indexBytes(),
+  const room = (): MemoryReport =>
+    buildMemoryReport(
+      member.config,
+      member.machine.store.indexSize(),
+      memoryLimitBytes(),
+      heapLimitBytes(),
+    );
+  gauge(
+    "keys_bytes",
+    "Estimated memory of all keys and their revisions, without values.",
+    () => member.machine.store.indexSize().bytes,
   );
   gauge(
     "keys_limit_bytes",
-    "What the memory limit leaves for the keys, beside the process and its budgets; +Inf without a limit.",
+    "What the memory limit and the JavaScript heap leave for the keys, beside the process and its budgets.",
     () => room().keysBytesMax ?? Infinity,
   );
   gauge(
     "limit_bytes",
     "Memory limit of the member's container or control group; +Inf if there is none.",
-    () => room().limitBytes ?? Infinity,
+    () => memoryLimitBytes() ?? Infinity,
   );
 }
 

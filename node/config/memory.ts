@@ -2,6 +2,7 @@
 import type { MemoryReport } from "../../src/api/boot.ts";
 import { CACHE_BYTES } from "../../src/backend/level.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";
+import type { IndexSize } from "../../src/mvcc/index-size.ts";
 import type { FlagOf, MemberFlags } from "./flags.ts";
 
 export interface MemoryBudgets {
@@ -24,6 +25,10 @@ const MIB = 1024 * 1024;
 const PROCESS_BYTES = 128 * MIB;
 /** V8 collects unused buffers only when they have grown by so much, whatever the limit. */
 const GARBAGE_BYTES = 64 * MIB;
+/** The part of the heap for young objects, code, and requests. */
+const HEAP_OTHER_BYTES = 72 * MIB;
+/** V8 may give up before the heap is full, if collections free little. */
+const HEAP_SHARE = 0.8;
 /** Under a smaller limit the budgets shrink no further: they would throttle clients, and save next to nothing. */
 const SHARED_BYTES_MIN = 64 * MIB;
 
@@ -55,14 +60,19 @@ export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null)
 /** `limitBytes` is the limit of this moment, which may differ from the one that the budgets were sized for. */
 export function buildMemoryReport(
   budgets: MemoryBudgets,
-  keysBytes: number,
+  keys: IndexSize,
   limitBytes: number | null,
+  heapLimitBytes: number,
 ): MemoryReport {
   const caches = budgets.raftCacheBytes + budgets.valueCacheBytes + budgets.blockCacheBytes;
   const load = budgets.proposalBudgetBytes + budgets.storeBufferBytes + budgets.responseBudgetBytes;
-  const keysBytesMax =
-    limitBytes === null
-      ? null
-      : Math.max(0, limitBytes - PROCESS_BYTES - GARBAGE_BYTES - caches - load);
-  return { keysBytes, limitBytes, keysBytesMax };
+  const byLimit = Math.max(
+    0,
+    (limitBytes ?? Infinity) - PROCESS_BYTES - GARBAGE_BYTES - caches - load,
+  );
+  // Further keys are expected to have the same share in the heap as the present ones.
+  const heapRoom = Math.max(0, heapLimitBytes - HEAP_OTHER_BYTES) * HEAP_SHARE;
+  const byHeap = Math.floor(heapRoom * (keys.heapBytes > 0 ? keys.bytes / keys.heapBytes : 1));
+  const report = { keysBytes: keys.bytes, limitBytes, keysBytesMax: Math.min(byLimit, byHeap) };
+  return byHeap < byLimit ? { ...report, heapLimitBytes } : report;
 }

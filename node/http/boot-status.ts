@@ -1,9 +1,10 @@
 /** The answer to `/boot`: how far the member has started. It is available before the member runs and after it has stopped. */
 import type { BootPhase, BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
+import type { IndexSize } from "../../src/mvcc/index-size.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { buildMemoryReport, type MemoryBudgets } from "../config/memory.ts";
 import type { Identity } from "../storage/data-dir.ts";
-import { memoryLimitBytes } from "../runtime/process-limits.ts";
+import { heapLimitBytes, memoryLimitBytes } from "../runtime/process-limits.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 
 /** The last entry of the log, and the last applied one; null if they were not read yet. */
@@ -17,7 +18,7 @@ export interface Progress {
 export interface LiveMember {
   readonly identity: Identity;
   readonly config: MemoryBudgets;
-  readonly machine: { readonly appliedIndex: number; readonly store: { indexBytes(): number } };
+  readonly machine: { readonly appliedIndex: number; readonly store: { indexSize(): IndexSize } };
   readonly wal: { lastIndex(): number; term(index: number): number | null };
   /** `refusal`: why so many peers reject this member that it cannot be part of a quorum; empty if they do not. */
   readonly links: { refusal(): string };
@@ -114,7 +115,7 @@ export class BootStatus {
 }
 
 function memoryOf({ config, machine }: LiveMember): MemoryReport {
-  return buildMemoryReport(config, machine.store.indexBytes(), memoryLimitBytes());
+  return buildMemoryReport(config, machine.store.indexSize(), memoryLimitBytes(), heapLimitBytes());
 }
 
 function progressOf({ wal, machine }: LiveMember): Progress {

@@ -1,6 +1,7 @@
 /** Limits that the operating system sets for this process. */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
 
 /** Prometheus client libraries report this value, the largest unsigned 64-bit number, if there is no limit. */
 const UNLIMITED = 2 ** 64;
@@ -44,6 +45,10 @@ export function descriptorsFor(quotaBytes: number): number {
 export function memoryLimitBytes(): number | null {
   const bytes = process.constrainedMemory();
   return bytes > 0 && bytes < totalmem() ? bytes : null;
+}
+
+export function heapLimitBytes(): number {
+  return getHeapStatistics().heap_size_limit;
 }
 
 /** Returns 0 on systems without /proc. */

@@ -367,8 +367,8 @@ export const CLUSTER_CONDITIONS = {
       None: NOTHING,
       OutOfMemory: OUT_OF_MEMORY,
       KeysNearLimit: info(
-        "The keys take 80% or more of the memory that the container's limit leaves for them.",
-        "Raise the memory limit in spec.podTemplate, or delete keys and compact.",
+        "The keys take 80% or more of the memory that the container's limit or the JavaScript heap leaves for them.",
+        "Raise the limit that the message names in spec.podTemplate, or delete keys and compact.",
       ),
     },
   },

@@ -90,8 +90,10 @@ export interface MemoryReport {
   readonly keysBytes: number;
   /** The container's memory limit at this moment; null if it has none. */
   readonly limitBytes: number | null;
-  /** What the limit leaves for the keys, beside the process and its budgets. It may be 0; null if there is no limit. */
+  /** What that limit and V8's heap leave for the keys. It may be 0. Earlier releases report null if there is no limit. */
   readonly keysBytesMax: number | null;
+  /** The limit of V8's heap. Present only if the keys would reach it before the container's limit. */
+  readonly heapLimitBytes?: number;
 }
 
 export interface TlsInUse {

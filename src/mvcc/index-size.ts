@@ -2,8 +2,15 @@
 import type { TreeIndex } from "./tree-index.ts";
 import { LEAF_MAX, OPEN_END } from "./tree-node.ts";
 
-/** A leaf without its keys: 24 bytes for each slot, and the objects around them. */
-const LEAF_BYTES = 24 * LEAF_MAX + 1_000;
+export interface IndexSize {
+  readonly bytes: number;
+  /** The part in V8's heap, which has a limit of its own. The rest is in buffers. */
+  readonly heapBytes: number;
+}
+
+/** A leaf without its keys: a buffer with 24 bytes for each slot, and the objects around it. */
+const LEAF_BUFFER_BYTES = 24 * LEAF_MAX;
+const LEAF_OBJECT_BYTES = 1_000;
 /** A `Generation` with its array. */
 const HISTORY_BYTES = 136;
 /** A revision in such an array, with its share of the spare places. */
@@ -12,12 +19,15 @@ const REVISION_BYTES = 10;
 const LEAVES_PER_SAMPLE = 16;
 
 /** `revisions` is the number of retained revisions of all keys. */
-export function estimateIndexBytes(index: TreeIndex, revisions: number): number {
-  let bytes = 0;
+export function estimateIndexSize(index: TreeIndex, revisions: number): IndexSize {
+  let bufferBytes = 0;
+  let leafBytes = 0;
   let leavesWithHistories = 0;
   let histories = 0;
   index.visit(OPEN_END, OPEN_END, (leaf) => {
-    bytes += LEAF_BYTES + leaf.keys.capacity + leaf.optionalBytes;
+    bufferBytes += LEAF_BUFFER_BYTES + leaf.keys.capacity + leaf.originBytes;
+    leafBytes +=
+      LEAF_OBJECT_BYTES + 8 * ((leaf.histories?.length ?? 0) + (leaf.cached?.length ?? 0));
     if (leaf.histories !== null && leavesWithHistories++ % LEAVES_PER_SAMPLE === 0) {
       for (const history of leaf.histories) if (history !== null) histories++;
     }
@@ -26,5 +36,6 @@ export function estimateIndexBytes(index: TreeIndex, revisions: number): number 
   const samples = Math.max(1, Math.ceil(leavesWithHistories / LEAVES_PER_SAMPLE));
   const historyBytes = (histories / samples) * leavesWithHistories * HISTORY_BYTES;
   const revisionBytes = Math.max(0, revisions - index.keyCount) * REVISION_BYTES;
-  return Math.round(bytes + historyBytes + revisionBytes);
+  const heapBytes = Math.round(leafBytes + historyBytes + revisionBytes);
+  return { bytes: bufferBytes + heapBytes, heapBytes };
 }

@@ -20,7 +20,7 @@ import {
 import { Core, type StoreCounts } from "./core.ts";
 import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from "./hash.ts";
 import { previousRecord, readChanges, readRecordNow, readRecords } from "./history.ts";
-import { estimateIndexBytes } from "./index-size.ts";
+import { estimateIndexSize, type IndexSize } from "./index-size.ts";
 import { type PastChange, pastChanges } from "./key-history.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { measureKeys, type SizeQuery } from "./key-sizes.ts";
@@ -134,9 +134,9 @@ export class Store implements History {
   }
 
   /** About the memory that all keys and their revisions take. Visits each leaf of the index. */
-  indexBytes(): number {
+  indexSize(): IndexSize {
     const { index, buffer } = this.#core;
-    return estimateIndexBytes(index, buffer.totals(Bucket.keys).count);
+    return estimateIndexSize(index, buffer.totals(Bucket.keys).count);
   }
 
   /** The average size of a retained revision with its key and value; 0 if there is none. */

@@ -55,10 +55,8 @@ export class Leaf implements RecordPlace {
     return count === LEAF_MAX || (count > 1 && size > LEAF_BYTES_MAX);
   }
 
-  /** Size of the arrays that only some leaves have. */
-  get optionalBytes(): number {
-    const slots = (this.histories?.length ?? 0) + (this.cached?.length ?? 0);
-    return 8 * slots + (this.#origins?.byteLength ?? 0);
+  get originBytes(): number {
+    return this.#origins?.byteLength ?? 0;
   }
 
   keyAt(slot: number): Key {

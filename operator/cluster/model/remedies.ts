@@ -6,6 +6,8 @@ import { CONTAINER } from "./names.ts";
 
 export const REMEDIES = {
   raiseMemory: (): string => `raise the memory of the container ${CONTAINER} in spec.podTemplate`,
+  raiseHeap: (): string =>
+    `set a larger heap with the variable NODE_OPTIONS=--max-old-space-size=MIB of the container ${CONTAINER} in spec.podTemplate, and keep its memory limit at twice that or more`,
   shrinkKeys: (): string => "delete keys and compact",
   deleteKeys: (): string => "delete keys, and the repair is tried again within an hour",
   raiseVolumeSize: (): string => "raise spec.storage.size",

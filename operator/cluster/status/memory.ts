@@ -24,9 +24,14 @@ function keysMessage({ slots }: ClusterView): string | null {
     const { keysBytes = 0, keysBytesMax = null } = boot?.memory ?? {};
     return keysBytesMax !== null && keysBytes >= NEAR * keysBytesMax;
   });
-  const { limitBytes = null, keysBytesMax } = near[0]?.boot?.memory ?? {};
-  if (limitBytes === null) return null;
+  const { limitBytes = null, keysBytesMax, heapLimitBytes } = near[0]?.boot?.memory ?? {};
   const names = near.map(({ name }) => name).join(", ");
+  if (heapLimitBytes !== undefined)
+    return (
+      `the keys of ${names} take ${NEAR * 100}% or more of what the JavaScript heap of ${roundedQuantity(heapLimitBytes, 4)} can hold: ` +
+      `${REMEDIES.raiseHeap()}, or ${REMEDIES.shrinkKeys()}`
+    );
+  if (limitBytes === null) return null;
   const limit = `the limit of ${roundedQuantity(limitBytes, 4)}`;
   if (keysBytesMax === 0)
     return `${limit} is too small for ${names} under load, even without keys: ${REMEDIES.raiseMemory()}`;

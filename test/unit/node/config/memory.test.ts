@@ -63,12 +63,18 @@ describe("the memory budgets", () => {
 describe("the room for keys", () => {
   const budgets = loadConfig([], {}, 256 * MIB);
   const roomAt = (limit: number | null): number | null =>
-    buildMemoryReport(budgets, 0, limit).keysBytesMax;
+    buildMemoryReport(budgets, { bytes: 200, heapBytes: 100 }, limit, 1072 * MIB).keysBytesMax;
 
   it("is what the current limit leaves beside the process and the budgets of its start", () => {
     assert.equal(roomAt(256 * MIB), 24 * MIB);
     assert.equal(roomAt(512 * MIB), 280 * MIB);
     assert.equal(roomAt(80 * MIB), 0);
-    assert.equal(roomAt(null), null);
+  });
+
+  it("ends where the keys' share in the heap would fill it, and then names the heap", () => {
+    assert.deepEqual([roomAt(8192 * MIB), roomAt(null)], [1600 * MIB, 1600 * MIB]);
+    const named = (heapBytes: number): number | undefined =>
+      buildMemoryReport(budgets, { bytes: 200, heapBytes }, 4096 * MIB, 1072 * MIB).heapLimitBytes;
+    assert.deepEqual([named(100), named(10)], [1072 * MIB, undefined]);
   });
 });

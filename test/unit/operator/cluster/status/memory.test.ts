@@ -17,6 +17,13 @@ describe("MemoryPressure", () => {
     for (const boot of [{ memory }, {}]) assert.equal(pressureOf(boot).status, "False");
   });
 
+  it("advises a larger heap if the keys fill that first, with or without a memory limit", () => {
+    for (const limitBytes of [2 ** 33, null]) {
+      const memory = { keysBytes: 90, keysBytesMax: 100, limitBytes, heapLimitBytes: 2 ** 31 };
+      assert.match(pressureOf({ memory }).message, /heap of 2Gi .*--max-old-space-size/);
+    }
+  });
+
   it("does not advise to delete keys if the limit leaves nothing for them", () => {
     const { status, message } = pressureOf({
       memory: { keysBytes: 0, limitBytes: 2 ** 27, keysBytesMax: 0 },
