@@ -33,8 +33,8 @@ export interface EventCauses {
   /** An episode in which `count` round trips to `peer` were slow, several in a row. */
   readonly slowPeer: "";
   /**
-   * An episode without a link to `peer`: nothing listens at its address, it does not answer, it rejects this member, the lookup of
-   * its name fails, or that name does not exist.
+   * An episode without a link to `peer`: nothing listens at its address, it does not answer, it rejects this member, the lookup
+   * of its name fails, or that name does not exist.
    */
   readonly peerUnreachable: "gone" | "silent" | "rejecting" | "dnsFailing" | "unknownName";
   /**

@@ -221,8 +221,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Those of one member's client URLs that this client may use. If all its endpoints have TLS, it uses a URL without TLS only if the
-   * member has no other, and never with a password or a token.
+   * Those of one member's client URLs that this client may use. If all its endpoints have TLS, it uses a URL without TLS only
+   * if the member has no other, and never with a password or a token.
    */
   usableUrls(clientUrls: readonly string[]): readonly string[] {
     check("clientUrls", clientUrls, ENDPOINTS);

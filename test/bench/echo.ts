@@ -76,9 +76,11 @@ const watch: Method = {
       const watchId = streams.get(call) ?? 0;
       streams.set(call, watchId + 1);
       deliveries[watchId] ??= Buffer.from(
-        encodeWatchResponse(watchResponse({ header, watchId, events })),
+        encodeWatchResponse(watchResponse({ header, watchId: BigInt(watchId), events })),
       );
-      call.send(encodeWatchResponse(watchResponse({ header, watchId, created: true })));
+      call.send(
+        encodeWatchResponse(watchResponse({ header, watchId: BigInt(watchId), created: true })),
+      );
     },
     onHalfClose: () => call.end(0, ""),
     onClose: () => streams.delete(call),

@@ -30,6 +30,7 @@ const BACKUP_LIBRARIES = [
 const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/base/": [],
   "src/base/checksum.ts": ["node:zlib"],
+  "src/base/koffi.ts": ["node:module"],
   "src/base/secrets.ts": ["node:crypto"],
   "src/base/user-file.ts": ["node:fs", "node:fs/promises"],
   "src/process/": ["src/base/", "node:*", "pino", "prom-client"],

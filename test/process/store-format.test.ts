@@ -1,6 +1,6 @@
 /**
- * A store that a release without value files wrote goes to format 2 and back while it serves. `FORMAT_KILLS=50 FORMAT_KEYS=20000` kills the
- * member more often, and in a longer conversion.
+ * A store that a release without value files wrote goes to format 2 and back while it serves.
+ * `FORMAT_KILLS=50 FORMAT_KEYS=20000` kills the member more often, and in a longer conversion.
  */
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";

@@ -14,7 +14,8 @@ import { jsonOf, releasesSince } from "./releases.ts";
 import { at, type RequestRecords, runBackup } from "./request-records.ts";
 
 /** The object as a backup tool creates it again: without its UID and its status. */
-function copyOf({ status: _, ...object }: KubeObject & { readonly status?: unknown }): KubeObject {
+function copyOf(stored: KubeObject & { readonly status?: unknown }): KubeObject {
+  const { status: _, ...object } = stored;
   const { name, labels = {}, annotations = {} } = object.metadata;
   return { ...object, metadata: { ...at(name), labels, annotations } };
 }

@@ -36,7 +36,7 @@ function responsesOf(
   return messages.map((message) => {
     assert.ok(messages.length === 1 || message.length <= 32 * 1024);
     const response = decodeWatchResponse(message);
-    assert.deepEqual([response.watchId, response.fragment], [7, false]);
+    assert.deepEqual([response.watchId, response.fragment], [7n, false]);
     return [response.header.revision, ...response.events.map(({ kv }) => kv.modRevision)];
   });
 }

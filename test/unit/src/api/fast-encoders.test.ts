@@ -109,9 +109,12 @@ describe("hand-written encoders write the same bytes as the generated ones", () 
         [0, false],
         [-1, false],
         [700, true],
+        [2n ** 62n + 1n, false],
       ] as const) {
         const wanted = hex(
-          encodeWatchResponse(watchResponse({ header: generated, watchId, fragment, events })),
+          encodeWatchResponse(
+            watchResponse({ header: generated, watchId: BigInt(watchId), fragment, events }),
+          ),
         );
         const encoded = events.map((one) => copy(encodeEvent(one)));
         assert.equal(hex(encodeWatchEventsRaw(header, watchId, encoded, fragment)), wanted);
