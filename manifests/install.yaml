@@ -4187,6 +4187,7 @@ rules:
     resources:
       - events
     verbs:
+      - list
       - create
       - patch
   - apiGroups:

@@ -32,6 +32,13 @@ export const KEY_DOCS: readonly KeyDoc[] = [
       "Members, separated by commas, that serve nothing while their pods and volumes stay. Set by kubectl quorate fence.",
   },
   {
+    name: "quorate.io/allow-repeat",
+    kind: "annotation",
+    on: "QuorateTask that destroys data",
+    means:
+      '"true" lets the task run every time that it is created from its manifest, even by a GitOps tool.',
+  },
+  {
     name: "quorate.io/abandon-stored-file",
     kind: "annotation",
     on: "QuorateBackup",

@@ -235,6 +235,10 @@ export const CLUSTER_CONDITIONS = {
         "The node of a member does not report to Kubernetes.",
         "If it does not come back, use one of the commands in the message.",
       ),
+      PodRejected: info(
+        "Kubernetes does not create the pod of a member.",
+        "Correct the spec, or the quota or admission policy that the message names.",
+      ),
       StoppingPods: info("spec.replicas is 0, and pods are still stopping."),
       Hibernating: info(
         "spec.replicas is 0: all pods are stopped.",
@@ -495,7 +499,7 @@ export const BACKUP_REASONS = {
   ),
   NotRepeated: info(
     "The object was created again, and nothing was done now. It has failed, unless it is the copy of a complete backup. A QuorateTask has this reason too.",
-    "To do it again, use another name.",
+    "To do it again, use another name, or create the task with the annotation quorate.io/allow-repeat.",
   ),
   NotReady: info("The cluster or the store does not exist."),
 };
@@ -503,6 +507,7 @@ export const BACKUP_REASONS = {
 export const SCHEDULE_REASONS = {
   Scheduled: info("The schedule works."),
   Suspended: info("spec.suspend is true.", "Set it to false."),
+  Hibernating: info("The cluster hibernates. A backup that falls due is made when it wakes."),
   LastBackupFailed: info("The newest backup failed.", "Its status says why."),
   InvalidSchedule: info("spec.schedule or spec.timeZone is invalid.", "Correct it."),
 };

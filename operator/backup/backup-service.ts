@@ -118,6 +118,7 @@ export class BackupService implements BackupPort {
     cluster: ObjectRef,
     backups: readonly QuorateBackup[],
     now: number,
+    awakeSince: number,
   ): Promise<ClusterCondition<"BackupHealthy">> {
     const { items } = await this.#kube.list<QuorateBackupSchedule>(QUORATE_BACKUP_SCHEDULE, {
       namespace: cluster.namespace,
@@ -125,7 +126,7 @@ export class BackupService implements BackupPort {
     const schedules = items.filter(
       ({ spec }) => spec.backupTemplate.spec.clusterRef.name === cluster.name,
     );
-    return backupHealth(backups, schedules, now);
+    return backupHealth(backups, schedules, now, awakeSince);
   }
 
   async archive(cluster: QuorateCluster, now: number): Promise<ArchiveState | null> {

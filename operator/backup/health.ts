@@ -13,9 +13,10 @@ export function backupHealth(
   backups: readonly QuorateBackup[],
   schedules: readonly QuorateBackupSchedule[],
   now: number,
+  awakeSince: number,
 ): ClusterCondition<"BackupHealthy"> {
   const overdue = schedules
-    .map((schedule) => overdueOf(schedule, backups, now))
+    .map((schedule) => overdueOf(schedule, backups, now, awakeSince))
     .find((note) => note !== null);
   if (overdue !== undefined && overdue !== null)
     return condition("BackupHealthy", false, "Overdue", overdue);
@@ -54,6 +55,7 @@ function overdueOf(
   schedule: QuorateBackupSchedule,
   backups: readonly QuorateBackup[],
   now: number,
+  awakeSince: number,
 ): string | null {
   const spec = withScheduleDefaults(schedule.spec);
   if (spec.suspend) return null;
@@ -69,7 +71,8 @@ function overdueOf(
   const due = nextOf(spec.schedule, spec.timeZone, lastAt);
   const graceMs =
     (spec.startingDeadlineSeconds + spec.backupTemplate.spec.activeDeadlineSeconds) * 1000;
-  if (due === null || now <= due + graceMs) return null;
+  // A backup that falls due during hibernation is made afterwards.
+  if (due === null || now <= Math.max(due, awakeSince) + graceMs) return null;
   const since = successes.length === 0 ? "its creation" : new Date(lastAt).toISOString();
   return `the schedule ${name} has had no complete backup since ${since}`;
 }

@@ -1,10 +1,11 @@
 /** Reconciles one QuorateBackupSchedule: creates the backup that is due, or deletes an expired one. */
 import { timeText } from "../../src/base/time-text.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
-import { setConditions, conditionsFor } from "../api/conditions.ts";
+import { setConditions, conditionsFor, findCondition } from "../api/conditions.ts";
 import {
   QUORATE_BACKUP,
   QUORATE_BACKUP_SCHEDULE,
+  QUORATE_CLUSTER,
   VOLUME_SNAPSHOT,
   apiVersion,
 } from "../kube/resources.ts";
@@ -13,6 +14,7 @@ import type {
   QuorateBackup,
   QuorateBackupSchedule,
   QuorateBackupScheduleStatus,
+  QuorateCluster,
 } from "../api/gen/types.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import type { ScheduleBackups } from "../runtime/context.ts";
@@ -28,6 +30,8 @@ import { type VolumeSnapshot, isOf } from "./volume-snapshot.ts";
 
 /** Longest delay between reconciles, in case the wall clock changes. */
 const LOOK_MS_MAX = 600_000;
+/** The same while the cluster hibernates, since clusters are not watched. */
+const HIBERNATING_MS = 30_000;
 /** A scheduled time that is further ahead of another clock came from a wrong one. */
 const SKEW_MS_MAX = 3_600_000;
 
@@ -56,11 +60,14 @@ export async function reconcileSchedule(
     await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, unusable(schedule, reason, now));
     return NOTHING_MORE;
   }
-  const decision = decide(schedule, spec, times, items, now);
-  const status = statusOf(schedule, spec, items, decision, now);
+  const rest = await restOf(kube, ref, spec);
+  const decision = decide(schedule, { ...spec, suspend: rest !== null }, times, items, now);
+  const status = statusOf(schedule, rest, items, decision, now);
   context.gauges.schedule(ref, gaugesOf(spec, times, decision, status));
-  await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
   const { action } = decision;
+  // Only the status remembers the hibernation, so it stays until the missed backup exists.
+  if (action.kind !== "create" || !wasHibernating(schedule))
+    await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
   const [replaced] = action.kind === "create" ? action.replace : [];
   if (replaced !== undefined) {
     await remove(context, schedule, items, replaced, "Replaced");
@@ -77,8 +84,33 @@ export async function reconcileSchedule(
     },
   ]);
   if (action.kind === "create" || hasExpired) return { afterMs: 0 };
+  if (rest?.reason === "Hibernating") return { afterMs: HIBERNATING_MS };
   const until = action.until ?? Number.POSITIVE_INFINITY;
   return { afterMs: Math.min(LOOK_MS_MAX, Math.max(0, until - now)) };
+}
+
+/** Why a schedule makes no backups for now. */
+interface Rest {
+  readonly reason: "Suspended" | "Hibernating";
+  readonly message: string;
+}
+
+async function restOf(
+  kube: KubeApi,
+  { namespace }: ObjectRef,
+  spec: DefaultedBackupScheduleSpec,
+): Promise<Rest | null> {
+  if (spec.suspend)
+    return { reason: "Suspended", message: "spec.suspend is true: no backups are made" };
+  const { name } = spec.backupTemplate.spec.clusterRef;
+  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, { namespace, name });
+  if (cluster?.spec.replicas !== 0) return null;
+  const message = `the QuorateCluster ${name} is hibernating: no backups are made until it wakes`;
+  return { reason: "Hibernating", message };
+}
+
+function wasHibernating({ status }: QuorateBackupSchedule): boolean {
+  return findCondition(status?.conditions, "Ready")?.reason === "Hibernating";
 }
 
 function decide(
@@ -95,7 +127,8 @@ function decide(
     suspend: spec.suspend,
     immediate: spec.immediate,
     concurrencyPolicy: spec.concurrencyPolicy,
-    startingDeadlineMs: spec.startingDeadlineSeconds * 1000,
+    // Otherwise a cluster that hibernates every night would never get its nightly backup.
+    startingDeadlineMs: wasHibernating(schedule) ? Infinity : spec.startingDeadlineSeconds * 1000,
     lastAt: lastScheduledAt(schedule, backups, now),
     active: backups.filter(isActive).map(({ metadata }) => metadata.name),
   });
@@ -220,7 +253,7 @@ async function remove(
 
 function statusOf(
   schedule: QuorateBackupSchedule,
-  spec: DefaultedBackupScheduleSpec,
+  rest: Rest | null,
   backups: readonly QuorateBackup[],
   { action, next, missed }: ScheduleDecision,
   now: number,
@@ -231,8 +264,8 @@ function statusOf(
   const [newest] = newestFirst;
   const success = newestFirst.find(({ status }) => status?.phase === "Complete");
   const failure = newest?.status?.phase === "Failed" ? newest : null;
-  const message = messageOf(spec, action, failure);
-  const reason = spec.suspend ? "Suspended" : failure === null ? "Scheduled" : "LastBackupFailed";
+  const message = rest?.message ?? messageOf(action, failure);
+  const reason = rest?.reason ?? (failure === null ? "Scheduled" : "LastBackupFailed");
   const hasFailed = reason === "LastBackupFailed";
   const observations = conditionsFor(reason, message, {
     Ready: !hasFailed,
@@ -277,12 +310,7 @@ function gaugesOf(
   };
 }
 
-function messageOf(
-  spec: DefaultedBackupScheduleSpec,
-  action: ScheduleDecision["action"],
-  failure: QuorateBackup | null,
-): string {
-  if (spec.suspend) return "spec.suspend is true: no backups are made";
+function messageOf(action: ScheduleDecision["action"], failure: QuorateBackup | null): string {
   if (action.kind === "blocked")
     return `the backup for ${timeText(action.at)} waits until the previous one has ended`;
   if (failure === null) return "";

@@ -138,7 +138,11 @@ export const NAMESPACED_RULES: readonly Permission[] = [
     "Takes snapshots of volumes as backups. OpenShift requires delete to remove the owner of one that is kept.",
   ),
   rule(CERTIFICATE_REQUEST, ["list"], "Finds out why cert-manager issues no certificate."),
-  rule(EVENT, APPLY, "Records events."),
+  rule(
+    EVENT,
+    ["list", ...APPLY],
+    "Records events, and finds out why Kubernetes rejects a member's pod.",
+  ),
   rule(
     NAMESPACE,
     ["get"],

@@ -23,6 +23,8 @@ export interface ObjectMeta {
   annotations?: Record<string, string>;
   finalizers?: string[];
   ownerReferences?: OwnerReference[];
+  /** Only in a list that asks for them. */
+  managedFields?: { manager?: string; fieldsV1?: Record<string, object> }[];
 }
 
 export interface OwnerReference {
@@ -51,6 +53,8 @@ export interface ListOptions {
   readonly namespace: string | null;
   readonly labelSelector?: string;
   readonly fieldSelector?: string;
+  /** Keeps `metadata.managedFields` in the items of a list. */
+  readonly managedFields?: boolean;
 }
 
 export interface ObjectList<T extends KubeObject> {

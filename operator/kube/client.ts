@@ -100,7 +100,10 @@ export class KubeClient implements KubeApi, KubeExtras {
         },
         ...named("list", resource),
       })) as Page;
-      for (const item of page.items ?? []) items.push(withKind(resource, item as T));
+      for (const each of page.items ?? []) {
+        const item = withKind(resource, each as T);
+        items.push(options.managedFields === true ? item : withoutManagedFields(item));
+      }
       const { resourceVersion = "", continue: next = "" } = page.metadata;
       if (next === "") return { items, resourceVersion };
       from = next;
@@ -331,7 +334,7 @@ function asObject<T extends KubeObject>(body: unknown): T {
 function withKind<T extends KubeObject>(resource: Resource, item: T): T {
   item.apiVersion = apiVersion(resource);
   item.kind = resource.kind;
-  return withoutManagedFields(item);
+  return item;
 }
 
 /** Turns "not found" into `answer`, but only for this object: an unknown kind or path stays an error. */

@@ -91,7 +91,7 @@ function parse(line: string): { type: unknown; object: unknown } {
   }
 }
 
-/** Managed fields are as large as the rest of an object, and the operator does not read them. Updates without them keep them. */
+/** Managed fields are as large as the rest of an object, and the operator rarely reads them. Updates without them keep them. */
 export function withoutManagedFields<T extends KubeObject>(object: T): T {
   Reflect.deleteProperty(object.metadata, "managedFields");
   return object;

@@ -486,6 +486,19 @@ export const MUTANTS: readonly Mutant[] = [
     rule: /once: the task \S+ runs again/,
   },
   {
+    claim: "the default status of a task hides that it came with its cluster",
+    theme: "people",
+    first: 1,
+    edits: [
+      [
+        "operator/cluster/plan/task-records.ts",
+        "status?.phase === undefined",
+        "status === undefined",
+      ],
+    ],
+    rule: /once: the task \S+ came with its cluster/,
+  },
+  {
     claim: "the recovery of older claims waits for their quorum",
     theme: "people",
     first: 17,

@@ -12,6 +12,9 @@ const DESTRUCTIVE: ReadonlySet<string> = new Set(["Restore", "RecoverQuorum", "R
 /** Two operators that fail and are killed take fewer steps in a row than this before one of them waits. */
 const STEPS_MAX = 300;
 
+/** Begins the name of a task that is left over in the file with the cluster. */
+export const OLD_TASK = "left-over-";
+
 export class MeddlingJudge {
   readonly #sandbox: Sandbox;
   /** Names of tasks by UID. */
@@ -51,6 +54,14 @@ export class MeddlingJudge {
     const operation = journal?.operation;
     const name = this.#tasks.get(operation?.task ?? "");
     if (operation == null || name === undefined || !DESTRUCTIVE.has(operation.type)) return null;
+    const task = api.store.get(QUORATE_TASK, { namespace: NAMESPACE, name })?.metadata;
+    const appliedAt = (this.#sandbox.cluster as QuorateCluster | null)?.metadata.creationTimestamp;
+    if (
+      name.startsWith(OLD_TASK) &&
+      task?.uid === operation.task &&
+      task.creationTimestamp === appliedAt
+    )
+      return `the task ${name} came with its cluster, and runs`;
     return isFirst(this.#began, name, operation.startedAt) ? null : `the task ${name} runs again`;
   }
 

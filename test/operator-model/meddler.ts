@@ -19,6 +19,7 @@ import {
   STATEFUL_SET,
 } from "../../operator/kube/resources.ts";
 import type { Call } from "./fake-api/faults.ts";
+import { OLD_TASK } from "./judge-meddling.ts";
 import { asFrom, backUpNamespace, restoreNamespace } from "./namespace-backup.ts";
 import { CLUSTER } from "./sandbox.ts";
 import type { Scene } from "./themes.ts";
@@ -139,7 +140,7 @@ export class Meddler {
     if (isLasting) sandbox.api.store.delete(item.resource, refTo(item));
   }
 
-  /** Deletes the cluster and applies it again, sometimes after deleting the claims of a majority. */
+  /** Deletes the cluster and applies it again with an old restore task, sometimes after deleting the claims of a majority. */
   async reapply(): Promise<void> {
     const { sandbox, random, chaos, judges } = this.#scene;
     if (this.#isFragile()) return;
@@ -164,6 +165,11 @@ export class Meddler {
     chaos.note("the cluster is applied again");
     judges.startAnew();
     store.create(QUORATE_CLUSTER, manifest, "person");
+    sandbox.restores.snapshot = [...judges.acknowledged];
+    const from = { pvc: { claimName: "shelf", path: "old.db" } };
+    sandbox.task(`${OLD_TASK}${chaos.log.length}`, {
+      restore: { from, acknowledgeDataLoss: true },
+    });
   }
 
   /** Velero backs up the namespace with its volumes, and restores it, sometimes under another name. */

@@ -7,6 +7,7 @@ import {
   PERSISTENT_VOLUME_CLAIM,
   POD,
   QUORATE_CLUSTER,
+  QUORATE_TASK,
   SERVICE,
   STORAGE_CLASS,
 } from "../../operator/kube/resources.ts";
@@ -231,6 +232,19 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       },
     ],
     renameTask: [{ problem: problems.repeatedTask, follow: replace("kv-1") }],
+    allowRepeat: [
+      {
+        problem: problems.repeatedTask,
+        about: ["quorate.io/allow-repeat"],
+        follow: async (sandbox) => {
+          const annotations = { "quorate.io/allow-repeat": "true" };
+          sandbox.api.store.delete(QUORATE_TASK, at("first"));
+          sandbox.task("first", { replaceMember: { member: "kv-1" } }, { annotations });
+          const isDone = (): boolean => sandbox.taskStatus("first")?.phase === "Complete";
+          await sandbox.time.until("it has run again", 10 * MINUTE, isDone);
+        },
+      },
+    ],
     addPassword: [
       {
         problem: problems.edited({ auth: { rootSecretRef: { name: "root" } } }),

@@ -21,7 +21,7 @@ import {
 import { journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { ModelAdmins } from "./model-admin.ts";
 import { backUpNamespace, restoreNamespace } from "./namespace-backup.ts";
-import { CLUSTER, type Sandbox } from "./sandbox.ts";
+import { CLUSTER, type Sandbox, type TaskOrigin } from "./sandbox.ts";
 import { MINUTE, idOf, lineageOf, settled } from "./settled.ts";
 import { NAMESPACE } from "./world.ts";
 
@@ -192,6 +192,66 @@ describe("a restore task that is created again", () => {
       sandbox.api.store.create(QUORATE_TASK, copy, "person");
       assert.equal(await endOf(sandbox, "again"), "Complete Complete");
       assert.ok(lineageOf(sandbox) !== first);
+    });
+  });
+});
+
+describe("a restore task whose name is reused", () => {
+  const CREATE = { manager: "kubectl-create" };
+  const APPLY = { manager: "kubectl-client-side-apply" };
+  const ALLOWED = { annotations: { "quorate.io/allow-repeat": "true" } };
+
+  /** Deletes and creates the task. Returns whether it has replaced the data. */
+  async function runs(sandbox: Sandbox, origin: TaskOrigin): Promise<boolean> {
+    const before = sandbox.world.lineages.size;
+    sandbox.api.store.delete(QUORATE_TASK, at("back"));
+    sandbox.task("back", RESTORE, origin);
+    const end = await endOf(sandbox, "back");
+    const restores = sandbox.world.lineages.size - before;
+    assert.equal(end, ["Failed NotRepeated", "Complete Complete"][restores]);
+    return restores === 1;
+  }
+
+  async function applyClusterAgain(sandbox: Sandbox): Promise<void> {
+    sandbox.api.store.delete(QUORATE_CLUSTER, at(CLUSTER));
+    await sandbox.time.run(MINUTE);
+    sandbox.create();
+  }
+
+  it("runs again for kubectl create, and for kubectl apply unless the last one has expired", async () => {
+    await settled(44, async (sandbox) => {
+      shelve(sandbox);
+      for (const origin of [CREATE, CREATE, APPLY]) assert.ok(await runs(sandbox, origin));
+      await sandbox.time.until("expired", 5 * MINUTE, () => !sandbox.taskStatus("back"));
+      assert.equal(await runs(sandbox, APPLY), false);
+      assert.match(sandbox.taskStatus("back")?.message ?? "", /quorate\.io\/allow-repeat/);
+      assert.ok(await runs(sandbox, CREATE));
+    });
+  });
+
+  it("does not run for a GitOps tool or Velero, even if they use kubectl's name", async () => {
+    await afterRestore(async (sandbox) => {
+      const { annotations } = exported(sandbox, QUORATE_TASK, "back").metadata;
+      const origins: TaskOrigin[] = [
+        { manager: "kustomize-controller" },
+        { ...APPLY, annotations: { "argocd.argoproj.io/tracking-id": "app" } },
+        { ...CREATE, labels: { "app.kubernetes.io/instance": "app" } },
+        { ...CREATE, ...ALLOWED, labels: { "velero.io/restore-name": "monday" } },
+        { ...CREATE, annotations: { ...annotations, ...ALLOWED.annotations } },
+      ];
+      for (const origin of origins) assert.equal(await runs(sandbox, origin), false);
+    });
+  });
+
+  it("needs the annotation once the cluster was created again", async () => {
+    await settled(45, async (sandbox) => {
+      shelve(sandbox);
+      assert.ok(await runs(sandbox, CREATE));
+      await applyClusterAgain(sandbox);
+      assert.equal(await runs(sandbox, CREATE), false, "together with the cluster");
+      assert.equal(await runs(sandbox, CREATE), false, "after the cluster");
+      await applyClusterAgain(sandbox);
+      assert.ok(await runs(sandbox, ALLOWED));
     });
   });
 });

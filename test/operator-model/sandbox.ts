@@ -54,6 +54,13 @@ export interface EventTold {
   readonly note: string;
 }
 
+/** The field manager that creates a task, and what it puts on it. */
+export interface TaskOrigin {
+  readonly manager?: string;
+  readonly labels?: Record<string, string>;
+  readonly annotations?: Record<string, string>;
+}
+
 export class Sandbox {
   readonly time: VirtualTime = new VirtualTime();
   readonly random: Prng;
@@ -116,14 +123,18 @@ export class Sandbox {
     this.api.store.mergePatch(QUORATE_CLUSTER, ref, { spec }, "person");
   }
 
-  task(name: string, spec: Omit<QuorateTaskSpec, "clusterRef">): void {
+  task(
+    name: string,
+    spec: Omit<QuorateTaskSpec, "clusterRef">,
+    { manager = "person", ...metadata }: TaskOrigin = {},
+  ): void {
     const task: QuorateTask = {
       apiVersion: "quorate.io/v1alpha1",
       kind: "QuorateTask",
-      metadata: { name, namespace: NAMESPACE },
+      metadata: { ...metadata, name, namespace: NAMESPACE },
       spec: { clusterRef: { name: CLUSTER }, ...spec },
     };
-    this.api.store.create(QUORATE_TASK, task, "person");
+    this.api.store.create(QUORATE_TASK, task, manager);
   }
 
   taskStatus(name: string): QuorateTask["status"] {

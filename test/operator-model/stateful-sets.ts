@@ -1,6 +1,11 @@
 /** The StatefulSet controller, as far as the policies `Parallel` and `OnDelete` need it. */
 import { isDeepStrictEqual } from "node:util";
-import { PERSISTENT_VOLUME_CLAIM, POD, STATEFUL_SET } from "../../operator/kube/resources.ts";
+import {
+  EVENT,
+  PERSISTENT_VOLUME_CLAIM,
+  POD,
+  STATEFUL_SET,
+} from "../../operator/kube/resources.ts";
 import {
   type Claim,
   type Pod,
@@ -10,6 +15,7 @@ import {
 } from "../../operator/cluster/model/kube-types.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
 import type { FakeApi } from "./fake-api/fake-api.ts";
+import { timestamp } from "./fake-api/objects.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 import { digestOf } from "../../operator/base/digest.ts";
 
@@ -17,6 +23,8 @@ const EVERY_MS = 300;
 const MANAGER = "statefulset-controller";
 
 export class StatefulSets {
+  /** Why admission rejects new pods; null if it does not. */
+  rejection: string | null = null;
   readonly #api: FakeApi;
   readonly #time: VirtualTime;
   readonly #revisions = new Map<string, string>();
@@ -117,7 +125,32 @@ export class StatefulSets {
       },
       spec: { ...spec, ...node, volumes: [...(spec?.volumes ?? []), volume] },
     };
-    this.#api.store.create(POD, pod, MANAGER);
+    if (this.rejection === null) this.#api.store.create(POD, pod, MANAGER);
+    this.#record(set, name);
+  }
+
+  /** Successes are recorded only after a failure, which keeps the store small. */
+  #record({ metadata: { name, namespace = "", uid } }: StatefulSet, pod: string): void {
+    const { store } = this.#api;
+    if (
+      this.rejection === null &&
+      store.get(EVENT, { namespace, name: `${pod}.FailedCreate` }) === null
+    )
+      return;
+    const [reason, end] =
+      this.rejection === null
+        ? ["SuccessfulCreate", "successful"]
+        : ["FailedCreate", `failed error: ${this.rejection}`];
+    const event = {
+      apiVersion: "events.k8s.io/v1",
+      kind: "Event",
+      metadata: { namespace, name: `${pod}.${reason}` },
+      regarding: { uid },
+      reason,
+      note: `create Pod ${pod} in StatefulSet ${name} ${end}`,
+      deprecatedLastTimestamp: timestamp(this.#time.wall()),
+    };
+    store.apply(EVENT, event, MANAGER);
   }
 }
 

@@ -220,6 +220,7 @@ namespaced:
     resources:
       - events
     verbs:
+      - list
       - create
       - patch
   - apiGroups:

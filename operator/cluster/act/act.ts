@@ -315,7 +315,9 @@ async function writeTaskStatus(
   { task: name, changes }: Actions["taskStatus"],
 ): Promise<void> {
   const task = await kube.get<QuorateTask>(QUORATE_TASK, refTo(observed, name));
-  if (task === null) return;
+  // A task that was created again meanwhile must not get the result of the earlier one.
+  if (task === null || !observed.tasks.some(({ metadata }) => metadata.uid === task.metadata.uid))
+    return;
   const object = {
     apiVersion: apiVersion(QUORATE_TASK),
     kind: QUORATE_TASK.kind,

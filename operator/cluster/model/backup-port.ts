@@ -232,11 +232,13 @@ export interface BackupPort {
   drop(job: ObjectRef): Promise<void>;
   /**
    * Whether there is a backup as recent as the schedules promise. `backups`: all of the cluster; `now`: milliseconds since 1970.
+   * `awakeSince`: when the cluster last hibernated; 0 if it never has.
    */
   health(
     cluster: ObjectRef,
     backups: readonly QuorateBackup[],
     now: number,
+    awakeSince: number,
   ): Promise<ClusterCondition<"BackupHealthy">>;
   /** Null if the spec asks for no archive. `now`: milliseconds since 1970. */
   archive(cluster: QuorateCluster, now: number): Promise<ArchiveState | null>;

@@ -98,6 +98,8 @@ export interface ObservedState {
   readonly restore: RestoreProgress | null;
   /** Jobs of the cluster whose transfer has ended, and whose pod still runs or keeps a deleted claim. */
   readonly heldJobs: readonly string[];
+  /** Why Kubernetes does not create a pod, by its name. */
+  readonly rejectedPods: ReadonlyMap<string, string>;
   /** Progress of that check; null if there is none. */
   readonly check: CheckProgress | null;
   /** Absent unless a restore reads through a relay. */

@@ -42,6 +42,8 @@ export const REMEDIES = {
   replaceWrongMembers: (): string => "replace the wrong members with QuorateTasks",
   addMembers: (): string => "add members first",
   renameTask: (): string => "To run it, create a task with another name",
+  allowRepeat: (annotation: string): string =>
+    `delete it and create it from a manifest with the annotation ${annotation}: "true"`,
   addPassword: (): string => "add it, until then authentication does not change",
   correctSpec: (): string => "Correct the spec or set it back",
   retryRollout: (annotation: string): string =>

@@ -44,6 +44,7 @@ import type { BackupPorts } from "../model/backup-port.ts";
 import { SPACE_LOW, shareOf } from "../model/space.ts";
 import { heldJobs } from "../model/transfer-pod.ts";
 import { findFollowed } from "./followed.ts";
+import { readRejectedPods } from "./rejected-pods.ts";
 import { findRefusedResizes } from "./resizes.ts";
 import { readRestore } from "./restore.ts";
 import { refusedClaimChanges, strandedClaims } from "./volumes.ts";
@@ -98,16 +99,9 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const claims = await kube.list<Claim>(PERSISTENT_VOLUME_CLAIM, { namespace });
   const spec = journal?.document.accepted.spec ?? specOf(cluster);
   const secrets = await readAll<Secret>(kube, SECRET, namespace, secretNames(name, spec));
-  const ownPods = new Map(
-    pods.items
-      .filter(({ metadata }) => ordinalOf(name, metadata.name) !== null)
-      .map((pod) => [pod.metadata.name, pod]),
-  );
-  const ownClaims = new Map(
-    claims.items
-      .filter(({ metadata }) => claimOrdinalOf(name, metadata.name) !== null)
-      .map((claim) => [claim.metadata.name, claim]),
-  );
+  const ownPods = byName(pods.items, (pod) => ordinalOf(name, pod) !== null);
+  const ownClaims = byName(claims.items, (claim) => claimOrdinalOf(name, claim) !== null);
+  const rejectedPods = await readRejectedPods(kube, statefulSet, ownPods);
   const access = accessOf(cluster, journal, statefulSet, ownPods, secrets);
   const admin = observer.admins.connect(`${namespace}/${name}`, access);
   // Where ids come from is decided once, when the cluster is created.
@@ -129,6 +123,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     configMaps: [bootMap, journalMap].filter((map) => map !== null),
     statefulSet,
     pods: ownPods,
+    rejectedPods,
     claims: ownClaims,
     ...members,
     secrets,
@@ -144,7 +139,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
     issuance: await readIssuance(kube, namespace, owned),
     tasks,
     backups,
-    backupHealth: await observer.restores(kube).health(at(name), backups, observer.now()),
+    backupHealth: await readBackupHealth(observer, cluster, journal, backups),
     archive: await observer.restores(kube).archive(cluster, observer.now()),
     followed: await findFollowed(kube, cluster),
     following: await askFollowing(admin, cluster, journal, members),
@@ -153,6 +148,14 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   };
   const refusedResizes = await findRefusedResizes(kube, observed);
   return { observed: { ...observed, refusedResizes }, admin };
+}
+
+function byName<T extends KubeObject>(
+  items: readonly T[],
+  isOwn: (name: string) => boolean,
+): Map<string, T> {
+  const own = items.filter(({ metadata }) => isOwn(metadata.name));
+  return new Map(own.map((item) => [item.metadata.name, item]));
 }
 
 export function readJournal(
@@ -290,12 +293,25 @@ async function readBackups(
   return items.filter(({ spec }) => spec.clusterRef.name === name);
 }
 
+async function readBackupHealth(
+  { kube, restores, now }: Observer,
+  { metadata: { name, namespace = "" }, spec }: QuorateCluster,
+  journal: StoredJournal | null,
+  backups: readonly QuorateBackup[],
+): Promise<ObservedState["backupHealth"]> {
+  const { history = [], operation = null, wakeSize = null } = journal?.document ?? {};
+  const wake = [...history, operation].findLast((each) => each?.type === "Wake");
+  const wokeAt = wake == null ? 0 : Date.parse(wake.startedAt);
+  const awakeSince = spec.replicas === 0 || wakeSize !== null ? now() : wokeAt;
+  return await restores(kube).health({ namespace, name }, backups, now(), awakeSince);
+}
+
 async function readTasks(
   kube: KubeApi,
   namespace: string,
   name: string,
 ): Promise<readonly QuorateTask[]> {
-  const { items } = await kube.list<QuorateTask>(QUORATE_TASK, { namespace });
+  const { items } = await kube.list<QuorateTask>(QUORATE_TASK, { namespace, managedFields: true });
   const when = ({ metadata }: QuorateTask): string => metadata.creationTimestamp ?? "";
   return items
     .filter(({ spec }) => spec.clusterRef.name === name)

@@ -16,7 +16,7 @@ const OUTPUT_LENGTH_MAX = 600;
 
 export function describePod(view: ClusterView, slot: MemberSlot): string {
   const { pod, boot } = slot;
-  if (pod === null) return "it has no pod";
+  if (pod === null) return `it has no pod${rejectionOf(view, slot)}`;
   if (isOverdue(pod, view.observed.now))
     return `its pod was deleted, and ${pod.spec?.nodeName ?? "its node"} has not confirmed that it has stopped`;
   if (isOnSilentNode(view, slot)) return `its node ${pod.spec?.nodeName ?? ""} does not answer`;
@@ -57,6 +57,12 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
     return `its container exited with code ${before.exitCode} and runs again${lastOutput(before.message)}`;
   if (found?.boot.known === false) return `it does not answer: ${found.boot.why}`;
   return "its state is not known yet";
+}
+
+/** Continues a sentence which says that the member has no pod; empty if no cause is known. */
+export function rejectionOf({ observed }: ClusterView, { name }: MemberSlot): string {
+  const error = observed.rejectedPods.get(name);
+  return error === undefined ? "" : `, because Kubernetes rejects it: ${error}`;
 }
 
 function lastOutput(message: string | undefined): string {

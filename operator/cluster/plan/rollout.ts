@@ -22,12 +22,20 @@ import {
 } from "../model/cluster-view.ts";
 import { resizableRevision, resizableSlots } from "../objects/resizes.ts";
 import type { Operation } from "../model/journal.ts";
-import { cannotStart, deleteDown, describePod, isFaulty, isOnSilentNode } from "./pod-diagnosis.ts";
+import {
+  cannotStart,
+  deleteDown,
+  describePod,
+  isFaulty,
+  isOnSilentNode,
+  rejectionOf,
+} from "./pod-diagnosis.ts";
 import { planTemplateRollback, lastGoodNow } from "./rollout-rollback.ts";
 import { needsReplacement } from "./member-repair.ts";
 import { planResize } from "./resize.ts";
 import { isQuotaRaised, spaceAlarms } from "./space-repair.ts";
 import { isWindowOpen } from "./update-windows.ts";
+import { awaitLargerQuota } from "./volume-growth.ts";
 
 /** Minimum time between the two observations. */
 const HEALTHY_MS = 3_000;
@@ -57,6 +65,8 @@ export function planRolloutStart(view: ClusterView): Action | null {
       `${outdated.length} pods are outdated and wait for the next update window`,
       60_000,
     );
+  const growth = resizeFrom === null ? awaitLargerQuota(view) : null;
+  if (growth !== null) return growth;
   return begin(view, {
     type: "Roll",
     step: "ChoosePod",
@@ -130,7 +140,7 @@ function planCurrentPod(
   const pod = slot?.pod ?? null;
   if (slot === null) return wait("AwaitPod", `${current.member} does not exist any more`);
   if (pod === null) {
-    const why = `${slot.name} has no pod yet`;
+    const why = `${slot.name} has no pod yet${rejectionOf(view, slot)}`;
     return (
       (isInTime(view, operation) ? null : planRolloutFailure(view, slot, why)) ??
       wait("AwaitPod", why)

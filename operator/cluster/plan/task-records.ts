@@ -1,7 +1,7 @@
 /**
- * A task that destroys data runs once, however often its object is created. Velero and GitOps tools create it again with another
- * UID and without a status, so it is known by its name and action. Any one of three traces keeps it from running again: the
- * record in the journal, the copy of that record on the volume claims, and an annotation on the task.
+ * A task that destroys data runs once for each request. Velero and GitOps tools create it again with another UID and without a
+ * status, so it is known by its name and action. Any one of three traces keeps such a replay from running: the record in the
+ * journal, the copy of that record on the volume claims, and an annotation on the task.
  */
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -16,6 +16,7 @@ import { VELERO_LABEL } from "../model/names.ts";
 import { write } from "../model/step.ts";
 import { isOver } from "../model/task-status.ts";
 import { REMEDIES } from "../model/remedies.ts";
+import { REPEAT_ANNOTATION, allowsRepeat, isAskedAgain } from "./task-repeats.ts";
 
 /** On volume claims: the records, which thereby last as long as the data. */
 const RECORDS_ANNOTATION = "quorate.io/tasks";
@@ -26,6 +27,8 @@ const ACCEPTED_ANNOTATION = "quorate.io/accepted";
 const RECORDS_MAX = 100;
 /** Tools that restore or apply a namespace create its tasks within this time after its cluster. */
 const ARRIVAL_MS = 60_000;
+/** A restore that arrives this soon after its cluster is no reaction to a report, even if there is one. */
+const REACTION_MS = 2_000;
 /** Conditions to which an administrator may react with a task. */
 const REPORTS: ReadonlySet<string> = new Set(["Ready", "Stalled", "QuorumLost"]);
 
@@ -56,7 +59,7 @@ export function notRepeated(view: ClusterView, task: QuorateTask): TaskProgress 
     // Even if the first one has completed: whoever waits for this one relies on its effect now.
     phase: "Failed",
     reason: "NotRepeated",
-    message: `nothing was done now: ${why}. ${REMEDIES.renameTask()}`,
+    message: `nothing was done now: ${why}. ${REMEDIES.renameTask()}, or ${REMEDIES.allowRepeat(REPEAT_ANNOTATION)}`,
   };
 }
 
@@ -82,16 +85,20 @@ function suspicionOf(view: ClusterView, task: QuorateTask): string | null {
   if (mark === undefined && metadata.labels?.[VELERO_LABEL] !== undefined)
     return "Velero has restored this task, which may have run already";
   // The API server gives every object a default status, so only the phase shows that an operator has seen this one.
-  return status?.phase === undefined && cameWithCluster(view, task)
+  return status?.phase === undefined && !allowsRepeat(task) && cameWithCluster(view, task)
     ? "this task was created together with its cluster, as when a namespace is restored, and may have run already"
     : null;
 }
 
 /** Whether the task is older than anything that the operator has reported about this QuorateCluster. */
-function cameWithCluster({ observed, journal }: ClusterView, { metadata }: QuorateTask): boolean {
+function cameWithCluster(
+  { observed, journal }: ClusterView,
+  { metadata, spec }: QuorateTask,
+): boolean {
   const { cluster } = observed;
   const since = Date.parse(cluster.metadata.creationTimestamp ?? "");
   const created = Date.parse(metadata.creationTimestamp ?? "");
+  if (spec.restore !== undefined && created < since + REACTION_MS) return true;
   const reported = (cluster.status?.conditions ?? []).flatMap((condition) =>
     REPORTS.has(condition.type) && condition.status === "True" ? condition.lastTransitionTime : [],
   );
@@ -117,7 +124,7 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
   const add = (key: string, record: TaskRecord): void => {
     const known = records.get(key);
     if (known === undefined) records.set(key, record);
-    else if (known.phase === undefined && record.phase !== undefined)
+    else if (known.phase === undefined && record.phase !== undefined && record.at >= known.at)
       records.set(key, { ...known, phase: record.phase });
   };
   for (const [key, record] of records) {
@@ -130,9 +137,13 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
   const begun = new Set([journal.operation?.task, ...journal.history.map(({ task }) => task)]);
   for (const task of observed.tasks) {
     const key = keyOf(task);
-    if (key === null || records.has(key)) continue;
+    if (key === null) continue;
     const { uid = "", creationTimestamp: at = "" } = task.metadata;
-    if (isOver(task))
+    const earlier = records.get(key);
+    if (earlier !== undefined) {
+      if (!isOver(task) && suspicionOf(view, task) === null && isAskedAgain(view, task, earlier))
+        records.set(key, { uid, at });
+    } else if (isOver(task))
       add(key, { uid, at, phase: task.status?.phase === "Complete" ? "Complete" : "Failed" });
     else if (begun.has(uid) || suspicionOf(view, task) === null) add(key, { uid, at });
   }

@@ -15,6 +15,8 @@ import type { Operation } from "../model/journal.ts";
 
 /** After this time a change that is not complete is reported as stalled. */
 const CHANGE_MS = 600_000;
+/** How long a rollout waits for volumes. Some grow only when their pod restarts. */
+const ROLLOUT_DELAY_MS = 180_000;
 const WAIT_MS = 10_000;
 const IN_USE = `The events of the claim say more. ${REMEDIES.restartForVolumes()}`;
 
@@ -73,6 +75,15 @@ export function planQuota(view: ClusterView): Action | null {
   const pinned = withPossibleQuota(view, { spec, pinned: journal.pinned });
   if (pinned.quotaBytes === journal.pinned.quotaBytes) return null;
   return write(view, { pinned, ...rolloutStateFor(view, { spec, pinned }) });
+}
+
+/** Delays a rollout for the quota that growing volumes will bring, so that members restart once. An unhealthy one may need it now. */
+export function awaitLargerQuota(view: ClusterView): Action | null {
+  const { journal, observed, slots } = view;
+  const growth = journal.history.findLast(({ type }) => type === "GrowVolumes");
+  if (growth === undefined || journal.pinned.quotaBytes === undefined) return null;
+  const isRecent = Math.abs(observed.now - Date.parse(growth.finishedAt)) < ROLLOUT_DELAY_MS;
+  return isRecent && slots.every(({ isHealthy }) => isHealthy) ? planVolumeWait(view) : null;
 }
 
 /** Asked last: everything else matches the spec, and volumes are still being changed. */

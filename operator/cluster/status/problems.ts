@@ -57,6 +57,7 @@ export function problemsOf(
         : [],
     ),
     ...stalling("SpecRefused", unfulfilledSpec(view)),
+    ...passing("PodRejected", rejectedPodMessage(view)),
     ...passing("NodeDown", silentNodesMessage(view)),
     ...(deleted?.stalled === false ? passing(deleted.reason, deleted.message) : []),
   ];
@@ -83,6 +84,12 @@ export function outOfMemoryMessage(slots: readonly MemberSlot[]): string | null 
   const at = limit === undefined ? "without a limit" : `at a limit of ${limit}`;
   const names = slots.map(({ name }) => name).join(", ");
   return `${names} ran out of memory ${at}: ${REMEDIES.raiseMemory()}`;
+}
+
+/** The first one stands for all, since they have the same template. */
+function rejectedPodMessage({ observed }: ClusterView): string | null {
+  const [first] = observed.rejectedPods;
+  return first === undefined ? null : `Kubernetes rejects the pod ${first[0]}: ${first[1]}`;
 }
 
 function storageClassMessage(view: ClusterView): string | null {

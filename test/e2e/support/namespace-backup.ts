@@ -122,9 +122,7 @@ function restored(
   namespace: string,
   volumeNames: ReadonlyMap<string, string>,
 ): object {
-  const { name, labels, finalizers, managedFields } = metadata as typeof metadata & {
-    managedFields?: unknown;
-  };
+  const { name, labels, finalizers, managedFields } = metadata;
   const annotations = Object.fromEntries(
     Object.entries(metadata.annotations ?? {}).filter(
       ([key]) => !/^(pv|volume)\.kubernetes\.io\//.test(key),

@@ -60,6 +60,26 @@ export const DEFAULTING: Claims = {
     assert.deepEqual([found.spec, found.metadata.generation], [made.spec, 1]);
   },
 
+  "a list shows on request who has written the spec, which defaults do not change": async ({
+    api,
+    other,
+    namespace,
+  }) => {
+    await other.create(QUORATE_TASK, thing(QUORATE_TASK, namespace, { spec: TASK }));
+    await api.mergePatch(
+      QUORATE_TASK,
+      { namespace, name: "kv" },
+      { metadata: { labels: { a: "b" } } },
+    );
+    const { items } = await api.list(QUORATE_TASK, { namespace, managedFields: true });
+    const entries = present(items[0]?.metadata.managedFields);
+    const writers = entries.filter(({ fieldsV1 = {} }) => "f:spec" in fieldsV1);
+    assert.deepEqual(
+      writers.map(({ manager }) => manager),
+      ["somebody-else"],
+    );
+  },
+
   "server-side apply rejects an unknown field": async ({ api, namespace }) => {
     await api.create(QUORATE_TASK, thing(QUORATE_TASK, namespace, { spec: TASK }));
     const patch = thing(QUORATE_TASK, namespace, { status: { unknown: 1 } });

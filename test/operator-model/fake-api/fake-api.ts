@@ -125,7 +125,12 @@ export class FakeClient implements KubeApi, KubeExtras {
 
   list<T extends KubeObject>(resource: Resource, options: ListOptions): Promise<ObjectList<T>> {
     return this.#call("list", resource, { namespace: options.namespace, name: "" }, (store) => ({
-      items: store.all(resource).filter(matcherOf(options)) as unknown as T[],
+      items: store
+        .all(resource)
+        .filter(matcherOf(options))
+        .map((each) =>
+          options.managedFields === true ? store.withManagedFields(resource, each) : each,
+        ) as unknown as T[],
       resourceVersion: store.revision,
     }));
   }

@@ -69,6 +69,11 @@ export function ownChanges(
   if (own.size > 0) managers.set(owner, own);
 }
 
+/** The first level of `fieldsV1`, such as `{ "f:spec": {} }`. */
+export function topLevelOf(fields: FieldSet): Record<string, object> {
+  return Object.fromEntries(Array.from(fields, (path) => [path.split(SEPARATOR, 1)[0] ?? "", {}]));
+}
+
 /** Paths with a value that was changed, added or removed, and whether they still exist. */
 function changes(kind: Kind, before: Tree, after: Tree): Map<string, boolean> {
   const changed = new Map<string, boolean>();

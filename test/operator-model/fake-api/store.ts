@@ -17,7 +17,7 @@ import {
 } from "../../../operator/kube/api.ts";
 import type { Time } from "../../../src/process/time.ts";
 import { copyOf, frozen } from "./copy.ts";
-import { type Managers, type Tree, applyFields, ownChanges } from "./fields.ts";
+import { type Managers, type Tree, applyFields, ownChanges, topLevelOf } from "./fields.ts";
 import { type Kind } from "./kinds.ts";
 import {
   type Stored,
@@ -94,6 +94,16 @@ export class Store {
   all(resource: Resource): Stored[] {
     this.#kind(resource);
     return this.#of(resource).map(({ object }) => object);
+  }
+
+  /** The object with its managed fields, of which only the top level is given. */
+  withManagedFields(resource: Resource, object: Stored): Stored {
+    const { managers } = this.#present(resource, refOf(resource, object));
+    const managedFields = Array.from(managers, ([owner, fields]) => ({
+      manager: owner.split("/")[0] ?? "",
+      fieldsV1: topLevelOf(fields),
+    }));
+    return frozen({ ...object, metadata: { ...object.metadata, managedFields } });
   }
 
   /** Every object of every kind. */

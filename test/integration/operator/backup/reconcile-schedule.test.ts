@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import {
   QUORATE_BACKUP,
   QUORATE_BACKUP_SCHEDULE,
+  QUORATE_CLUSTER,
   VOLUME_SNAPSHOT,
 } from "../../../../operator/kube/resources.ts";
 import type {
@@ -89,6 +90,21 @@ async function live(
 }
 
 describe("a QuorateBackupSchedule", () => {
+  it("rests while its cluster hibernates, and then makes up for it with one backup", async () => {
+    const sandbox = await scheduled({ immediate: false, startingDeadlineSeconds: 600 });
+    await sandbox.make(QUORATE_CLUSTER, "kv", { spec: { replicas: 0, storage: { size: "1Gi" } } });
+    for (let passed = 0; passed < 15 * HOUR; passed += 5 * MINUTE) {
+      await sandbox.settleSchedule("kv");
+      await sandbox.time.run(5 * MINUTE);
+    }
+    assert.deepEqual(await names(sandbox), []);
+    assert.match((await sandbox.schedule("kv")).status?.message ?? "", /kv is hibernating/);
+    await sandbox.person.mergePatch(QUORATE_CLUSTER, at("kv"), { spec: { replicas: 3 } });
+    await sandbox.settleSchedule("kv");
+    assert.equal((await names(sandbox)).length, 1);
+    assert.equal((await sandbox.schedule("kv")).status?.message, "");
+  });
+
   it("creates a backup from its template at each scheduled time, and reports it in the status", async () => {
     const sandbox = await scheduled({});
     await live(sandbox, 13 * HOUR);

@@ -75,7 +75,7 @@ describe("backupHealth", () => {
   ];
   for (const [situation, backups, schedules, now, expected] of table) {
     it(`is ${expected} for ${situation}`, () => {
-      const { status, reason } = backupHealth(backups, schedules, Date.parse(now));
+      const { status, reason } = backupHealth(backups, schedules, Date.parse(now), 0);
       assert.equal(`${status} ${reason}`, expected);
     });
   }

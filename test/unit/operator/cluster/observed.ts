@@ -185,6 +185,7 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     heldJobs: [],
     jobs: [],
     cordonedNodes: new Set(),
+    rejectedPods: new Map(),
     check: null,
     zones: new Map(),
     readyNodes: new Set(),

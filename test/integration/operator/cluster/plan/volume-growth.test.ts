@@ -71,6 +71,31 @@ describe("a cluster with full disks", () => {
   });
 });
 
+describe("one edit of the volumes' size and of the pods", () => {
+  const edit = { storage: { size: "16Gi" }, podTemplate: { metadata: { labels: { a: "b" } } } };
+  const restarts = ({ actions }: Sandbox): number =>
+    actions.filter(({ kind }) => kind === "deletePod").length;
+
+  it("restarts each member once", async () => {
+    await settled(54, async (sandbox) => {
+      sandbox.volumes.isSlow = true;
+      sandbox.edit(edit);
+      await sandbox.time.run(MINUTE);
+      sandbox.volumes.isSlow = false;
+      await sandbox.time.until("done", 10 * MINUTE, () => sandbox.isSettled(3));
+      assert.equal(restarts(sandbox), 3);
+    });
+  });
+
+  it("is rolled out even if the volumes do not grow", async () => {
+    await settled(54, async (sandbox) => {
+      sandbox.volumes.isSlow = true;
+      sandbox.edit(edit);
+      await sandbox.time.until("restarted", 5 * MINUTE, () => restarts(sandbox) === 3);
+    });
+  });
+});
+
 describe("a storage class whose volumes cannot grow", () => {
   it("is reported in the status with a solution, and prevents nothing else", async () => {
     const sandbox = new Sandbox(53);

@@ -32,7 +32,7 @@ describe("BackupHealthy", () => {
         metadata: { name, namespace: NAMESPACE },
         ...content,
       });
-      const spec = { schedule: "0 * * * *", backupTemplate };
+      const spec = { schedule: "0 * * * *", startingDeadlineSeconds: 300, backupTemplate };
       const schedule = made("QuorateBackupSchedule", "hourly", { spec });
       api.store.create(QUORATE_BACKUP_SCHEDULE, schedule, "person");
       const metadata = {
@@ -49,7 +49,15 @@ describe("BackupHealthy", () => {
       assert.equal(await gauge(sandbox, "cluster_backup_healthy"), 1);
       const success = await gauge(sandbox, "cluster_backup_last_success_timestamp_seconds");
       assert.equal(success, Date.parse(completedAt) / 1000);
-      await time.until("overdue", 180 * MINUTE, () => {
+      sandbox.edit({ replicas: 0 });
+      await time.run(100 * MINUTE);
+      assert.equal(sandbox.condition("BackupHealthy"), "True", "nothing is due in hibernation");
+      sandbox.edit({ replicas: 3 });
+      await time.until("awake", 5 * MINUTE, () => {
+        assert.equal(sandbox.condition("BackupHealthy"), "True", "the schedule may catch up");
+        return sandbox.isSettled(3);
+      });
+      await time.until("overdue", 30 * MINUTE, () => {
         return sandbox.condition("BackupHealthy") === "False";
       });
       assert.equal(await gauge(sandbox, "cluster_backup_healthy"), 0);

@@ -1,0 +1,43 @@
+/** Tells a person or a script that asks for a task again from a tool that replays its manifest. When in doubt, it is a replay. */
+import { withTaskDefaults } from "../../api/apply-defaults.ts";
+import type { QuorateTask } from "../../api/gen/types.ts";
+import type { ClusterView } from "../model/cluster-view.ts";
+import type { TaskRecord } from "../model/journal.ts";
+
+/** On a task: "true" lets it run every time that it is created from its manifest. */
+export const REPEAT_ANNOTATION = "quorate.io/allow-repeat";
+
+/** Field managers of the commands that ask for a new object. */
+const CREATING: ReadonlySet<string> = new Set(["kubectl-create", "kubectl-replace"]);
+/** Field managers of `kubectl apply`, which pipelines also use to bring back whatever is missing. */
+const APPLYING: ReadonlySet<string> = new Set(["kubectl-client-side-apply", "kubectl"]);
+/** Keys by which Argo CD and Flux track their objects. A tool that runs kubectl has kubectl's field manager. */
+const TRACKING = /argocd\.argoproj\.io\/|fluxcd\.io\/|^app\.kubernetes\.io\/instance$/;
+/** After this time, the deletion of a task may have been a cleanup that has nothing to do with the next apply. */
+const APPLY_WITHIN_MS = 3_600_000;
+
+export function allowsRepeat({ metadata }: QuorateTask): boolean {
+  return metadata.annotations?.[REPEAT_ANNOTATION] === "true";
+}
+
+/** Whether the task is a new request, although `earlier` has its name and action. */
+export function isAskedAgain(
+  { observed, journal }: ClusterView,
+  task: QuorateTask,
+  earlier: TaskRecord,
+): boolean {
+  const { uid, creationTimestamp = "", labels, annotations, managedFields = [] } = task.metadata;
+  const isAnother = earlier.uid === null ? creationTimestamp > earlier.at : uid !== earlier.uid;
+  if (!isAnother) return false;
+  if (allowsRepeat(task)) return true;
+  // A cluster that was created again may have come from the same files as the task.
+  if (earlier.at < (observed.cluster.metadata.creationTimestamp ?? "")) return false;
+  if (Object.keys({ ...labels, ...annotations }).some((key) => TRACKING.test(key))) return false;
+  const { manager = "" } = managedFields.find(({ fieldsV1 = {} }) => "f:spec" in fieldsV1) ?? {};
+  if (CREATING.has(manager)) return true;
+  const hasRun = journal.history.some((entry) => entry.task !== null && entry.task === earlier.uid);
+  if (!APPLYING.has(manager) || !hasRun) return false;
+  // The earlier task cannot have expired yet, so it was deleted on purpose. Both times are the API server's.
+  const ttlMs = withTaskDefaults(task.spec).ttlSecondsAfterFinished * 1_000;
+  return Date.parse(creationTimestamp) - Date.parse(earlier.at) < Math.min(ttlMs, APPLY_WITHIN_MS);
+}
