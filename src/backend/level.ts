@@ -180,10 +180,16 @@ export class LevelBackend implements Records {
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    // classic-level does not change the array.
-    return await withStorageErrors("read the store", async () =>
-      this.#gate.read(this.#level.getMany(keys as Uint8Array[])),
-    );
+    // classic-level does not change the array. It holds a snapshot until the read ends.
+    const reading = this.#level.getMany(keys as Uint8Array[]);
+    const unregister = this.#gate.register(async () => reading.catch(() => {}));
+    try {
+      return await reading;
+    } catch (error) {
+      throw storageError("read the store", error);
+    } finally {
+      unregister();
+    }
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {

@@ -21,16 +21,6 @@ export class WriteGate {
     return () => this.#snapshots.delete(release);
   }
 
-  /** Awaits a read that has just begun, and for which classic-level holds a snapshot of its own. */
-  async read<T>(reading: Promise<T>): Promise<T> {
-    const unregister = this.register(async () => reading.catch(() => {}));
-    try {
-      return await reading;
-    } finally {
-      unregister();
-    }
-  }
-
   /** Runs a call that may write to the memtable or replace it. */
   async write<T>(call: () => Promise<T>): Promise<T> {
     return await this.#queue.run(async () => {
