@@ -93,7 +93,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a killed restore that may have replaced the data is abandoned",
     theme: "restore",
-    first: 11,
+    first: 12,
     edits: [["operator/cluster/plan/restore-job.ts", "(inPlace ? harmless : lasting)", "inPlace"]],
     rule: /./,
   },
@@ -101,7 +101,7 @@ export const MUTANTS: readonly Mutant[] = [
     claim:
       "the members stop although no node can mount both the backup and the first member's volume",
     theme: "restore",
-    first: 1,
+    first: 4,
     edits: [
       ["operator/cluster/plan/restore-check.ts", "return { ...next, node };", "return next;"],
       ["operator/cluster/plan/restore-relay.ts", "!cannotMountBackups ||", "true ||"],
@@ -111,7 +111,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "the members stop before the snapshot was verified",
     theme: "restore",
-    first: 16,
+    first: 18,
     edits: [
       [
         "operator/cluster/plan/restore.ts",
@@ -395,7 +395,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a restore also deletes the restored disk",
     theme: "restore",
-    first: 7,
+    first: 12,
     edits: [
       [
         "operator/cluster/plan/restore.ts",

@@ -9,6 +9,7 @@ import { type Action, stalled, wait } from "../model/action.ts";
 import { type Journal, type Operation, isDiskInDoubt } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { ROLE_LABEL } from "../model/names.ts";
+import { isOnDeletedClaim } from "../model/safe-copies.ts";
 import { begin, finish, proceed } from "../model/step.ts";
 import {
   type MemberSlot,
@@ -155,7 +156,8 @@ function planSurvivorStart(
   // A member that its peers have refused keeps ending, and the kubelet may wait for minutes before it starts it again.
   const isOld =
     Date.parse(pod?.metadata.creationTimestamp ?? "") + 1_000 <= Date.parse(operation.startedAt);
-  if (pod !== null && isOld && isDown(survivor) && endOf(pod) !== null) return deleteDown(pod);
+  const mayDelete = isOld && !isOnDeletedClaim(view, survivor);
+  if (pod !== null && mayDelete && isDown(survivor) && endOf(pod) !== null) return deleteDown(pod);
   const why = describePod(view, survivor);
   return boot?.phase === "AwaitingTicket" || boot?.reason.startsWith(CANNOT_FORCE) === true
     ? stalled(

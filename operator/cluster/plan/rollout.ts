@@ -260,5 +260,12 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
     );
   if (!canRestart(view, next))
     return wait("AwaitQuorum", `the cluster needs ${next.name} for its quorum`);
+  // With a local volume, its next pod could start nowhere.
+  const node = next.pod?.spec?.nodeName ?? "";
+  if (view.voters.length < 3 && observed.cordonedNodes.has(node))
+    return wait(
+      "AwaitQuorum",
+      `the cluster needs ${next.name} for its quorum, and its node ${node} is cordoned`,
+    );
   return null;
 }
