@@ -29,9 +29,10 @@ export interface ReleasedBuild {
   remove(): void;
 }
 
-export function unpackReleasedBuild(release: Release): ReleasedBuild {
+/** `more` names further paths to unpack. */
+export function unpackReleasedBuild(release: Release, more: readonly string[] = []): ReleasedBuild {
   const folder = mkdtempSync(join(tmpdir(), "quorate-released-"));
-  const parts = ["package.json", "src", "node"];
+  const parts = ["package.json", "src", "node", ...more];
   const archive = execFileSync("git", ["-C", ROOT, "archive", release, ...parts], {
     maxBuffer: ARCHIVE_BYTES_MAX,
   });

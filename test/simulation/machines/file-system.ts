@@ -272,6 +272,14 @@ function build(machine: Machine) {
     readdir: (path: string, options?: { readonly withFileTypes?: boolean }) =>
       later(() => sync.readdirSync(path, options)),
     rename: (from: string, to: string) => later(() => sync.renameSync(from, to)),
+    copyFile: (from: string, to: string) =>
+      later(() => {
+        sync.writeFileSync(to, sync.readFileSync(from));
+        const { store } = machine.disk.directory(posix.dirname(from), "copyfile");
+        machine.disk.directory(posix.dirname(to), "copyfile").store ??= store?.copy() ?? null;
+      }),
+    link: (from: string, to: string) =>
+      later(() => machine.disk.set(to, fileAt(from, "link"), "link")),
     unlink: (path: string) => later(() => sync.unlinkSync(path)),
     rm: (path: string, options?: { readonly recursive?: boolean; readonly force?: boolean }) =>
       later(() => sync.rmSync(path, options)),

@@ -5,7 +5,7 @@
 import crypto from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Script } from "node:vm";
 import { build, type Plugin } from "esbuild";
@@ -15,7 +15,7 @@ import { GLOBALS, TIMER_PROMISES } from "./timers.ts";
 import { ZLIB } from "./zlib.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-const PARTS = fileURLToPath(new URL("parts", import.meta.url));
+const PARTS = "test/simulation/machines/parts";
 const requireReal = createRequire(import.meta.url);
 
 /** Modules of the product that a part of the simulation replaces. */
@@ -60,6 +60,8 @@ export interface SourceChange {
 }
 
 export interface ProgramOptions {
+  /** A folder with other sources than this checkout's, and with the parts that fit them. */
+  readonly root?: string;
   readonly changes?: readonly SourceChange[];
   /**
    * Gives each process a copy of its own, which is slow, because each is optimized again. Processes may share one, as long as its
@@ -76,10 +78,10 @@ export class Program<Exports> {
 
   static async build<Exports>(
     entry: string,
-    { changes = [], isSeparate = false }: ProgramOptions = {},
+    { root = ROOT, changes = [], isSeparate = false }: ProgramOptions = {},
   ): Promise<Program<Exports>> {
     const { outputFiles } = await build({
-      entryPoints: [join(PARTS, entry)],
+      entryPoints: [join(root, PARTS, entry)],
       bundle: true,
       format: "cjs",
       platform: "node",
@@ -92,7 +94,7 @@ export class Program<Exports> {
       write: false,
       outdir: ROOT,
       logLevel: "error",
-      plugins: [replaceParts(), changeSources(changes)],
+      plugins: [replaceParts(root), changeSources(root, changes)],
     });
     return new Program(outputFiles[0]?.text ?? "", isSeparate);
   }
@@ -142,26 +144,27 @@ export class Program<Exports> {
   }
 }
 
-function replaceParts(): Plugin {
+function replaceParts(root: string): Plugin {
+  const parts = join(root, PARTS);
   return {
     name: "replace parts",
     setup: (bundler) => {
       bundler.onResolve({ filter: /^@grpc\/grpc-js$/ }, () => ({
-        path: join(PARTS, "grpc-library.ts"),
+        path: join(parts, "grpc-library.ts"),
       }));
       bundler.onResolve({ filter: /^\./ }, ({ path, importer, resolveDir }) => {
         const wanted = resolve(resolveDir, path);
-        const part = REPLACED[wanted.slice(ROOT.length)];
-        return part === undefined || dirname(importer) === PARTS
+        const part = REPLACED[relative(root, wanted)];
+        return part === undefined || dirname(importer) === parts
           ? null
-          : { path: join(PARTS, part) };
+          : { path: join(parts, part) };
       });
     },
   };
 }
 
-function changeSources(changes: readonly SourceChange[]): Plugin {
-  const byPath = Map.groupBy(changes, ({ file }) => join(ROOT, file));
+function changeSources(root: string, changes: readonly SourceChange[]): Plugin {
+  const byPath = Map.groupBy(changes, ({ file }) => join(root, file));
   const names = changes.map(({ file }) => basename(file).replaceAll(".", "\\."));
   return {
     name: "change sources",

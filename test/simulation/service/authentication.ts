@@ -56,6 +56,8 @@ export interface AuthenticationParts {
   readonly random: Prng;
   readonly history: History;
   readonly members: () => readonly Member[];
+  /** Called when a member was killed after a revocation. */
+  readonly onCrash: () => void;
   /** Changes come so many times as fast. */
   readonly pace: number;
 }
@@ -74,6 +76,8 @@ export class Authentication {
   #prefix = "guest/0/";
   #changes = 0;
   #values = 0;
+  /** The guest's token before the last change. A newer one would tell a member that it is behind. */
+  #earlierToken: string | null = null;
   /** The value of `#changes` when each member last showed that it had applied a revocation. */
   readonly #revokedAt = new Map<Endpoint, number>();
   readonly counts: Map<string, number> = new Map();
@@ -108,6 +112,7 @@ export class Authentication {
         await this.#changePermission();
         // Some members have not applied the change yet.
         await Promise.all(this.#parts.members().map((member) => this.#useKey(member, true)));
+        if (this.#isPermitted === false && !isOver()) this.#crashMember();
       }
     }
     await using;
@@ -118,7 +123,7 @@ export class Authentication {
     const changes = this.#changes;
     if (this.#isPermitted !== false || this.#revokedAt.get(member) !== changes) return;
     const range = rangeRequest({ key: bytes(`${this.#prefix}0`), serializable: true });
-    const options = { timeoutMs: TIMEOUT_MS, token: this.#guest.token };
+    const options = { timeoutMs: TIMEOUT_MS, token: this.#earlierToken };
     // Without the member's past, so that the permission is judged before the revision.
     const { name, address, port } = member;
     const answer = await this.#anonymous.callOnce(
@@ -130,6 +135,15 @@ export class Authentication {
     if (changes !== this.#changes || !member.past.isBinding) return;
     check(answer.kind === "error", "a restart brings back no permission", () => name);
     this.#count("guest refused after a restart");
+  }
+
+  #crashMember(): void {
+    const { members, random } = this.#parts;
+    const member = pick(random, members());
+    if (!member.machine.isRunning || random.chance(0.5)) return;
+    member.kill(random.chance(0.5));
+    member.start();
+    this.#parts.onCrash();
   }
 
   async #enable(): Promise<void> {
@@ -150,6 +164,7 @@ export class Authentication {
     const range = prefixRange(this.#prefix);
     const { name } = this.#guest;
     this.#isPermitted = null;
+    this.#earlierToken = this.#guest.token;
     this.#changes++;
     const perm = permission({ permType: PermissionType.readwrite, ...range });
     const attempts = isGranted

@@ -19,6 +19,7 @@ import { Faults, type FaultTarget } from "./faults.ts";
 import { HungTransfers, type ScenarioParts } from "./hung-transfers.ts";
 import { JWT_FLAG, Member, type MemberProgram } from "./member.ts";
 import { Mistakes } from "./mistakes.ts";
+import { Resets } from "./resets.ts";
 import { askAfterStart } from "./restarts.ts";
 import { drawSettings, type Part, type Settings } from "./settings.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -29,7 +30,9 @@ import { ValueFaults } from "./value-faults.ts";
 export interface RunOptions {
   readonly seed: number;
   readonly program: MemberProgram;
-  /** The release before. */
+  /** The last release; null if its sources are missing. */
+  readonly released: MemberProgram | null;
+  /** These sources, serving an older version of etcd. */
   readonly before: MemberProgram;
   readonly archiver: ArchiveProgram;
   /** The parts of the run; null if the seed decides. */
@@ -58,6 +61,7 @@ const MEMBERS_MAX = 9;
 const TAKE_OVER_MS = 60_000;
 const RESTORES_MS = 300_000;
 const MISTAKE_MS = 60_000;
+const RESETS_MS = 300_000;
 const CLIENT_ADDRESS = "10.0.1.1";
 
 export async function simulate(options: RunOptions): Promise<Outcome> {
@@ -89,6 +93,7 @@ class Cluster implements FaultTarget {
   readonly world: World;
   readonly clientAddress = CLIENT_ADDRESS;
   readonly #seed: number;
+  readonly #log: (line: string) => void;
   readonly #settings: Settings;
   readonly #members: Member[];
   readonly #newMember: (number: number) => Member;
@@ -111,7 +116,7 @@ class Cluster implements FaultTarget {
   #isQuiet = false;
   #hash = 0;
 
-  constructor({ seed, program, before, archiver, needs, log = () => {} }: RunOptions) {
+  constructor({ seed, program, before, released, archiver, needs, log = () => {} }: RunOptions) {
     this.world = new World(seed);
     this.#seed = seed;
     const { world } = this;
@@ -131,6 +136,8 @@ class Cluster implements FaultTarget {
       { length: settings.members },
       (_, at) => new Member(world, at, program, first),
     );
+    this.#log = parts.log;
+    if (released !== null && settings.has("released")) this.#mixIn(released);
     const machine = new Machine(world, CLIENT_ADDRESS);
     machine.begin(() => {});
     this.#clientMachine = machine;
@@ -149,6 +156,7 @@ class Cluster implements FaultTarget {
       this.#authentication = new Authentication({
         machine,
         random: authentication,
+        onCrash: () => this.#faults.counts.set("crash after a revocation", 1),
         history: this.#workload.history,
         members: () => this.members(),
         pace: settings.pace,
@@ -211,6 +219,7 @@ class Cluster implements FaultTarget {
     const initial = this.#initialCluster(this.#members.map(({ peerUrl }) => peerUrl));
     const mistakes = this.#planMistakes();
     for (const member of this.#members) member.join(initial, "new");
+    if (this.#settings.has("resets")) return await this.#reset();
     for (const member of this.#members) {
       const asGuest = (): void => void this.#authentication?.readRevoked(member);
       member.onStart = () => void askAfterStart(this.#client, member, asGuest);
@@ -255,6 +264,11 @@ class Cluster implements FaultTarget {
     if (this.#standby !== null)
       await this.#await("a standby takes over", this.#standby.takeOver(history.last), TAKE_OVER_MS);
     await this.#finishArchive();
+    return this.#verify(healedMs);
+  }
+
+  #verify(healedMs: number): Outcome {
+    const { history } = this.#workload;
     const keys = history.verify().withPrefix("").length;
     const { operations } = history;
     return {
@@ -270,6 +284,28 @@ class Cluster implements FaultTarget {
     };
   }
 
+  #mixIn(released: MemberProgram): void {
+    const random = this.world.random.fork("released");
+    const one = pick(random, this.#members);
+    const mayExit = this.#settings.has("mistakes") || this.#settings.has("resets");
+    for (const member of this.#members)
+      if (member === one || random.chance(0.3)) member.useRelease(released, mayExit);
+  }
+
+  async #reset(): Promise<Outcome> {
+    this.#faults.loseCopy();
+    const resets = new Resets({
+      client: this.#client,
+      random: this.world.random.fork("resets"),
+      members: this.#members,
+      faults: this.#faults,
+      faultsMs: this.#settings.faultsMs,
+      log: this.#log,
+    });
+    await this.#await("every request ends", resets.run(), RESETS_MS);
+    return this.#verify(0);
+  }
+
   #planMistakes(): Mistakes | null {
     if (!this.#settings.has("mistakes")) return null;
     this.#faults.loseCopy();
@@ -279,6 +315,7 @@ class Cluster implements FaultTarget {
       workload: this.#workload,
       members: this.#members,
       spare: this.#newMember(MEMBERS_MAX - 1),
+      log: this.#log,
     });
     return this.#mistakes;
   }
@@ -369,6 +406,7 @@ class Cluster implements FaultTarget {
       ["many keys put at once", requests.large],
       ["malformed request refused", requests.malformed],
       ["member upgraded", this.#members.filter(({ isUpgraded }) => isUpgraded).length],
+      ["member of the last release", this.#members.filter((each) => each.hasRunRelease).length],
       ["write torn", this.#members.reduce((sum, { machine }) => sum + machine.disk.tornWrites, 0)],
       ["watch opened", streams],
       ...(this.#standby?.counts ?? []),

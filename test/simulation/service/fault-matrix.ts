@@ -74,6 +74,12 @@ const ROWS: readonly Row[] = [
       "older copy put back",
       "recent copy put back",
       "copy beside its original",
+      "majority emptied",
+      "majority from cold copies",
+      "majority restored again",
+      "majority reuses a term",
+      "volumes of different times",
+      "members emptied in turn",
     ],
   },
 ];

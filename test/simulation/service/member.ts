@@ -41,6 +41,8 @@ export class Member implements ProcessOwner, Endpoint {
   /** The process was asked to end, and starts again then. */
   #isRestarting = false;
   isUpgraded = false;
+  /** Null if it never runs the last release. */
+  #release: { readonly program: MemberProgram; readonly mayExit: boolean } | null = null;
   #flags: readonly string[];
   readonly #log: Log;
   /** The member has left the cluster, and does not start again. */
@@ -89,6 +91,17 @@ export class Member implements ProcessOwner, Endpoint {
 
   get hasJoined(): boolean {
     return this.#initial !== null;
+  }
+
+  get hasRunRelease(): boolean {
+    return this.#release !== null;
+  }
+
+  /** Begins with the last release, and changes between the two at each shutdown. That release `mayExit` after a mistake. */
+  useRelease(program: MemberProgram, mayExit: boolean): void {
+    this.#release = { program, mayExit };
+    [this.#program, this.#next] = [program, this.#program];
+    this.past.isBinding = false;
   }
 
   /** Sets the members with which it starts for the first time. */
@@ -179,6 +192,7 @@ export class Member implements ProcessOwner, Endpoint {
   #begin(flags: readonly string[]): void {
     this.#isRestarting = false;
     this.args = flags;
+    if (this.#release?.program === this.#program) this.#log(`${this.name} runs the last release`);
     this.onStart();
     this.machine.begin(() => {
       const { main } = this.#program.load();
@@ -215,7 +229,7 @@ export class Member implements ProcessOwner, Endpoint {
   }
 
   onLog(line: string): void {
-    if (this.mayBeRefused && REFUSAL.test(line)) this.refusal = line;
+    if ((this.mayBeRefused || this.#mayExit) && REFUSAL.test(line)) this.refusal = line;
     this.#log(`${this.name} ${line}`);
     // Its repair would hide the loss from all clients.
     if (!this.#isDamaged && DAMAGED_VALUES.test(line))
@@ -225,7 +239,7 @@ export class Member implements ProcessOwner, Endpoint {
   /** A member that was removed ends with 0, like one that was asked to end. */
   onExit(code: number): void {
     this.#log(`${this.name} ends with code ${code}`);
-    const mayFail = this.hasFailingDisk || this.#isDamaged || !this.#hasLog();
+    const mayFail = this.#mayExit || this.hasFailingDisk || this.#isDamaged || !this.#hasLog();
     if (code !== 0 && !mayFail && this.refusal === null) {
       const text = `a process ends by itself only if its disk fails: ${this.name}, code ${code}`;
       // The program may catch what is thrown here.
@@ -234,8 +248,7 @@ export class Member implements ProcessOwner, Endpoint {
     if (code === 0 && this.#isRestarting) {
       this.machine.end(true);
       if (this.#next !== null) {
-        this.#program = this.#next;
-        this.#next = null;
+        [this.#program, this.#next] = [this.#next, this.hasRunRelease ? this.#program : null];
         this.isUpgraded = true;
       }
       this.start();
@@ -247,6 +260,10 @@ export class Member implements ProcessOwner, Endpoint {
     }
     this.machine.end(true);
     this.machine.world.schedule.after(SUPERVISOR_MS, () => this.start());
+  }
+
+  get #mayExit(): boolean {
+    return this.#release?.program === this.#program && this.#release.mayExit;
   }
 
   /** Until it has one, a full disk ends it. Later it serves reads then. */

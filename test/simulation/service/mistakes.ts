@@ -1,5 +1,6 @@
 /**
- * An administrator who makes one ordinary mistake with one member, and later does what that member's last message says.
+ * An administrator who makes one ordinary mistake with one member. A member on an empty or older disk must return by itself.
+ * If a member exits, the administrator does what its last message says.
  * The mistake follows a calm time, in which every peer has seen the member: docs/recovery.md lists what no peer can know.
  */
 import {
@@ -27,11 +28,12 @@ const MISTAKES = [
 ] as const;
 
 /** A peer learns of a run with the next handshake, and saves an applied index five seconds later. */
-const SEEN_MS = { run: 1_500, index: 7_500 };
+export const SEEN_MS: Readonly<Record<"run" | "index", number>> = { run: 1_500, index: 7_500 };
 /** A member that serves after the faults and is not refused within this time has nothing to fear from its peers. */
 const VERDICT_MS = 2_500;
 /** After this time the administrator stops a copy that still runs. */
 const COPY_MS = 15_000;
+const CATCH_UP_MS_MAX = 15_000;
 const MISSED_KEY = "serving/missed";
 const TIMEOUT_MS = 3_000;
 
@@ -43,6 +45,7 @@ export interface MistakesParts {
   readonly members: readonly Member[];
   /** A further machine. */
   readonly spare: Member;
+  readonly log: (line: string) => void;
 }
 
 export class Mistakes {
@@ -97,11 +100,15 @@ export class Mistakes {
       victim.swapDataDirectory(this.#own);
       this.#count("own disk put back");
       if (await this.#isAccepted()) return;
-      // A recent copy is rebuilt, and may have run in the member's place.
-      const mayBeOutdated = this.#mistake === "recent copy put back";
+      // The last release rebuilds a recent copy, which may then have run in the member's place.
+      const mayBeOutdated = this.#isMixed && this.#mistake === "recent copy put back";
       check(mayBeOutdated, "a member starts on the disk that it used last", () => victim.name);
     }
     await this.#replace();
+  }
+
+  get #isMixed(): boolean {
+    return this.#parts.members.some(({ hasRunRelease }) => hasRunRelease);
   }
 
   async #make(): Promise<void> {
@@ -110,6 +117,7 @@ export class Mistakes {
     const others = this.#others;
     await client.sleep(random.between(0, 300));
     this.#count(this.#mistake);
+    this.#parts.log(`mistake with ${victim.name}: ${this.#mistake}`);
     if (this.#mistake === "copy beside its original") {
       // The original is outdated if it is down for long enough that the copy takes its place.
       victim.mayBeRefused = spare.mayBeRefused = true;
@@ -128,7 +136,7 @@ export class Mistakes {
     for (const member of [victim, ...lagging]) member.start();
     await client.sleep(random.between(1_000, 4_000));
     const found = await client.call(
-      victim,
+      lagging[0] ?? victim,
       KV.range,
       rangeRequest({ key: Buffer.from(MISSED_KEY) }),
       100,
@@ -151,7 +159,7 @@ export class Mistakes {
       wrong = copyDirectory(victim.dataDirectory);
       (wrong.entries.get("member") as Directory).entries.delete("wal");
     }
-    victim.mayBeRefused = true;
+    victim.mayBeRefused = mistake === "log directory lost";
     const own = victim.swapDataDirectory(wrong);
     if (this.#parts.random.chance(0.6)) this.#own = own;
   }
@@ -164,7 +172,13 @@ export class Mistakes {
     victim.start();
     let servesForMs: number | null = null;
     void workload.untilServing(victim).then(() => (servesForMs = 0));
+    const untilMs = client.now() + CATCH_UP_MS_MAX;
     while (victim.refusal === null && (servesForMs ?? 0) < VERDICT_MS) {
+      if (servesForMs === null && client.now() > untilMs) {
+        // Members of the last release reject one that has forgotten.
+        check(this.#isMixed, "a member that has forgotten catches up", () => victim.name);
+        return false;
+      }
       await client.sleep(100);
       if (servesForMs !== null) servesForMs += 100;
     }

@@ -1,5 +1,6 @@
 /** Deliberate bugs in the shipped sources. Each breaks a promise to clients, and random seeds must find it. */
 import type { SourceChange } from "../machines/program.ts";
+import { ADMISSION_MUTANTS } from "./admission-mutants.ts";
 import { ARCHIVE_MUTANTS } from "./archive-mutants.ts";
 import { FAILOVER_MUTANTS } from "./failover-mutants.ts";
 import type { Part } from "./settings.ts";
@@ -15,6 +16,7 @@ export interface Mutant extends SourceChange {
 }
 
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
+  ...ADMISSION_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...FAILOVER_MUTANTS,
   ...VALUE_MUTANTS,
@@ -91,13 +93,6 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       "const { append } = ready; this.#options.events.send(ready.sendAfterSync); const sendAfterSync: Message[] = [];",
     claim: "a healed cluster serves again",
   },
-  "a member votes although it has forgotten": {
-    file: "node/integrity/forgotten.ts",
-    find: "return lacksRun(disk, seen) || disk.term < seen.term || disk.lastIndex < seen.index;",
-    replace: "return false;",
-    claim: "an acknowledged write is never lost",
-    needs: ["mistakes"],
-  },
   "a member answers once it has applied what it knows to be committed": {
     file: "node/rpc/restart-gate.ts",
     find: "lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit",
@@ -109,6 +104,12 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     find: "return { kind: method.kind, open };",
     replace: "return method;",
     claim: "a member does not go back in time",
+  },
+  "a permission is checked before its member has caught up": {
+    file: "node/rpc/restart-gate.ts",
+    find: "if (!this.#maybeHold(call, isDiagnostic))",
+    replace: "if (call.header('token') !== undefined || !this.#maybeHold(call, isDiagnostic))",
+    claim: "a restart brings back no permission",
   },
   "a token survives its password": {
     file: "src/auth/auth.ts",

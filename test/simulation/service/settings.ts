@@ -34,6 +34,10 @@ const SHARES = {
   failover: 0.4,
   /** Large values, with faults that are aimed at their files. */
   valueFiles: 0.25,
+  /** Several members get other disks. Such a run has clients of its own, and no other scenario. */
+  resets: 0.1,
+  /** Some members run the last release. Each shutdown upgrades them, or rolls them back. */
+  released: 0.15,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
@@ -64,14 +68,19 @@ export interface Settings {
 
 /** `needs` names the parts of the run. If it is null, the seed decides. */
 export function drawSettings(random: Prng, needs: readonly Part[] | null): Settings {
+  const parts = new Set<string>(needs ?? drawParts(random.fork("parts")));
+  const isReset = parts.has("resets");
+  for (const part of parts)
+    if (isReset && part !== "resets" && part !== "released") parts.delete(part);
   const isLong = random.chance(0.04);
   // A standby knows the first members, and no password.
-  const mayChange = needs?.includes("standby") !== true && needs?.includes("mistakes") !== true;
+  const mayChange =
+    !isReset && needs?.includes("standby") !== true && needs?.includes("mistakes") !== true;
   const usesAuthentication = random.chance(0.3) && mayChange;
   // Without a quorum no client gets a token, and the administrator could not find out whether a member was added.
   const changesMembers = random.chance(0.3) && mayChange && !usesAuthentication;
   const isUpgraded = random.chance(0.1) && mayChange;
-  const parts = new Set<string>(needs ?? drawParts(random.fork("parts")));
+  if (isUpgraded) parts.delete("released");
   if (usesAuthentication || changesMembers || isUpgraded) parts.delete("standby");
   // A transfer that hangs needs a known majority, and a log that no reader holds back.
   if (usesAuthentication || changesMembers || parts.has("standby") || parts.has("archive"))
@@ -91,7 +100,7 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
     changesMembers,
     faultsMs: isLong ? LONG_MS : isArchived ? ARCHIVING_MS : shortMs,
     pace: isLong ? 1 : pick(random, isArchived ? [1, 2] : [2, 4]),
-    members: Math.max(parts.has("mistakes") ? 3 : 1, pick(random, [1, 3, 3, 3, 5])),
+    members: Math.max(isReset || parts.has("mistakes") ? 3 : 1, pick(random, [1, 3, 3, 3, 5])),
     clockRates: random.chance(0.2) ? CLOCK_RATES : [],
     isUpgraded,
     flags: [

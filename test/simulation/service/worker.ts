@@ -1,7 +1,10 @@
 /** A thread that runs one seed after the other. Runs share the compiled program and nothing else. */
+import { realpathSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../../process/released-build.ts";
 import { Program, type SourceChange } from "../machines/program.ts";
 import { type Outcome, type RunOptions, simulate } from "./cluster.ts";
+import type { MemberProgram } from "./member.ts";
 import { MUTANTS } from "./mutants.ts";
 import type { Part } from "./settings.ts";
 
@@ -80,12 +83,29 @@ const build = <Exports>(
     isSeparate,
   });
 const bug = mutation === null ? [] : [mutation, ...(mutation.also ?? [])];
-const programs: Pick<RunOptions, "program" | "before" | "archiver"> = {
+const programs: Pick<RunOptions, "program" | "before" | "released" | "archiver"> = {
+  released: needs?.includes("released") === false ? null : await buildReleased(),
   program: await build("main.ts", bug),
   before: await build("main.ts", [OLDER_VERSION]),
   archiver: await build("archive-main.ts", bug),
 };
 const log = logs ? { log: (line: string): void => report({ kind: "log", line }) } : {};
+
+/** Null in a clone without history, unless the release was asked for. */
+async function buildReleased(): Promise<MemberProgram | null> {
+  if (NO_RELEASED_BUILD !== false) {
+    if (needs !== null) throw new Error(NO_RELEASED_BUILD);
+    report({ kind: "log", line: `no member runs the last release: ${NO_RELEASED_BUILD}` });
+    return null;
+  }
+  const sources = unpackReleasedBuild("743dfa22", ["test/simulation", "test/support"]);
+  try {
+    const root = realpathSync(sources.folder);
+    return await Program.build("main.ts", { root, changes: SHRUNK, isSeparate });
+  } finally {
+    sources.remove();
+  }
+}
 
 async function run(seed: number): Promise<void> {
   try {

@@ -22,6 +22,8 @@ export const LevelBackend = {
     await disk();
     machine.fs.mkdirSync(path, { recursive: true });
     const directory = machine.disk.directory(path, "open");
+    // Stands for the tables, so that a copy of the files has something to copy.
+    machine.disk.install(`${path}/RECORDS`, new Uint8Array());
     const before = directory.store;
     const kept = before === null ? 0 : machine.random.between(0, before.keepableBatches + 1);
     const options = { disk, memtableBytes: pick(machine.random, MEMTABLE_BYTES) };
