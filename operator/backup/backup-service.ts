@@ -1,5 +1,6 @@
 /** Implements what the cluster controller needs of backups: verify and restore snapshots in Jobs, and report their state. */
 import { randomBytes } from "node:crypto";
+import { spaceShortage } from "../../src/backup/transfer/space.ts";
 import type { ClusterCondition } from "../api/conditions.ts";
 import { JOB, QUORATE_BACKUP_SCHEDULE, SECRET } from "../kube/resources.ts";
 import type {
@@ -73,8 +74,13 @@ export class BackupService implements BackupPort {
     source: RestoreSource,
     origin: SnapshotLocation | null,
     now: number,
+    freeBytes: () => Promise<number | null>,
   ): Promise<CheckProgress> {
     const check = await readCheck(this.#kube, job, now);
+    if (check?.kind === "sound" && check.sizeBytes !== undefined) {
+      const message = spaceShortage((await freeBytes()) ?? Infinity, check.sizeBytes);
+      if (message !== null) return { kind: "failed", message };
+    }
     return check ?? { kind: "absent", source: await this.#find(job, source, origin) };
   }
 

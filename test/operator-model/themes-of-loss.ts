@@ -16,7 +16,7 @@ import { NAMESPACE } from "./world.ts";
 
 const GONE_MS = 10 * 60_000;
 
-/** Restores in place to the latest write. Some snapshots are damaged or on another node, some Jobs are killed, and some tasks deleted. */
+/** Restores in place. Some snapshots are damaged or on another node, some Jobs are killed, and some tasks deleted. */
 export const restore: Theme = {
   name: "restore",
   prepare: ({ sandbox, judges, random }) => {

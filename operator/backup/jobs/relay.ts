@@ -39,7 +39,7 @@ function attachKey(name: string): Attached {
   return attachSecret("relay", name, KEY_DIR, `--relay-key-file=${KEY_DIR}/key`);
 }
 
-/** The objects that have the name of the Job, and that Kubernetes deletes with it. Its pod cannot start before the last one exists. */
+/** These have the Job's name, and are deleted with it. Its pod cannot start before the last one exists. */
 export function buildRelayObjects(job: Job, key: Buffer): readonly AppliedObject[] {
   const { name, namespace = "", uid = "" } = job.metadata;
   // The cluster controller deletes unknown objects with this label.

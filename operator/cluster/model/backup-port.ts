@@ -208,12 +208,16 @@ export interface ArchiveState {
 }
 
 export interface BackupPort {
-  /** Progress of the check. `origin`: the snapshot's known location, which is not looked up again. */
+  /**
+   * Progress of the check. `origin`: the snapshot's known location, which is not looked up again. `freeBytes`: asks for the
+   * space on the first member's volume.
+   */
   checked(
     job: ObjectRef,
     source: RestoreSource,
     origin: SnapshotLocation | null,
     now: number,
+    freeBytes: () => Promise<number | null>,
   ): Promise<CheckProgress>;
   /** Creates the Job that verifies a snapshot. */
   check(order: CheckRequest): Promise<void>;

@@ -104,8 +104,6 @@ export interface ObservedState {
   readonly check: CheckProgress | null;
   /** Absent unless a restore reads through a relay. */
   readonly relay?: RelayProgress;
-  /** On the first member's volume. Absent unless the check has just succeeded, and the member tells. */
-  readonly freeBytes?: number;
   /** Names of the cluster's Jobs, without those that are being deleted. */
   readonly jobs: readonly string[];
   /** Nodes of members that accept no new pods. Empty if nodes cannot be read. */

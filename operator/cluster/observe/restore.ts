@@ -26,7 +26,7 @@ export async function readRestore(
   admin: Admin,
   { metadata: { name, namespace = "" } }: QuorateCluster,
   journal: StoredJournal | null,
-): Promise<Pick<ObservedState, "jobs" | "restore" | "check" | "relay" | "freeBytes">> {
+): Promise<Pick<ObservedState, "jobs" | "restore" | "check" | "relay">> {
   const none = { jobs: [], restore: null, check: null };
   if (journal === null) return none;
   const { operation, history } = journal.document;
@@ -45,9 +45,9 @@ export async function readRestore(
     const job = at(restoreJobName(name, nonce, stage));
     return { ...read, restore: await port.progress(job, source, origin, now()) };
   }
-  const check = await port.checked(at(checkJobName(name, nonce)), source, origin, now());
   // A member that is down or older does not tell. Then the Job that builds the data finds out.
-  const freeBytes =
-    check.kind === "sound" ? await admin.freeBytes(podName(name, 0)).catch(() => null) : null;
-  return { ...read, check, ...(freeBytes === null ? {} : { freeBytes }) };
+  const freeBytes = (): Promise<number | null> =>
+    admin.freeBytes(podName(name, 0)).catch(() => null);
+  const job = at(checkJobName(name, nonce));
+  return { ...read, check: await port.checked(job, source, origin, now(), freeBytes) };
 }

@@ -29,8 +29,8 @@ export function expectsQuorum({ journal: { clusterId, operation }, slots }: Clus
 }
 
 /**
- * The voters with empty disks, if the others are too few for a quorum; otherwise none. There is no member list without a quorum, so
- * the fences and the pods' labels tell which members vote.
+ * The voters with empty disks, if the others are too few for a quorum; otherwise none. There is no member list without a quorum,
+ * so the fences and the pods' labels tell which members vote.
  */
 export function emptiedMajority({ journal, slots, memberList }: ClusterView): MemberSlot[] {
   if (memberList !== null || hasTrait(journal.operation, "replacesData")) return [];

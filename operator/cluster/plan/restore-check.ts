@@ -1,6 +1,5 @@
 /** The first part of a restore in place: a Job verifies the snapshot while the members run. */
 import { unreachable } from "../../../src/base/assert.ts";
-import { spaceShortage } from "../../../src/backup/transfer/space.ts";
 import { type Action, wait } from "../model/action.ts";
 import type { RestoreCheckResult, Operation } from "../model/journal.ts";
 import { finish, proceed, stepMs } from "../model/step.ts";
@@ -76,7 +75,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
     case "failed":
       return recordResult(view, operation, check.message);
     case "sound":
-      return recordResult(view, operation, spaceRefusal(view, check.sizeBytes));
+      return recordResult(view, operation, null);
     default:
       return unreachable(check);
   }
@@ -106,13 +105,6 @@ function awaitObstacle(view: ClusterView, operation: Operation<"Restore">): Acti
   return stepMs(view, operation) < OBSTACLE_MS
     ? wait("AwaitMembers", `the members are not stopped yet: ${obstacle}`)
     : recordResult(view, operation, obstacle);
-}
-
-/** Null if the first member's volume has room for the snapshot, or if that is unknown. */
-function spaceRefusal({ observed: { freeBytes } }: ClusterView, sizeBytes?: number): string | null {
-  return freeBytes === undefined || sizeBytes === undefined
-    ? null
-    : spaceShortage(freeBytes, sizeBytes);
 }
 
 /** The result is recorded before its Job is deleted. */
