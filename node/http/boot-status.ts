@@ -1,5 +1,7 @@
 /** The answer to `/boot`: how far the member has started. It is available before the member runs and after it has stopped. */
 import type { BootPhase, BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
+import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
+import { lookupFaultOf } from "../../src/client/lookups.ts";
 import type { IndexSize } from "../../src/mvcc/index-size.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { buildMemoryReport, type MemoryBudgets } from "../config/memory.ts";
@@ -18,7 +20,13 @@ export interface Progress {
 export interface LiveMember {
   readonly identity: Identity;
   readonly config: MemoryBudgets;
-  readonly machine: { readonly appliedIndex: number; readonly store: { indexSize(): IndexSize } };
+  readonly machine: {
+    readonly appliedIndex: number;
+    readonly store: { indexSize(): IndexSize };
+    readonly members: {
+      list(): readonly { readonly id: bigint; readonly peerUrls: readonly string[] }[];
+    };
+  };
   readonly wal: { lastIndex(): number; term(index: number): number | null };
   /** `refusal`: why so many peers reject this member that it cannot be part of a quorum; empty if they do not. */
   readonly links: { refusal(): string };
@@ -59,7 +67,9 @@ export class BootStatus {
     if (member?.admission.problem != null) return member.admission.problem;
     if (member === null || member.leader() !== NO_MEMBER) return this.#reason;
     const refusal = member.links.refusal();
-    return refusal === "" ? "there is no leader" : `its peers refuse this member: ${refusal}`;
+    return refusal === ""
+      ? `there is no leader${dnsProblemOf(member)}`
+      : `its peers refuse this member: ${refusal}`;
   }
 
   /** Returns true if phase or reason have changed. */
@@ -112,6 +122,18 @@ export class BootStatus {
       ...(member === null ? {} : { memory: memoryOf(member) }),
     };
   }
+}
+
+/** Continues a sentence; empty if the names of all peers resolve. */
+function dnsProblemOf({ identity, machine }: LiveMember): string {
+  const peers = machine.members.list().filter(({ id }) => id !== identity.memberId);
+  const hosts = peers.flatMap(({ peerUrls }) =>
+    peerUrls.map((url) => dialHost(parseHostUrl(url)?.hostname ?? "")),
+  );
+  const unanswered = hosts.find((host) => lookupFaultOf(host) === "dnsFailing");
+  if (unanswered !== undefined) return `, and DNS does not answer for ${unanswered}`;
+  const unknown = hosts.find((host) => lookupFaultOf(host) === "unknownName");
+  return unknown === undefined ? "" : `, and DNS does not know ${unknown}`;
 }
 
 function memoryOf({ config, machine }: LiveMember): MemoryReport {

@@ -92,6 +92,11 @@ class Network {
     return await run(this.#inside([MAIN, "ctl", ...args]));
   }
 
+  async get(url: string): Promise<string> {
+    const program = "fetch(process.argv[1]).then((answer) => answer.text()).then(console.log)";
+    return (await run(this.#inside(["-e", program, url]))).stdout;
+  }
+
   /** Those of `hosts` that accept a connection to `port`. */
   async reachable(port: number, hosts: readonly string[]): Promise<string[]> {
     const { stdout } = await run(this.#inside(["-e", CONNECT, `${port}`, ...hosts]));
@@ -205,7 +210,7 @@ describe("members that know each other by name", () => {
     );
   });
 
-  it("tell `doctor` that DNS is silent", async (context) => {
+  it("tell `doctor` and the operator that DNS is silent", async (context) => {
     const settings = join(folder, "silent.conf");
     writeFileSync(settings, "nameserver 127.0.0.1\noptions timeout:1 attempts:1\n");
     const network = await Network.open(
@@ -233,6 +238,10 @@ describe("members that know each other by name", () => {
       return report.includes("firewalls");
     });
     assert.match(report, /DNS did not answer.*Check the DNS servers/s);
+    assert.match(
+      await network.get(`${client(0)}/boot`),
+      /there is no leader, and DNS does not answer for m1\.test"/,
+    );
   });
 
   it("serve together if each lookup takes seconds, and those for two lost members hang", async (context) => {
