@@ -1,4 +1,4 @@
-/** Writes, deletes and compacts records in a real store beside backups, scrubs and reads, and checks totals and table boundaries. */
+/** Writes, deletes and compacts records in a real store beside backups and scrubs, and checks totals and table boundaries. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
