@@ -121,8 +121,13 @@ export function parsePodUrl(url: string): PodUrl | null {
     : { pod, service, namespace };
 }
 
-/** The reasons for which a running member serves no data. `/boot` and the errors of its status have them. */
+/** The reasons for which a running member serves no data. `/boot` and the errors of its status have them. Tools of all versions compare the texts. */
 export const SUSPENDED =
   "this member's disk lacks data that it had before, so its vote is suspended. It catches up and serves again once every voter is running. If the wrong disk is mounted, restart the member on the right one";
 export const OTHER_HISTORY =
   "this member has another history than the majority, because one side has continued from empty disks or older copies. This disk may have the only copy of acknowledged writes, and is left as it is. Save it, then replace the member";
+
+/** Whether a member that gives this reason speaks only for its own disk, and not for the cluster. */
+export function isSidelined(reason: string): boolean {
+  return reason === SUSPENDED || reason === OTHER_HISTORY;
+}

@@ -29,6 +29,8 @@ export interface Disk {
   isOlderCopy?: boolean;
   /** A majority has continued without entries that it has committed: the member exits. */
   isNewerCopy?: boolean;
+  /** Why its member runs without taking part. Unlike earlier releases, it does not exit. */
+  sidelined?: string;
 }
 
 export function emptyDisk(): Disk {

@@ -13,6 +13,7 @@ import {
   SERVICE,
   STATEFUL_SET,
 } from "../../operator/kube/resources.ts";
+import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Disk } from "./consensus.ts";
 import {
   type BackedUpObject,
@@ -218,6 +219,38 @@ describe("a recovery", () => {
       assert.match(await stalledFor(sandbox, "AwaitSurvivor"), /another survivor/);
       await recover(sandbox, "kv-2");
       assert.equal(sandbox.taskStatus("first")?.phase, "Failed");
+      await continues(sandbox);
+    });
+  });
+});
+
+describe("a member that runs on a wrong disk", () => {
+  it("does not count against the others while it is kept out, and is replaced only on request", async () => {
+    const test = async (sandbox: Sandbox): Promise<void> => {
+      write(sandbox);
+      diskOf(sandbox, "kv-2").sidelined = OTHER_HISTORY;
+      assert.match(await stalledFor(sandbox, "DataLost"), /only kv-2 has.*replaceMember/);
+      await sandbox.time.run(2 * MINUTE);
+      assert.equal(sandbox.condition("Available"), "True");
+      assert.ok(!sandbox.actions.some(({ kind }) => /^(memberRemove|delete)/.test(kind)));
+      sandbox.task("replace", { replaceMember: { member: "kv-2" } });
+      await continues(sandbox);
+    };
+    await settled(833, test, { repair: { notReadyAfter: "1m", maxRecreates: 0 } });
+  });
+
+  it("is part of a lost quorum while it stays suspended, which a recovery ends", async () => {
+    await settled(834, async (sandbox) => {
+      write(sandbox);
+      await sandbox.time.run(5_000);
+      diskOf(sandbox, "kv-0").sidelined = SUSPENDED;
+      diskOf(sandbox, "kv-1").isDamaged = true;
+      await sandbox.time.until(
+        "lost",
+        10 * MINUTE,
+        () => sandbox.condition("QuorumLost") === "True",
+      );
+      await recover(sandbox, "kv-2");
       await continues(sandbox);
     });
   });

@@ -143,10 +143,11 @@ class ModelAdmin implements Admin {
   status(member: string): Promise<MemberState> {
     return this.#call(`status ${member}`, () => {
       const { lineage } = this.#at(member);
-      const self = this.#self(member);
+      const process = this.#world.processes.get(member);
+      const disk = this.#world.disks.get(process?.claimUid ?? "");
+      const self = disk?.sidelined === undefined ? this.#self(member) : { disk };
       const percent = this.#world.sizes.get(idOf(self.disk)) ?? 1;
       const dbSize = percent * this.#world.percentBytes;
-      const process = this.#world.processes.get(member);
       const seat = lineage.seatsAt(self.disk.index).find(({ id }) => id === idOf(self.disk));
       return {
         memberId: idOf(self.disk),
@@ -166,6 +167,10 @@ class ModelAdmin implements Admin {
           const [alarm, memberId] = raised.split(" ");
           return `memberID:${BigInt(`0x${memberId}`)} alarm:${alarm} `;
         }),
+        // Another history may be longer than the cluster's, and have higher terms.
+        ...(disk?.sidelined === undefined
+          ? {}
+          : { leader: null, raftTerm: 1e3, raftIndex: 1e6, errors: [disk.sidelined] }),
       };
     });
   }

@@ -142,6 +142,7 @@ export class World {
       if (disk === undefined || process.phase !== "Running" || disk.removed) continue;
       if (this.cut.has(process.pod) || this.refused.has(process.version)) continue;
       if (disk.identity?.clusterId.toString(16) !== lineage.clusterId) continue;
+      if (disk.sidelined !== undefined) continue;
       found.push({ pod: process.pod, disk });
     }
     return found;
@@ -199,7 +200,7 @@ export class World {
     const disk = this.disks.get(process.claimUid) ?? emptyDisk();
     const lineage = this.lineageOf(pod);
     const { identity } = disk;
-    const refusal = this.refused.get(process.version);
+    const refusal = disk.sidelined ?? this.refused.get(process.version);
     const original = copyOf(this, process);
     return {
       phase: process.phase,
@@ -333,6 +334,7 @@ export class World {
     const pod = this.podOf(process.pod);
     if (pod !== null && this.source.refusesReads(pod, lineage)) return false;
     const disk = this.disks.get(process.claimUid);
+    if (disk?.sidelined !== undefined) return false;
     const seat = lineage.seats.find(({ id }) => disk !== undefined && id === idOf(disk));
     return seat !== undefined && !seat.learner && !isCondemned(this, seat.id);
   }

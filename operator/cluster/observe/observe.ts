@@ -1,5 +1,5 @@
 /** Reads everything that a reconcile needs, from the API server and from the members. */
-import type { BootFile } from "../../../src/api/boot.ts";
+import { type BootFile, isSidelined } from "../../../src/api/boot.ts";
 import type { Admin, AdminPool, HistoryHash, MemberAddress } from "../../members/port.ts";
 import {
   CERTIFICATE,
@@ -339,7 +339,7 @@ async function askMembers(
       return [name, { boot, state: unknown(why), linearizableRead: unknown(why) }];
     }
     const [state, linearizableRead] = await Promise.all([
-      attempt(admin.status(name)),
+      askState(admin, name),
       attempt(admin.linearizableRead(name)),
     ]);
     return [name, { boot, state, linearizableRead }];
@@ -355,6 +355,13 @@ async function askMembers(
     attempt(admin.alarms()),
   ]);
   return { members, memberList, alarms };
+}
+
+/** The term and the indexes of a wrong disk say nothing about the cluster, and would make healthy members seem behind. */
+async function askState(admin: Admin, name: string): Promise<ObservedMember["state"]> {
+  const state = await attempt(admin.status(name));
+  const problem = valueOf(state)?.errors.find(isSidelined);
+  return problem === undefined ? state : unknown(problem);
 }
 
 /** Null if the cluster has nothing to do with another one. */
