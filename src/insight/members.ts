@@ -1,4 +1,5 @@
 /** Asks every member for itself. This needs no quorum, and a member that is down only leaves a gap. */
+import { isSidelined } from "../api/boot.ts";
 import type { MethodSpec } from "../api/method.ts";
 import type { Client, Member, StatusResponse } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
@@ -40,7 +41,7 @@ export async function surveyMembers(client: Client): Promise<Survey> {
   const probe = (endpoint: string): Promise<Probe> =>
     probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint));
   for (const endpoint of client.endpoints) void probe(endpoint);
-  const listed = await listMembers(client);
+  const listed = await listMembers(client, probe);
   const reached: ReachedMember[] = [];
   const unreached: Survey["unreached"][number][] = [];
   const found = await Promise.all(
@@ -99,13 +100,24 @@ export function whyUntold(thrown: unknown): string {
 }
 
 /** Asks all endpoints at once, since one that hangs would otherwise take all the time. */
-async function listMembers(client: Client): Promise<readonly Member[]> {
+async function listMembers(
+  client: Client,
+  probe: (endpoint: string) => Promise<Probe>,
+): Promise<readonly Member[]> {
   const lists = client.endpoints.map(async (endpoint) =>
     client.cluster.list({ serializable: true, endpoint }),
   );
-  const members = await Promise.any(lists).catch((all: AggregateError) => {
-    throw all.errors[0];
+  // The list on a wrong disk may lack members, so it is the last resort.
+  const trusted = client.endpoints.map(async (endpoint, at) => {
+    const [list = [], probed] = await Promise.all([lists[at], probe(endpoint)]);
+    if (typeof probed === "string" || !probed.status.errors.some(isSidelined)) return list;
+    throw new Error("not the cluster's list");
   });
+  const members = await Promise.any(trusted)
+    .catch(() => Promise.any(lists))
+    .catch((all: AggregateError) => {
+      throw all.errors[0];
+    });
   return members.toSorted(byName);
 }
 

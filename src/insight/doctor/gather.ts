@@ -1,5 +1,5 @@
 /** Gathers the evidence from each member by itself, so that it needs no quorum. */
-import { OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
+import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
 import type { Client, TlsOptions } from "../../client/client.ts";
 import { toClientError } from "../../client/error.ts";
@@ -183,9 +183,9 @@ export function byCallersClock(
 
 /** Listing the alarms needs a quorum, but each member also has them in its status. */
 function alarmsOf({ reached }: Survey, names: ReadonlyMap<string, string>): Alarm[] {
-  const [newest] = reached.toSorted(
-    (a, b) => b.status.raftAppliedIndex - a.status.raftAppliedIndex,
-  );
+  const [newest] = reached
+    .filter(({ status }) => !status.errors.some(isSidelined))
+    .toSorted((a, b) => b.status.raftAppliedIndex - a.status.raftAppliedIndex);
   return (newest?.status.errors ?? []).flatMap((text): Alarm[] => {
     // etcd leaves out an ID of 0.
     const [found, digits = "0", type] = ALARM.exec(text) ?? [];

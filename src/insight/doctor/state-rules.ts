@@ -137,7 +137,8 @@ function stuck({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
 }
 
 function behind({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
-  const newest = Math.max(...evidence.members.map((member) => member.status?.appliedIndex ?? 0));
+  const serving = evidence.members.filter((member) => member.status?.sidelined === undefined);
+  const newest = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
   // A member without a leader is behind for that reason.
   if (status?.hasLeader !== true || newest - status.appliedIndex < BEHIND_ENTRIES) return [];
   const entries = (newest - status.appliedIndex).toLocaleString("en-US");

@@ -14,6 +14,7 @@ import type {
   Evidence,
   MemberEvidence,
   Readings,
+  Status,
 } from "../../../../src/insight/doctor/evidence.ts";
 import { byCallersClock } from "../../../../src/insight/doctor/gather.ts";
 import { judge } from "../../../../src/insight/doctor/judge.ts";
@@ -80,6 +81,24 @@ const cut = (member: string, peer: string, second: number, seconds: number, caus
   event(member, second, `peerUnreachable ${cause}`, { peer, durationMs: seconds * 1000 });
 const found = (events: readonly ShownEvent[], more: Partial<Evidence> = {}): string[] =>
   named(judge(evidence(events, more)));
+
+describe("a member that serves no data", () => {
+  function foundWith(more: Partial<Status>): string[] {
+    const member = healthy("c");
+    assert.ok(member.status !== null);
+    const status = { ...member.status, ...more };
+    return found([], { members: [healthy("a"), healthy("b"), { ...member, status }] });
+  }
+
+  it("is a problem while it is suspended", () => {
+    assert.deepEqual(foundWith({ sidelined: "suspended" }), ["problem behind c"]);
+  });
+
+  it("is the only finding if it is kept out, however long its own history is", () => {
+    const status = { sidelined: "keptOut", hasLeader: false, appliedIndex: 1e6 } as const;
+    assert.deepEqual(foundWith(status), ["problem differs c"]);
+  });
+});
 
 describe("an election", () => {
   it("is one finding with its cause, the failed calls of all members, and the leases", () => {
