@@ -24,6 +24,7 @@ import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { changeMembers, strictReconfigError, validateUpToDate } from "./member-change.ts";
 import { outdated } from "./principal.ts";
+import { withheld } from "./refuse-peer.ts";
 import type { LeaderCall, Unary } from "./row.ts";
 
 /** A learner can be promoted once it has this share of the leader's log. */
@@ -41,7 +42,9 @@ export const memberList: Unary = (context, call, message, principal) => {
     if (error !== null) fail(call, error);
     else call.reply(encodeMemberListResponse({ header, members: apiMembers(context) }));
   };
+  const problem = withheld(context);
   if (!linearizable) answer();
+  else if (problem !== null) failWith(call, problem);
   else linearize(context).then(answer, (error: unknown) => failWith(call, error));
 };
 

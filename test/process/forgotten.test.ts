@@ -7,15 +7,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DataDir } from "../../node/storage/data-dir.ts";
 import { readSeen } from "../../node/storage/runs.ts";
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
+import { Client } from "../../src/client/client.ts";
+import { surveyMembers } from "../../src/insight/members.ts";
 import { Cluster, commandOf, Member } from "../support/cluster.ts";
+import { awaitFinding } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
 import {
   awaitCaughtUp,
+  awaitLeader,
+  changeMembers,
   copyAtOnce,
   putMany,
   QUICK,
   readAll,
+  statusFields,
   withClient,
   withMembers,
 } from "./support.ts";
@@ -45,6 +51,10 @@ async function awaitSidelined(member: Member, reason: string): Promise<void> {
     withClient(member, (client) => client.call("KV/Range", read)),
     { code: 14, details: reason },
   );
+  await assert.rejects(
+    withClient(member, (client) => client.call("Cluster/MemberList", { linearizable: true })),
+    { code: 14, details: reason },
+  );
 }
 
 function replaceDisk({ dataDir }: Member, copy: string | null): void {
@@ -72,6 +82,19 @@ async function awaitSeen(witness: Member): Promise<void> {
 async function restart(cluster: Cluster, member: Member): Promise<void> {
   cluster.restart(member);
   await member.awaitHealthy();
+}
+
+async function idOf(member: Member): Promise<unknown> {
+  const { header } = await statusFields(member);
+  return (header as { readonly memberId: unknown }).memberId;
+}
+
+async function grow(cluster: Cluster): Promise<Member> {
+  const member = await cluster.prepareMember();
+  await changeMembers(cluster.member(0), "MemberAdd", { peerURLs: [member.peerUrl] });
+  cluster.join(member);
+  await member.awaitHealthy();
+  return member;
 }
 
 describe("a member that has forgotten", () => {
@@ -182,6 +205,73 @@ describe("a member that has forgotten", () => {
       }
     });
   });
+
+  it("is kept out if it has founded the cluster alone, and does so again on an empty disk", async () => {
+    await withMembers(1, ["--strict-reconfig-check=false"], async (cluster) => {
+      const [first, second, third] = [cluster.member(0), await grow(cluster), await grow(cluster)];
+      const written = await withClient(first, (client) => putMany(client, "k", 10));
+      await first.stop("SIGTERM");
+      replaceDisk(first, null);
+      cluster.restart(first);
+      await until("a peer connects", 90_000, () => first.logTail().includes("is kept out"));
+      await awaitSidelined(first, OTHER_HISTORY);
+      const { cause } = await awaitFinding([`--endpoints=${cluster.endpoints}`], "differs", "m0");
+      assert.match(cause, /is kept out/);
+      const all = new Client({ endpoints: cluster.members.map(({ endpoint }) => endpoint) });
+      const { reached, unreached } = await surveyMembers(all).finally(() => all.close());
+      assert.equal(reached.length + unreached.length, 3, "its own member list has only itself");
+      for (const member of [second, third]) {
+        await member.awaitHealthy();
+        assert.deepEqual(await withClient(member, readAll), written);
+      }
+    });
+  });
+
+  it("catches up on an empty disk from a leader that its flags do not name", async () => {
+    await withMembers(2, ["--strict-reconfig-check=false"], async (cluster) => {
+      const [emptied, added] = [cluster.member(1), await grow(cluster)];
+      const written = await withClient(added, (client) => putMany(client, "k", 10));
+      const targetID = await idOf(added);
+      await withClient(await awaitLeader(cluster), (client) =>
+        client.call("Maintenance/MoveLeader", { targetID }, 30_000),
+      );
+      await emptied.stop("SIGTERM");
+      replaceDisk(emptied, null);
+      await restart(cluster, emptied);
+      assert.deepEqual(await withClient(emptied, readAll), written);
+    });
+  });
+
+  it(
+    "goes on in a majority with empty disks when a peer of an earlier release returns",
+    { skip: NO_RELEASED_BUILD },
+    async () => {
+      const released = unpackReleasedBuild("743dfa22");
+      const cluster = await Cluster.prepare({ product: "quorate", members: 3, flags: QUICK });
+      const [{ clientUrl, peerUrl }, majority] = [cluster.member(2), cluster.members.slice(0, 2)];
+      const ports = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
+      const returning = new Member("m2", cluster.folder, ports, released.command);
+      cluster.members[2] = returning;
+      try {
+        await restartAll(cluster, cluster.members);
+        await withClient(returning, (client) => putMany(client, "only", 20));
+        await Promise.all(cluster.members.map((member) => member.stop("SIGTERM")));
+        for (const member of majority) replaceDisk(member, null);
+        await restartAll(cluster, majority);
+        const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
+        cluster.restart(returning);
+        for (const member of majority)
+          await until("they have met", 90_000, () => member.logTail().includes("another history"));
+        for (const member of majority) await member.stop("SIGTERM");
+        await restartAll(cluster, majority);
+        for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);
+        assert.equal(await returning.healthy(), false);
+      } finally {
+        await cluster.stop();
+        released.remove();
+      }
+    },
+  );
 
   it("returns with --unsafe-no-fsync after a power cut that has taken the end of every log", async () => {
     await withMembers(3, ["--unsafe-no-fsync"], async (cluster) => {
