@@ -1,4 +1,4 @@
-/** What follows from the standings of two members, and from what each has seen of the other. Both reach the same verdict. Pure. */
+/** What follows from the standings of two members, and what each has seen of the other. Both reach the same verdict. Pure. */
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { compareHistories, type Kinship } from "./history.ts";
@@ -53,7 +53,7 @@ export function judge(own: Party, peer: Party): Verdict {
   };
 }
 
-/** A disk that lacks only the end of the run that was seen is an earlier state of it. Any other may have had a life of its own. */
+/** A disk that lacks only the end of the run that was seen is an earlier state of it. Any other may have its own history. */
 function mayHaveBranched(party: Party): boolean {
   const { standing, seen } = party;
   return lacksRun(standing, seen) || (hasForgotten(standing, seen) && !isAccused(party));

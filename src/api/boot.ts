@@ -121,7 +121,7 @@ export function parsePodUrl(url: string): PodUrl | null {
     : { pod, service, namespace };
 }
 
-/** The reasons for which a running member serves no data. `/boot` and the errors of its status have them. Tools of all versions compare the texts. */
+/** Why a running member serves no data, in `/boot` and its status. Other versions compare the texts, so they must not change. */
 export const SUSPENDED =
   "this member's disk lacks data that it had before, so its vote is suspended. It catches up and serves again once every voter is running. If the wrong disk is mounted, restart the member on the right one";
 export const OTHER_HISTORY =

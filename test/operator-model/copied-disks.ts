@@ -24,7 +24,7 @@ export function copyOf(world: World, process: Process): string | null {
   return findOriginal({ advertised, peers: peersOf(world, process), hosts });
 }
 
-/** The last log line of a member of an earlier release that its peers have refused; null if it starts. A ticket is used before that check. */
+/** The last log line of a refused member of an earlier release; null if it starts. A ticket is used before that check. */
 export function refusalOf(disk: Disk | undefined, file: () => BootFile): string | null {
   if (disk?.isNewerCopy === true) return `quorate: ${OTHER_HISTORY}`;
   if (disk?.isOlderCopy !== true) return null;
