@@ -241,7 +241,7 @@ async function openLogAndStore(
   { options, dataDir, lastRun, undo }: Attempt,
   identity: Identity,
 ): Promise<Omit<Data, "peers" | "rebuilt">> {
-  const { config, logger } = options;
+  const { logger } = options;
   const msSince = (began: number): number => Math.round(performance.now() - began);
   const logBegan = performance.now();
   const { wal, recovery } = await openWal(options, dataDir, identity);
@@ -251,7 +251,7 @@ async function openLogAndStore(
   const openMachine = machineOpener(options, requestIds, dataDir.space);
   if (dataDir.hasMember) await lastRun.checkStore(dataDir.storePath(), logger);
   const storeBegan = performance.now();
-  const backend = await openOwnStore(config, dataDir.storePath());
+  const backend = await openOwnStore(options, dataDir.storePath());
   const storeMs = msSince(storeBegan);
   const indexBegan = performance.now();
   const checkpoint = await openCheckpoint(dataDir.storePath());
@@ -284,7 +284,7 @@ export async function createMember(
   await using undo = new AsyncDisposableStack();
   const requestIds = new RequestIds(identity.memberId, Date.now());
   const openMachine = machineOpener(options, requestIds);
-  const machine = await openMachine(await openOwnStore(options.config, dataDir.storePath()));
+  const machine = await openMachine(await openOwnStore(options, dataDir.storePath()));
   undo.defer(ignoreErrors(() => machine.close()));
   const { wal, recovery } = await openWal(options, dataDir, identity);
   undo.defer(ignoreErrors(() => wal.close()));
@@ -298,9 +298,9 @@ export async function createMember(
 }
 
 /** Opens a store of the data directory that `config` names, in the format that is recorded there. */
-async function openOwnStore(config: Config, path: string): Promise<Backend> {
+async function openOwnStore({ config, logger }: OpenOptions, path: string): Promise<Backend> {
   const format = new DataDir(config.dataDir, config.walDir).readStoreFormat();
-  return await openStore(path, { ...config, separates: format === 2 });
+  return await openStore(path, { ...config, logger, separates: format === 2 });
 }
 
 /** Ignores errors while closing after a failure, since the failure itself is the one to report. */
@@ -351,7 +351,7 @@ export async function openStateMachine(
   const openMachine = machineOpener(options, new RequestIds(memberId, Date.now()));
   const checkpoint = await openCheckpoint(path);
   try {
-    return await openMachine(await openOwnStore(options.config, path), checkpoint);
+    return await openMachine(await openOwnStore(options, path), checkpoint);
   } finally {
     await checkpoint?.close();
   }
