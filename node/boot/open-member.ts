@@ -467,9 +467,10 @@ export async function alignLogWithStore(
   const applied = machine.appliedIndex;
   const commit = Math.max(recovered.commit, applied) as Index;
   if (applied < wal.firstIndex() - 1) {
+    const cause = wal.gapError?.message ?? "the store was lost or replaced";
     throw new QuorateError(
       "corruption",
-      `the store ends at entry ${applied}, but the log starts at ${wal.firstIndex()}: the store was lost or replaced`,
+      `the store ends at entry ${applied}, but the log starts at ${wal.firstIndex()}: ${cause}`,
     );
   }
   // If the log has another entry there, a snapshot has replaced it, and its later entries were never committed.

@@ -51,4 +51,18 @@ describe("aligning the log with the store", () => {
     const met = alignLogWithStore(wal, state(2, 0, 10), { appliedIndex: 4, appliedTerm: 2 });
     await assert.rejects(met, { code: "corruption", message: /the store ends at entry 4/ });
   });
+
+  it("names a missing log file, but only if the store lacks its entries", async () => {
+    const disk = new LogDisk();
+    const { wal: whole } = await openOn(disk);
+    for (let i = 1; i <= 30; i++) await append(whole, run(i, i + 1, 1));
+    await whole.close();
+    disk.files.delete("0000000000000002.wal");
+    const { wal } = await openOn(disk);
+    const align = (appliedIndex: number) =>
+      alignLogWithStore(wal, state(1, 0, 0), { appliedIndex, appliedTerm: 1 });
+    await assert.rejects(align(2), { code: "corruption", message: /3\.wal .* is missing/ });
+    await align(wal.firstIndex() - 1);
+    assert.equal(wal.lastIndex(), 30);
+  });
 });
