@@ -26,6 +26,10 @@ async function awaitRebuilt(
   await until("the member is rebuilt", 30_000, () =>
     readFileSync(member.logFile, "utf8").includes("rebuilt this member from its peers"),
   );
+  await awaitWhole(cluster, member, written);
+}
+
+async function awaitWhole(cluster: Cluster, member: Member, written: ReadonlyMap<string, string>) {
   await member.awaitHealthy();
   await awaitCaughtUp(member, await awaitLeader(cluster));
   assert.deepEqual(await withClient(member, readAll), written);
@@ -110,7 +114,7 @@ describe("a damaged member", () => {
     });
   });
 
-  it("with a log that lost acknowledged entries is detected by the leader, and rebuilt", async () => {
+  it("with a log that lost acknowledged entries is suspended until it has caught up", async () => {
     await withMembers(3, ["--corruption-repair"], async (cluster) => {
       const leader = await awaitLeader(cluster);
       const member = cluster.members.find((each) => each !== leader);
@@ -125,8 +129,10 @@ describe("a damaged member", () => {
       const last = bytes.findLastIndex((byte) => byte !== 0);
       writeFileSync(path, bytes.fill(0, Math.min(end, Math.floor(last / 4096 - 5) * 4096)));
       cluster.restart(member);
-      await awaitRebuilt(cluster, member, written);
-      assert.match(readFileSync(member.logFile, "utf8"), /but entry \d+ was acknowledged/);
+      await until("the member is suspended, and votes again", 30_000, () =>
+        /suspended the vote[^]*votes again/.test(readFileSync(member.logFile, "utf8")),
+      );
+      await awaitWhole(cluster, member, written);
     });
   });
 
