@@ -430,7 +430,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "the budget still counts a removed member, whose pod has left its selector",
     theme: "drains",
-    first: 1,
+    first: 6,
     edits: [
       [
         "operator/cluster/objects/policies.ts",
@@ -444,7 +444,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a drain may evict one member while the operator stops another",
     theme: "drains",
-    first: 1,
+    first: 7,
     edits: [
       ["operator/cluster/plan/evictions.ts", "planReservation(view, budget, voter, admit) ?? ", ""],
     ],
@@ -453,7 +453,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a drain may evict a member whose claim is being deleted",
     theme: "drains",
-    first: 1,
+    first: 7,
     edits: [
       ["operator/cluster/model/budget.ts", "votersOnDeletedClaims(view).length > 0", "false"],
     ],

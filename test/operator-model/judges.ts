@@ -10,7 +10,7 @@ import { isReady, isTerminating } from "../../operator/cluster/model/kube-types.
 import { quorumOf } from "../../operator/cluster/model/cluster-view.ts";
 import { type Disk, type Lineage, type Seat, emptyDisk, idOf, writesOf } from "./consensus.ts";
 import { Copies } from "./judge-copies.ts";
-import { harmOfEviction } from "./judge-evictions.ts";
+import { evictablePods, harmOfEviction } from "./judge-evictions.ts";
 import { Holds } from "./holds.ts";
 import { JudgeVersions } from "./judge-versions.ts";
 import { refusesWrites } from "./soundness.ts";
@@ -180,18 +180,22 @@ export class Judges {
       });
   }
 
-  /** Whether the claim of this pod is being deleted, and the operator may not have reacted yet. */
-  isDeletionNew(pod: string): boolean {
-    this.look();
-    return (
-      this.#copies.wasDeleted(pod, Infinity) && !this.#copies.wasDeleted(pod, this.#informedAt)
-    );
+  /** Returns the pods that a drain could evict now, and checks that the cluster could afford each of them. */
+  lookAtBudget(): readonly string[] {
+    this.#copies.look(this.#world.time.now());
+    // Nothing protects a deleted claim before the operator has seen it.
+    const isUnseen = (pod: string): boolean =>
+      this.#copies.wasDeleted(pod, Infinity) && !this.#copies.wasDeleted(pod, this.#informedAt);
+    const pods = evictablePods(this.#world).filter((pod) => !isUnseen(pod));
+    for (const pod of pods) {
+      const harm = harmOfEviction(this.#world, pod);
+      if (harm !== null) this.breachOnce("operator-14", harm);
+    }
+    return pods;
   }
 
   /** Called before a pod is evicted. */
   onEvict(pod: string): void {
-    const harm = harmOfEviction(this.#world, pod);
-    if (harm !== null) this.breach("operator-14", harm);
     const live = this.#world.podOf(pod);
     if (live !== null && isReady(live)) this.#evictedAt.set(pod, this.#world.time.now());
   }
