@@ -1,6 +1,6 @@
 /**
- * operator-14: how many ready pods the disruption budget must keep. Kubernetes counts every ready pod, so each one that the quorum
- * cannot rely on raises the number by one.
+ * operator-14: how many ready pods the disruption budget must keep. Kubernetes counts every ready pod, so each one that the
+ * quorum cannot rely on raises the number by one.
  */
 import { POD_DISRUPTION_BUDGET } from "../../kube/resources.ts";
 import { type ClusterView, type MemberSlot, isFencedByUser, quorumOf } from "./cluster-view.ts";
@@ -9,8 +9,8 @@ import { type Budget, isReady, isTerminating } from "./kube-types.ts";
 import { votersOnDeletedClaims } from "./safe-copies.ts";
 
 /**
- * `stopping`: the voter that the next action stops or removes. Null if the voters are unknown, or if there is to be no budget: the
- * node of a single member could never be drained.
+ * `stopping`: the voter that the next action stops or removes. Null if the voters are unknown, or if there is to be no budget:
+ * the node of a single member could never be drained.
  */
 export function podsToKeep(view: ClusterView, stopping: MemberSlot | null = null): number | null {
   const { spec, journal, slots, voters } = view;
