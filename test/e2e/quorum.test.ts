@@ -113,7 +113,7 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
     const { status } = await cluster.untilCondition("QuorumLost", "True", LOST_MS_MAX);
     const { message } = conditionIn(status, "QuorumLost");
     assert.match(message, /recoverQuorum with survivor kv-2 and acknowledgeDataLoss/);
-    await warned(cluster.ref, /survivor kv-2/);
+    await warned(cluster.ref, /recoverQuorum with survivor kv-2/);
     const survivor = await api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(2));
     assert.equal(survivor?.metadata.deletionTimestamp, undefined);
     for (const [words, asks] of [
