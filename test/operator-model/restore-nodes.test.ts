@@ -244,6 +244,17 @@ describe("a restore that has stopped the members", () => {
     });
   });
 
+  it("waits for its Job to start although the operator's clock is ahead", async () => {
+    await settled(12, async (sandbox) => {
+      sandbox.clockAheadMs = 4 * MINUTE;
+      begin(sandbox);
+      keepActive(sandbox.api, await jobFor(sandbox, "restore"));
+      await sandbox.time.run(MINUTE);
+      assert.equal(sandbox.taskStatus("back")?.phase, "Running");
+      assert.match(await ended(sandbox, "Failed"), /no progress/);
+    });
+  });
+
   it("gives a Job that works all the time it needs", async () => {
     await settled(9, async (sandbox) => {
       begin(sandbox);

@@ -79,6 +79,8 @@ export class Sandbox {
   readonly gauges: BackupMetrics = new BackupMetrics(this.registry);
   /** Called before each action is carried out. */
   onAction: (action: Action) => void = () => {};
+  /** How far the operator's clock is ahead of Kubernetes' clock. */
+  clockAheadMs = 0;
 
   constructor(seed: number) {
     this.random = new Prng(seed);
@@ -176,7 +178,7 @@ export class Sandbox {
         clusterDomain: "cluster.local",
         namespace: "quorate-system",
       },
-      now: () => this.time.wall(),
+      now: () => this.time.wall() + this.clockAheadMs,
       entropy: () => `nonce-${this.random.bits().toString(16)}`,
       recorder: {
         event: (_about, type, reason, note) => void this.events.push({ type, reason, note }),

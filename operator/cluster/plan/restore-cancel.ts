@@ -81,8 +81,9 @@ export function planRestoreTimeout(
   if (restore === null || restore.kind === "succeeded") return null;
   // Members may use their whole grace period.
   if ([...pods.values()].some((pod) => isTerminating(pod) && !isOverdue(pod, now))) return null;
-  const idleMs = restore.kind === "running" ? (restore.idleMs ?? 0) : stepMs(view, operation);
-  if (idleMs < IDLE_MS_MAX) return null;
+  // The times of a Job come from other clocks. Only the step is timed by the operator's own.
+  if (stepMs(view, operation) < IDLE_MS_MAX) return null;
+  if (restore.kind === "running" && (restore.idleMs ?? 0) < IDLE_MS_MAX) return null;
   const why = `the restore made no progress for three minutes: ${message}`;
   if (operation.stage === "Build") return startAgain(view, operation, why);
   if (operation.stage !== "Replace" || operation.isFirstSpare !== true) return null;
