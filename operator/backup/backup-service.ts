@@ -99,7 +99,7 @@ export class BackupService implements BackupPort {
     return isComplete ? runningJob(seen, outcome.note, now) : { kind: "absent" };
   }
 
-  async relay({ pull, ...order }: RelayRequest): Promise<void> {
+  async relay({ pull, hasNetworkPolicy, ...order }: RelayRequest): Promise<void> {
     const kube = this.#kube;
     const ref = { namespace: order.namespace, name: order.name };
     const image = { image: order.image, ...pulled(pull) };
@@ -107,7 +107,7 @@ export class BackupService implements BackupPort {
     const wanted = buildRelayJob({ ...order, image, deadlineSeconds: 2 * DEADLINE_SECONDS });
     const job = (await kube.get<Job>(JOB, ref)) ?? (await kube.create(JOB, wanted));
     // They are never updated, since a pod may have read the key.
-    for (const { resource, object } of buildRelayObjects(job, randomBytes(32)))
+    for (const { resource, object } of buildRelayObjects(job, randomBytes(32), hasNetworkPolicy))
       if ((await kube.get(resource, ref)) === null) await kube.create(resource, object);
   }
 

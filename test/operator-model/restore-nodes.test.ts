@@ -97,6 +97,22 @@ describe("a restore from a claim", () => {
       });
     });
 
+  for (const [networkPolicy, count] of [
+    ["Enabled", 2],
+    ["Disabled", 0],
+  ] as const)
+    it(`has ${count} network policies with networkPolicy: ${networkPolicy}`, async () => {
+      await settled(
+        13,
+        async (sandbox) => {
+          begin(sandbox);
+          await jobFor(sandbox, "restore");
+          assert.equal(sandbox.api.store.all(NETWORK_POLICY).length, count);
+        },
+        { networkPolicy },
+      );
+    });
+
   it("needs no network if the first member's node can mount the claim", async () => {
     await settled(2, async (sandbox) => {
       sandbox.restores.isIsolated = true;

@@ -40,7 +40,11 @@ function attachKey(name: string): Attached {
 }
 
 /** These have the Job's name, and are deleted with it. Its pod cannot start before the last one exists. */
-export function buildRelayObjects(job: Job, key: Buffer): readonly AppliedObject[] {
+export function buildRelayObjects(
+  job: Job,
+  key: Buffer,
+  hasNetworkPolicy: boolean,
+): readonly AppliedObject[] {
   const { name, namespace = "", uid = "" } = job.metadata;
   // The cluster controller deletes unknown objects with this label.
   const { [CLUSTER_LABEL]: _, ...labels } = job.metadata.labels ?? {};
@@ -52,15 +56,16 @@ export function buildRelayObjects(job: Job, key: Buffer): readonly AppliedObject
   });
   const selector = { [JOB_NAME_LABEL]: name };
   const from = [{ podSelector: { matchLabels: { "app.kubernetes.io/name": TRANSFER_NAME } } }];
+  const policy = owned(NETWORK_POLICY, {
+    spec: {
+      podSelector: { matchLabels: selector },
+      policyTypes: ["Ingress"],
+      ingress: [{ from, ports: [tcp(RELAY_PORT)] }],
+    },
+  });
   return [
     owned(SERVICE, { spec: { selector, ports: [{ name: "tcp-relay", ...tcp(RELAY_PORT) }] } }),
-    owned(NETWORK_POLICY, {
-      spec: {
-        podSelector: { matchLabels: selector },
-        policyTypes: ["Ingress"],
-        ingress: [{ from, ports: [tcp(RELAY_PORT)] }],
-      },
-    }),
+    ...(hasNetworkPolicy ? [policy] : []),
     owned(SECRET, { data: { key: key.toString("base64") } }),
   ];
 }

@@ -52,7 +52,8 @@ export const RESTORE_HANDLERS = {
     const { podTemplate, image: pull } = templateSource(journal).spec;
     const job = relayJobName(cluster.metadata.name, nonce);
     const base = jobBaseOf(observed, journal, job, jobTemplateOf(cluster, podTemplate));
-    return restores.relay({ ...base, place, image: defaults.image, pull });
+    const hasNetworkPolicy = journal.accepted.spec.networkPolicy === "Enabled";
+    return restores.relay({ ...base, place, image: defaults.image, pull, hasNetworkPolicy });
   }),
   deleteCheckJob: deletingJob(checkJobName),
   deleteRestoreJob: deletingJob(restoreJobName),

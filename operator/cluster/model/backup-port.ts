@@ -134,6 +134,7 @@ export interface SnapshotSource {
 
 /** The Job that serves a claim to Jobs on other nodes. */
 export interface RelayRequest extends JobBase {
+  readonly hasNetworkPolicy: boolean;
   readonly place: BackupStorage;
   readonly image: string;
   readonly pull: DefaultedImageSpec;
