@@ -77,7 +77,7 @@ export function planQuota(view: ClusterView): Action | null {
   return write(view, { pinned, ...rolloutStateFor(view, { spec, pinned }) });
 }
 
-/** Delays a rollout for the quota that growing volumes will bring, so that members restart once. An unhealthy one may need it now. */
+/** Delays a rollout for the quota of growing volumes, so that members restart once. An unhealthy one may need it now. */
 export function awaitLargerQuota(view: ClusterView): Action | null {
   const { journal, observed, slots } = view;
   const growth = journal.history.findLast(({ type }) => type === "GrowVolumes");

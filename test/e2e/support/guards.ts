@@ -1,6 +1,6 @@
 /**
- * The operator's guards against loss and outage, and the tests in which they fire on a real Kubernetes. A guard that passes in the
- * model may still never fire there. `test/conventions/guards.test.ts` checks these tables.
+ * The operator's guards against loss and outage, and the tests in which they fire on a real Kubernetes. A guard that passes in
+ * the model may still never fire there. `test/conventions/guards.test.ts` checks these tables.
  */
 
 /** A file in test/e2e, and a part of a test's title. */
