@@ -39,7 +39,7 @@ const APPEND_MS = 1_000;
  * together.
  */
 const FIRST_MS_MAX = 600_000;
-/** A read error is damage if this many further scrubs have one too. Their pauses let a network disk reconnect. */
+/** A read error is damage if this many further attempts have one too. Their pauses let a network disk reconnect. */
 const REREADS = 2;
 const REREAD_MS = 30_000;
 /** Damage that did not stop the member is checked again after this time. It may be gone, or a rebuild may be possible. */
@@ -52,8 +52,6 @@ export class Scrub {
   readonly #share: number;
   readonly #stop = new AbortController();
   #timer: Timer | null = null;
-  /** Scrubs in a row that had a read error. */
-  #unreadableRuns = 0;
   /** A read has failed, and it is not yet known whether that lasts. */
   #isSuspicious = false;
   /** Whether the last scrub found damage. */
@@ -99,8 +97,7 @@ export class Scrub {
   async #scheduled(): Promise<void> {
     const began = performance.now();
     await this.run();
-    if (this.#isSuspicious) this.#schedule(Math.min(this.#intervalMs, REREAD_MS));
-    else if (this.hasDamage) this.#schedule(Math.min(this.#intervalMs, DAMAGED_MS));
+    if (this.hasDamage) this.#schedule(Math.min(this.#intervalMs, DAMAGED_MS));
     else this.#schedule(Math.max(0, began + this.#intervalMs - performance.now()));
   }
 
@@ -110,27 +107,26 @@ export class Scrub {
     const began = performance.now();
     const before = this.bytes;
     const parts = [
-      ["logCorruption", () => this.#log()],
       ["corruption", () => this.#files()],
       ["corruption", () => this.#records()],
+      ["logCorruption", () => this.#log()],
     ] as const;
     const errors: QuorateError[] = [];
     this.isRunning = true;
     try {
       for (const [code, read] of parts) {
-        const error = await read().then(
-          () => null,
-          (thrown: unknown) => QuorateError.from(thrown),
-        );
+        const error = await this.#check(code, read);
         // The store was closed during the scrub, because a snapshot has replaced it.
         if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
-        if (error !== null) errors.push(this.#report(error, code));
+        if (error === null) continue;
+        errors.push(error);
+        if (findingOf(error) !== null) this.#onDamage(error);
+        else logger.warn({ reason: error.message }, "scrub failed");
       }
     } finally {
       this.isRunning = false;
+      this.#isSuspicious = false;
     }
-    this.#unreadableRuns = errors.some(isReadError) ? this.#unreadableRuns + 1 : 0;
-    this.#isSuspicious = this.#unreadableRuns > 0 && this.#unreadableRuns <= REREADS;
     this.hasDamage = errors.some((error) => findingOf(error) !== null);
     if (errors.length > 0) return;
     this.completed++;
@@ -139,19 +135,21 @@ export class Scrub {
     logger.info({ bytes, seconds: Math.round(this.lastSeconds) }, "scrubbed log and store");
   }
 
-  /** Returns the error as it was reported: a read error that has lasted becomes damage with `code`. */
-  #report(error: QuorateError, code: ErrorCode): QuorateError {
-    const isLasting = isReadError(error) && this.#unreadableRuns >= REREADS;
-    const judged = isLasting
-      ? new QuorateError(
-          code,
-          `${error.message} (in ${this.#unreadableRuns + 1} scrubs in a row)`,
-          error,
-        )
-      : error;
-    if (findingOf(judged) !== null) this.#onDamage(judged);
-    else this.#context.logger.warn({ reason: error.message }, "scrub failed");
-    return judged;
+  /** Resolves with the error of `read`, if any. After a read error it reads again, and one that lasts is damage with `code`. */
+  async #check(code: ErrorCode, read: () => Promise<void>): Promise<QuorateError | null> {
+    for (let rereads = this.hasDamage ? 0 : REREADS; ; rereads--) {
+      try {
+        await read();
+        return null;
+      } catch (thrown) {
+        const error = QuorateError.from(thrown);
+        if (!isReadError(error) || this.#stop.signal.aborted) return error;
+        if (rereads === 0) return new QuorateError(code, error.message, error);
+        this.#context.logger.warn({ reason: error.message }, "scrub failed to read: trying again");
+        this.#isSuspicious = true;
+        await this.#sleep(Math.min(this.#intervalMs, REREAD_MS));
+      }
+    }
   }
 
   async #files(): Promise<void> {
