@@ -1,6 +1,7 @@
 /**
- * An administrator who gives several members other disks. A serving majority must keep serving, and a cluster whose disks together
- * have every acknowledged write must return with all of them. Members of the last release may exit instead, but not lose a write.
+ * An administrator who gives several members other disks. A serving majority must keep serving, and a cluster whose disks
+ * together have every acknowledged write must return with all of them. Members of the last release may exit instead, but not lose
+ * a write.
  */
 import { Maintenance } from "../../../src/api/gen/methods.ts";
 import type { Prng } from "../../../src/base/prng.ts";
