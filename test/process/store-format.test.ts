@@ -132,7 +132,7 @@ describe(
     let subject: Subject;
 
     before(async () => {
-      builds = FORMAT_1_RELEASES.map(unpackReleasedBuild);
+      builds = FORMAT_1_RELEASES.map((release) => unpackReleasedBuild(release));
       last = builds.at(-1)?.command ?? [];
       subject = new Subject(await freePorts(2));
       await using client = await subject.start(last);
