@@ -83,6 +83,10 @@ for (const release of RELEASES)
     });
 
     it("condition reasons, steps and annotations of the operator are still used", () => {
-      assert.deepEqual(missing(released.operatorWords, now.operatorWords), []);
+      // The records have every capitalized string, and this one belongs to Kubernetes' label selectors.
+      const gone = missing(released.operatorWords, now.operatorWords).filter(
+        (word) => word !== "NotIn",
+      );
+      assert.deepEqual(gone, []);
     });
   });
