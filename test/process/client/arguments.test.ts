@@ -160,6 +160,7 @@ const SIGNATURES: Readonly<Record<string, readonly Argument[]>> = {
   "compare.missing": [exactRange],
   "ClientError.is": [given("noSpace", "nospace", undefined, 5)],
   "Client.setEndpoints": [urls],
+  "Client.usableUrls": [urls],
   "Client.sync": [read()],
   "Client.reloadTls": [optional(tls)],
   "Client.watch": [
