@@ -11,6 +11,8 @@ import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
  */
 export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 5;
+/** The first version whose members propose only what can be decoded. */
+export const CHECKING_PROTOCOL = 4;
 /** The first version whose members know that a vote can be suspended. */
 export const SUSPENSION_PROTOCOL = 5;
 

@@ -1,4 +1,5 @@
 /** The service for other members, on the peer port. */
+import { decodeCommand } from "../../src/api/gen/command.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { decodePeerMessages, encodePeerMessages } from "../../src/api/gen/peer.ts";
 import type {
@@ -22,6 +23,7 @@ import {
   type StreamCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
+import type { ProposeMessage } from "../../src/raft/message.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
@@ -36,9 +38,9 @@ import { cancelHash, hashKvChecked } from "./maintenance.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import { fromWire } from "../peer/codec.ts";
-import { makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../peer/handshake.ts";
+import { CHECKING_PROTOCOL, makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "../peer/handshake.ts";
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
-import { refusePeer, withheld } from "./refuse-peer.ts";
+import { assertSameHistory, refusePeer, withheld } from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../peer/snapshot-inbox.ts";
 
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
@@ -149,7 +151,11 @@ class PeerStream implements StreamReceiver {
       const { memberId } = this.#context.identity;
       for (const wire of batch.messages) {
         const received = fromWire(wire, from, memberId);
-        if (received !== null) this.#context.loop.receive(received);
+        if (received === null) continue;
+        const isUnchecked =
+          received.kind === "propose" && this.#theirs.protocolMax < CHECKING_PROTOCOL;
+        if (isUnchecked) this.#proposeChecked(received);
+        else this.#context.loop.receive(received);
       }
       if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
       this.#received.set(from, (this.#received.get(from) ?? 0) + message.length);
@@ -169,6 +175,15 @@ class PeerStream implements StreamReceiver {
     this.#context.admission.onStreamClosed(this.#theirs.from, this);
     this.#context.links.onPeerStreamClosed(this.#theirs, this);
     this.#theirs = null;
+  }
+
+  /** An entry that cannot be decoded would end every member, and again at each start. Its client gets a timeout instead. */
+  #proposeChecked(message: ProposeMessage): void {
+    const { logger, loop } = this.#context;
+    const entries = message.entries.filter(({ data }) => isCommand(data));
+    if (entries.length < message.entries.length)
+      logger.warn({ peer: message.from }, "dropped a forwarded request that cannot be decoded");
+    if (entries.length > 0) loop.receive({ ...message, entries });
   }
 
   #end(status: Status, message: string): void {
@@ -199,6 +214,15 @@ class PeerStream implements StreamReceiver {
   }
 }
 
+function isCommand(data: Uint8Array): boolean {
+  try {
+    return decodeCommand(data).kind !== null;
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return false;
+  }
+}
+
 async function renew(
   context: MemberContext,
   { ids, tellsHolders }: LeaseRenewRequest,
@@ -218,11 +242,9 @@ function markDivergent(
   integrity: Integrity,
   { handshake, reason, condemned }: CondemnRequest,
 ): CondemnResponse {
-  const error =
-    handshake === null ? "the request has no handshake" : refusePeer(context, handshake);
-  if (error !== "") throw new QuorateError("failedPrecondition", error);
-  const problem = withheld(context);
-  if (problem !== null) throw problem;
+  if (handshake === null)
+    throw new QuorateError("failedPrecondition", "the request has no handshake");
+  assertSameHistory(context, handshake);
   const rebuilds = integrity.onDivergent(reason, condemned as readonly MemberId[]);
   return { rebuilds };
 }

@@ -13,7 +13,7 @@ import type { MemberContext } from "../consensus/member-context.ts";
 import { makeHandshake } from "../peer/handshake.ts";
 import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
 import { SnapshotSender } from "../peer/snapshot-sender.ts";
-import { refusePeer, withheld } from "./refuse-peer.ts";
+import { assertSameHistory } from "./refuse-peer.ts";
 
 /** Time limit for applying the entries that the snapshot must contain. */
 const APPLY_MS_MAX = 20_000;
@@ -69,12 +69,7 @@ export class RebuildStream implements StreamReceiver {
     if (handshake === null) {
       throw new QuorateError("invalidArgument", "a rebuild request begins with a handshake");
     }
-    const error = refusePeer(this.#context, handshake);
-    if (error !== "") throw new QuorateError("failedPrecondition", error);
-    const problem = withheld(this.#context);
-    if (problem !== null) throw problem;
-    if (this.#context.admission.isApart(handshake.from))
-      throw new QuorateError("failedPrecondition", "the two members have different histories");
+    assertSameHistory(this.#context, handshake);
     if (this.#load.streams >= STREAMS_MAX) {
       throw new QuorateError(
         "resourceExhausted",

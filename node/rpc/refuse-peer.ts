@@ -21,3 +21,13 @@ export function refusePeer(
 export function withheld({ admission: { problem } }: MemberContext): QuorateError | null {
   return problem === null ? null : new QuorateError("unavailable", problem);
 }
+
+/** Throws unless the data of one of the two members may replace those of the other. */
+export function assertSameHistory(context: MemberContext, theirs: Handshake): void {
+  const refusal = refusePeer(context, theirs);
+  if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
+  const problem = withheld(context);
+  if (problem !== null) throw problem;
+  if (context.admission.isApart(theirs.from))
+    throw new QuorateError("failedPrecondition", "the two members have different histories");
+}

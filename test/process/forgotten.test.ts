@@ -4,9 +4,12 @@ import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync } fr
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { makeHandshake } from "../../node/peer/handshake.ts";
 import { DataDir } from "../../node/storage/data-dir.ts";
 import { readSeen } from "../../node/storage/runs.ts";
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
+import { Peer } from "../../src/api/gen/methods.ts";
+import { encodeCondemnRequest } from "../../src/api/gen/peer.ts";
 import { Client } from "../../src/client/client.ts";
 import { surveyMembers } from "../../src/insight/members.ts";
 import { Cluster, commandOf, Member } from "../support/cluster.ts";
@@ -54,6 +57,17 @@ async function awaitSidelined(member: Member, reason: string): Promise<void> {
   await assert.rejects(
     withClient(member, (client) => client.call("Cluster/MemberList", { linearizable: true })),
     { code: 14, details: reason },
+  );
+}
+
+/** Sends what `accuser` would send after a comparison of hashes. */
+async function condemn(accuser: Member, accused: Member): Promise<void> {
+  const identityOf = ({ dataDir }: Member) => new DataDir(dataDir, null).readIdentity();
+  const { memberId } = identityOf(accused);
+  const handshake = makeHandshake(identityOf(accuser), memberId);
+  const request = { handshake, reason: "its hash differs", condemned: [memberId] };
+  await withClient({ endpoint: new URL(accused.peerUrl).host }, (client) =>
+    client.send(Peer.condemn.path, encodeCondemnRequest(request)),
   );
 }
 
@@ -159,6 +173,7 @@ describe("a member that has forgotten", () => {
         const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
         cluster.restart(returning);
         await awaitSidelined(returning, OTHER_HISTORY);
+        await assert.rejects(condemn(returning, cluster.member(0)), /different histories/);
         for (const member of majority) await member.stop("SIGKILL");
         await restartAll(cluster, majority);
         for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);

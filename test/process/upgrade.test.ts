@@ -82,4 +82,21 @@ describe("a cluster that is upgraded from the released build", { skip: NO_RELEAS
       await load.finish(cluster.voters);
     });
   });
+
+  it("survives a malformed request that a released member forwards", async () => {
+    await UpgradeCluster.with("9eda67a4", async (cluster) => {
+      await cluster.begin("current", ["--store-format=1"]);
+      // The released member must not become the leader, so it never campaigns in time.
+      await cluster.restart(2, "released", ["--election-timeout=40000"]);
+      const nameWithoutUtf8 = Uint8Array.of(0x0a, 1, 0xff);
+      await withClient(cluster.member(2), async (client) => {
+        await until("the leader drops the request", 30_000, async () => {
+          await assert.rejects(client.send("/etcdserverpb.Auth/RoleAdd", nameWithoutUtf8, 500));
+          for (const member of cluster.voters) assert.ok(member.running, member.logTail());
+          return cluster.voters.some((member) => /dropped a forwarded/.test(member.logTail()));
+        });
+        await client.call("KV/Put", { key: Buffer.from("afterward") }, 30_000);
+      });
+    });
+  });
 });

@@ -84,6 +84,17 @@ export class MemberClient {
     });
   }
 
+  /** A unary call with bytes that need not be a valid request. */
+  send(path: string, request: Uint8Array, timeoutMs = 5000): Promise<void> {
+    const same = (bytes: Buffer): Buffer => bytes;
+    const options = { deadline: Date.now() + timeoutMs };
+    return new Promise((resolve, reject) => {
+      this.#client.makeUnaryRequest(path, same, same, Buffer.from(request), options, (error) =>
+        error === null ? resolve() : reject(error),
+      );
+    });
+  }
+
   /** A unary call; rejects with grpc-js's ServiceError. */
   call(name: string, request: Fields, timeoutMs = 5000): Promise<Fields> {
     const { path, request: input, response: output } = method(name);
