@@ -49,13 +49,12 @@ export class Admission {
     this.#recollection = new Recollection(context, recalled);
     this.#own = new OwnStanding(context, this.#recollection, recalled);
     this.#isBlank = recalled.isBlank;
-    this.#updateHistory();
+    this.#updateOwn();
   }
 
   /** While this is false, the member sends and receives no Raft messages. */
   get isAdmitted(): boolean {
-    if (!this.#hasMetPeers || this.isKeptOut) return false;
-    return !this.isSuspended || !this.#recollection.isSuspensionUnsaved;
+    return this.#hasMetPeers && !this.isKeptOut && !this.#recollection.isSuspensionUnsaved;
   }
 
   get isSuspended(): boolean {
@@ -172,7 +171,7 @@ export class Admission {
   /** Called when the member learns of a leader, and so may publish its client URLs. */
   onLeader(leader: MemberId): void {
     this.#isBlank = false;
-    this.#updateHistory();
+    this.#updateOwn();
     // Followers compare the new leadership with their histories before they get its first entry.
     if (leader === this.#context.identity.memberId) this.#context.links.announce();
   }
@@ -195,7 +194,7 @@ export class Admission {
       links.announce();
     }
     this.#maybeAdmit();
-    this.#updateHistory();
+    this.#updateOwn();
     this.#own.tick();
     this.#recollection.tick(nowMs);
   }
@@ -206,12 +205,12 @@ export class Admission {
     return peer;
   }
 
-  #updateHistory(): void {
-    this.#own.updateHistory((id) => this.#peers.get(id)?.heard?.standing?.history ?? []);
+  #updateOwn(): void {
+    this.#own.update((id) => this.#peers.get(id)?.heard?.standing?.history ?? []);
   }
 
   #standing(): Standing {
-    this.#updateHistory();
+    this.#updateOwn();
     return this.#own.describe(this.#hasMetPeers && !this.isKeptOut);
   }
 
@@ -231,7 +230,7 @@ export class Admission {
     const voters = [...own.voters, ...votersOf(theirs, own)];
     const isSoleVoter = voters.every((id) => id === this.#context.identity.memberId);
     const canSave = kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
-    const isPast = this.#own.hasServed() && !canSave && !this.#peer(theirs.from).knowsThisRun;
+    const isPast = this.#own.hasServed && !canSave && !this.#peer(theirs.from).knowsThisRun;
     if (isPast || (isSoleVoter && !this.isSuspended)) this.#recollection.settle(seen.runId);
     else this.#suspend(seen);
   }

@@ -66,16 +66,14 @@ export function completeHistory(own: History, other: History): History {
   return own.map((each, at) => (isMissed(each, at) ? { ...each, id: idOf(each.term) } : each));
 }
 
-type Described = Pick<Standing, "history" | "lastIndex" | "commit">;
+type Described = Pick<Standing, "history" | "followed" | "lastIndex" | "commit">;
 
 /** "unknown" if the leaderships in question are too old, or if a release without IDs wrote them. */
 export type Kinship = "shared" | "different" | "unknown";
 
 /** Whether two logs can belong to one cluster in which no majority has forgotten. The order of the arguments does not matter. */
 export function compareHistories(one: Described, other: Described): Kinship {
-  const isReused = ({ term, id }: Leadership): boolean =>
-    id !== 0n && other.history.some((its) => its.term === term && its.id !== 0n && its.id !== id);
-  if (one.history.some(isReused) || overrules(one, other) || overrules(other, one))
+  if (reuseTerm(one.history, other.history) || overrules(one, other) || overrules(other, one))
     return "different";
   const isShared = (index: number): boolean => {
     const id = leadershipAt(one, index)?.id ?? 0n;
@@ -83,7 +81,24 @@ export function compareHistories(one: Described, other: Described): Kinship {
   };
   const last = Math.min(one.lastIndex, other.lastIndex);
   if (last <= FIRST_INDEX || isShared(last)) return "shared";
-  return isShared(Math.min(one.commit, other.commit)) ? "shared" : "unknown";
+  if (isShared(Math.min(one.commit, other.commit))) return "shared";
+  return haveSameLeaders(one.followed, other.followed) ? "shared" : "unknown";
+}
+
+/** Whether a term has two IDs. */
+function reuseTerm(one: History, other: History): boolean {
+  return one.some(
+    ({ term, id }) =>
+      id !== 0n && other.some((its) => its.term === term && its.id !== 0n && its.id !== id),
+  );
+}
+
+/** Whether both have one leadership, and the IDs of all later ones, so that a branch would show. */
+function haveSameLeaders(one: History, other: History): boolean {
+  const identified = (history: History): History =>
+    history.slice(history.findLastIndex(({ id }) => id === 0n) + 1);
+  const terms = new Set(identified(other).map(({ term }) => term));
+  return !reuseTerm(one, other) && identified(one).some(({ term }) => terms.has(term));
 }
 
 /**

@@ -2,9 +2,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { SUSPENDED } from "../../src/api/boot.ts";
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
+import type { RaftStatus } from "../../src/raft/status.ts";
 import { type Index, NO_MEMBER } from "../../src/raft/types.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { randomId } from "../storage/runs.ts";
+import { randomId } from "../runtime/random.ts";
 import { buildHistory, completeHistory, type History } from "./history.ts";
 import type { Recalled, Recollection } from "./recollection.ts";
 
@@ -19,7 +20,6 @@ export class OwnStanding {
   /** A process leads a term at most once, so one ID serves for all its terms. */
   readonly #leadershipId = randomId();
   #history: History;
-  #keptHistory: History | null = null;
   /** The leader at the last update. Its entries may have arrived after that. */
   #lastLeader: bigint = NO_MEMBER;
   #durableTerm: number;
@@ -44,19 +44,15 @@ export class OwnStanding {
   }
 
   /** Whether this process has been part of a quorum that commits. */
-  hasServed(): boolean {
-    if (this.isSuspended) return false;
-    if (this.#hasServed) return true;
-    const { leader, term, commit } = this.#context.raftStatus();
-    this.#hasServed = leader !== NO_MEMBER && this.#context.loop.termAt(commit) === term;
-    return this.#hasServed;
+  get hasServed(): boolean {
+    return this.#hasServed && !this.isSuspended;
   }
 
   /** Without fsync the member promises nothing new: after a power cut, all members would accuse each other. */
   describe(admitted: boolean): Standing {
     const { config, loop } = this.#context;
     const { lastIndex, commit, membership } = this.#context.raftStatus();
-    const { runs, settled } = this.#recollection;
+    const { runs, settled, followed } = this.#recollection;
     return {
       run: runs.count,
       runIds: runs.ids,
@@ -69,13 +65,31 @@ export class OwnStanding {
       voters: membership.voters,
       suspension: this.#suspension,
       settled,
+      followed,
     };
   }
 
-  /** Brings the history up to the end of the log. `told` has the last history of each peer. */
-  updateHistory(told: (peer: bigint) => History): void {
+  /** Takes note of what Raft has done. `told` has the last history of each peer. */
+  update(told: (peer: bigint) => History): void {
+    const status = this.#context.raftStatus();
+    const { role, leader, term, commit, membership } = status;
+    this.#extendHistory(status, told);
+    if (leader === NO_MEMBER) return;
+    const hasCommitted = this.#context.loop.termAt(commit) === term;
+    this.#hasServed ||= hasCommitted && !this.isSuspended;
+    // A sole voter that loses its term in a crash leads that term again, so the ID must not be on disk before the term is.
+    const isSoleVoter = role === "leader" && membership.voters.length === 1;
+    if (isSoleVoter && (!hasCommitted || membership.learners.length === 0)) return;
+    const current = [this.#history, told(leader)].find((history) => history.at(-1)?.term === term);
+    this.#recollection.follow(current ?? this.#history);
+  }
+
+  /** Brings the history up to the end of the log. */
+  #extendHistory(
+    { role, leader, term, lastIndex }: RaftStatus,
+    told: (peer: bigint) => History,
+  ): void {
     const { loop } = this.#context;
-    const { role, leader, term, lastIndex } = this.#context.raftStatus();
     const before = this.#lastLeader;
     if (leader !== NO_MEMBER) this.#lastLeader = leader;
     const last = this.#history.at(-1);
@@ -113,18 +127,11 @@ export class OwnStanding {
   }
 
   tick(): void {
-    const { config, links, loop } = this.#context;
+    const { config, loop } = this.#context;
     const { term } = loop.softState;
     if (config.fsync && term > this.#durableTerm)
       void loop.saved().then(() => (this.#durableTerm = term));
-    const history = this.#history;
-    // A sole voter that loses its term in a crash leads that term again, so the ID must not be on disk before the term is.
-    if (history !== this.#keptHistory && links.all().length > 0) {
-      this.#keptHistory = history;
-      void loop.saved().then(() => this.#recollection.keepHistory(history));
-    }
     if (this.isSuspended) this.#maybeReinstate();
-    else this.hasServed();
   }
 
   #maybeReinstate(): void {

@@ -54,11 +54,19 @@ export class Recollection {
     return this.#seen.settled;
   }
 
+  /** The history of the last leader that this member has followed, or has been. */
+  get followed(): History {
+    return this.#seen.history;
+  }
+
   get isSuspended(): boolean {
     return this.#suspension !== null;
   }
 
-  /** A member that began to catch up before this is false could crash, and then pass for one that has forgotten nothing. */
+  /**
+   * A member that began to catch up before this is false could crash. It would then pass for one that has forgotten nothing, or
+   * could not show where its new entries came from.
+   */
   get isSuspensionUnsaved(): boolean {
     return this.isSuspended && !this.#isSuspensionSaved;
   }
@@ -106,10 +114,10 @@ export class Recollection {
     this.#saveNow();
   }
 
-  /** The log that `history` describes must be durable. */
-  keepHistory(history: History): void {
+  follow(history: History): void {
     if (isDeepStrictEqual(history, this.#seen.history)) return;
     this.#seen = { ...this.#seen, history };
+    this.#isSuspensionSaved = false;
     this.#saveNow();
   }
 
@@ -139,11 +147,11 @@ export class Recollection {
       if (peer !== identity.memberId && machine.members.isRemoved(peer))
         this.#seen.sightings.delete(peer);
     }
-    const suspension = this.#suspension;
+    const [suspension, followed] = [this.#suspension, this.followed];
     this.#saving = saveSeen(dataDir, identity, this.#seen)
       .then(
         () => {
-          this.#isSuspensionSaved = suspension === this.#suspension;
+          this.#isSuspensionSaved = suspension === this.#suspension && followed === this.followed;
         },
         (error: unknown) => {
           const reason = QuorateError.from(error).message;

@@ -7,6 +7,11 @@ export const systemRandom: Random = {
   between: (from, end) => from + Math.floor(fraction() * (end - from)),
 };
 
+/** Has 64 bits, and is never 0. */
+export function randomId(): bigint {
+  return randomBytes(8).readBigUInt64BE() | 1n;
+}
+
 /** A fraction with 53 random bits. */
 function fraction(): number {
   const bits = randomBytes(8).readBigUInt64BE() >> 11n;

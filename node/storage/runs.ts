@@ -3,11 +3,11 @@
  * lists this member's runs, and `SEEN` has the newest run of each peer. A disk that lacks a run that a peer has seen is empty, or
  * is a copy. node/integrity/DESIGN.md has the rules.
  */
-import { randomBytes } from "node:crypto";
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import type { Leadership, Sighting } from "../../src/api/gen/peer.ts";
+import { randomId } from "../runtime/random.ts";
 import type { DataDir, Identity } from "./data-dir.ts";
 import { isDiskFull } from "./disk-error.ts";
 import { syncDirectory } from "../../src/process/sync-directory.ts";
@@ -28,12 +28,8 @@ export interface Seen {
   readonly sightings: Map<bigint, Sighting>;
   /** See `Standing` in peer.proto. Both follow the cluster id in the first line, where earlier releases ignore them. */
   readonly settled: readonly bigint[];
+  /** `followed` in `Standing`. */
   readonly history: readonly Leadership[];
-}
-
-/** Never 0. */
-export function randomId(): bigint {
-  return randomBytes(8).readBigUInt64BE() | 1n;
 }
 
 /** No runs if the file does not exist, as in a directory of an earlier release. */

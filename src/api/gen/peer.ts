@@ -343,14 +343,21 @@ export interface Standing {
   suspension: bigint;
   /** Runs of the sender whose sightings no longer count, because it has been part of a quorum since. */
   settled: readonly bigint[];
+  /** The history of the last leader that the sender has followed. The sender's log may not have come so far. */
+  followed: readonly Leadership[];
 }
 
 export function standing(init: Partial<Standing> | null = null): Standing {
-  const m: Standing = { run: 0, runIds: [], term: 0, lastIndex: 0, appliedIndex: 0, admitted: false, history: [], commit: 0, voters: [], suspension: 0n, settled: [] };
+  const m: Standing = { run: 0, runIds: [], term: 0, lastIndex: 0, appliedIndex: 0, admitted: false, history: [], commit: 0, voters: [], suspension: 0n, settled: [], followed: [] };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendStanding(w: Writer, m: Standing): void {
+  for (let at = m.followed.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendLeadership(w, m.followed[at] as Leadership);
+    w.wrap(98, before);
+  }
   if (m.settled.length > 0) {
     const before = w.size;
     for (let at = m.settled.length - 1; at >= 0; at--) w.bigInteger(m.settled[at] as bigint);
@@ -400,13 +407,14 @@ export function encodeStanding(m: Standing): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_Standing: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+const KNOWN_Standing: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
 
 export function mergeStanding(r: Reader, m: Standing): Standing {
   let runIdsList: bigint[] | null = null;
   let historyList: Leadership[] | null = null;
   let votersList: bigint[] | null = null;
   let settledList: bigint[] | null = null;
+  let followedList: Leadership[] | null = null;
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
@@ -471,6 +479,12 @@ export function mergeStanding(r: Reader, m: Standing): Standing {
       case 90: {
         const outer = r.enter();
         while (r.at < r.end) m.settled = settledList = appended(settledList, m.settled, r.uint64Id());
+        r.leave(outer);
+        break;
+      }
+      case 98: {
+        const outer = r.enter();
+        m.followed = followedList = appended(followedList, m.followed, mergeLeadership(r, leadership()));
         r.leave(outer);
         break;
       }

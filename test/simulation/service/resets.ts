@@ -146,8 +146,6 @@ export class Resets {
     this.#count("volumes of different times");
     const copies = new Map<Member, Directory>();
     for (const member of all.slice(1)) {
-      // A copy from the first heartbeat of a leadership lacks its ID, and may stay apart: see node/integrity/DESIGN.md.
-      await client.sleep(RETRY_MS);
       copies.set(
         member,
         random.chance(0.2) ? new Directory() : copyDirectory(member.dataDirectory),

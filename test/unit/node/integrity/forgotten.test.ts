@@ -77,7 +77,7 @@ describe("a member that cannot record its first run, because its disk is full", 
     t.mock.method(performance, "now", () => nowMs);
     const context = {
       identity,
-      raftStatus: () => ({ lastIndex: 100, membership: { voters: [] } }),
+      raftStatus: () => ({ leader: 0n, lastIndex: 100, membership: { voters: [] } }),
       loop: { applied: 100, termAt: () => 5 },
       config: { fsync: true },
     } as unknown as AdmissionContext;

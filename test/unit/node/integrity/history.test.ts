@@ -15,7 +15,7 @@ function logOf(text: string) {
     start: entries.indexOf(entry) + 1,
     id: BigInt(entry.codePointAt(1) ?? 0),
   }));
-  return { history, lastIndex: entries.length, commit: words.indexOf("|") };
+  return { history, followed: history, lastIndex: entries.length, commit: words.indexOf("|") };
 }
 
 describe("two histories", () => {
@@ -33,6 +33,27 @@ describe("two histories", () => {
     it(`are ${kinship} if ${why}`, () => {
       assert.equal(compareHistories(logOf(one), logOf(other)), kinship);
       assert.equal(compareHistories(logOf(other), logOf(one)), kinship);
+    });
+});
+
+describe("a log that ends without an ID", () => {
+  for (const [kinship, why, log, followed, other] of [
+    ["shared", "a crash came before the ID was saved", "1 2a 3 |", "1 2a", "1 2a 3b 3b |"],
+    [
+      "shared",
+      "it is catching up on an earlier release's entries",
+      "1 2 |",
+      "1 2 2 3b",
+      "1 2 2 3b |",
+    ],
+    ["unknown", "it has followed an earlier release since", "1 2a 3 |", "1 2a 3", "1 2a 3b |"],
+    ["unknown", "the other one has", "1 2a 3 |", "1 2a", "1 2a 3 4c |"],
+    ["unknown", "it has followed another leader of a term", "1 2 |", "1 2 3a 4x", "1 2 3a 4b |"],
+  ] as const)
+    it(`is ${kinship} if ${why}`, () => {
+      const one = { ...logOf(log), followed: logOf(followed).history };
+      assert.equal(compareHistories(one, logOf(other)), kinship);
+      assert.equal(compareHistories(logOf(other), one), kinship);
     });
 });
 
