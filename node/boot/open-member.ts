@@ -193,6 +193,7 @@ async function openLocked(
 /** The identity is written last: until then, the next start begins again. */
 async function openNew(attempt: Attempt): Promise<Data> {
   const { options, dataDir } = attempt;
+  assertNeverRan(dataDir);
   const { identity, members, peers } =
     options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
   if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
@@ -416,6 +417,15 @@ function assertNoOrphanedLog(dataDir: DataDir): void {
   throw new QuorateError(
     "configuration",
     `${dataDir.wal} is the log of a member whose data directory is missing: mount its disk or correct --data-dir, or choose another --wal-dir`,
+  );
+}
+
+/** Runs are recorded only after the identity, so a directory that has them is not from an interrupted first start. */
+function assertNeverRan(dataDir: DataDir): void {
+  if (dataDir.readText("RUNS") === null) return;
+  throw new QuorateError(
+    "configuration",
+    `${dataDir.member}/IDENTITY is missing, but a member has run here: restore that file, or move the directory aside and replace the member`,
   );
 }
 

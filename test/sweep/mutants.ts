@@ -72,6 +72,6 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     replace: "renameSync(`${path}.new`, path); return;",
     phase: "first-start",
     cases: /:write:.*:cut$/,
-    failure: /whose data directory is missing/,
+    failure: /(?:whose data directory|IDENTITY) is missing/,
   },
 };

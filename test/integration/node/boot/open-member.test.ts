@@ -334,8 +334,18 @@ describe("opening a member with missing or damaged files", () => {
   it("starts from the beginning after an interrupted first start, even with another name", async () => {
     const path = join(home, "unfinished");
     await close(await open(path));
-    for (const gone of ["IDENTITY", "FORMAT", "PEERS"]) rmSync(join(path, "member", gone));
+    for (const gone of ["IDENTITY", "FORMAT", "PEERS", "RUNS"]) rmSync(join(path, "member", gone));
     assert.equal(await keysOf(path, "--name=other", "--initial-cluster-token=other"), 0);
+  });
+
+  it("keeps the store of a member that has lost its identity, even if its log is not found", async () => {
+    const path = copyOf(made);
+    const identity = join(path, "member", "IDENTITY");
+    renameSync(identity, join(path, "away"));
+    for (const flags of [[`--wal-dir=${join(path, "other-log")}`], []])
+      assert.match(await refusal(path, ...flags), /IDENTITY is missing, but a member has run/);
+    renameSync(join(path, "away"), identity);
+    assert.equal(await keysOf(path), KEYS);
   });
 
   it("recreates a lock that a power cut has damaged, unless another process holds it", async () => {
