@@ -20,7 +20,8 @@ import { openOther } from "./connection.ts";
 import { preconditionError, proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
 
-const CREATE_AGAIN = "create this cluster again from a snapshot of the other one";
+const CREATE_AGAIN =
+  "save a snapshot if you need these data, and then create this cluster again from a snapshot of the other one";
 
 export async function beginFollowing(context: MemberContext): Promise<void> {
   await linearize(context);

@@ -14,7 +14,7 @@ import { Pipeline } from "./pipeline.ts";
 import { proposeChange } from "./propose-change.ts";
 import { repeat, runTogether, unlessAborted } from "./run-together.ts";
 import { SharedAnswers } from "./shared-answers.ts";
-import type { Source } from "./source.ts";
+import { OtherHistoryError, type Source } from "./source.ts";
 import { EtcdSource } from "./source-etcd.ts";
 import { QuorateSource } from "./source-quorate.ts";
 import type { Staleness } from "./staleness.ts";
@@ -88,9 +88,19 @@ export class Connection {
           this.#compareRegularly(any),
         ];
       });
+    } catch (error) {
+      if (error instanceof OtherHistoryError) await this.#diverge(error.message, signal);
+      throw error;
     } finally {
       this.client.close();
     }
+  }
+
+  /** Once the source has passed this cluster's position again, its writes would look like a continuation. */
+  async #diverge(reason: string, signal: AbortSignal): Promise<void> {
+    const { context } = this.#options;
+    await identify(context, this.client, signal); // the client may have reconnected to an unrelated cluster
+    await proposeChange(context, { action: FollowAction.diverge, reason });
   }
 
   /**

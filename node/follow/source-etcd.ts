@@ -19,7 +19,13 @@ import type { MemberContext } from "../consensus/member-context.ts";
 import { EtcdLeases } from "./etcd-leases.ts";
 import { EtcdUsers } from "./etcd-users.ts";
 import { repeat, runTogether } from "./run-together.ts";
-import { type FollowedCommand, type FollowedLog, type Source, SourceGoneError } from "./source.ts";
+import {
+  type FollowedCommand,
+  type FollowedLog,
+  OtherHistoryError,
+  type Source,
+  SourceGoneError,
+} from "./source.ts";
 
 const LOOK_EVERY_MS = 5_000;
 /** An entry of the log goes to each member in one message, of at most 512 MiB. */
@@ -50,6 +56,17 @@ export class EtcdSource implements Source {
   }
 
   async position(signal: AbortSignal): Promise<number> {
+    const { applied } = this;
+    let revision = await this.#readRevision(signal);
+    // The verdict is final, so a single stale answer must not decide it.
+    if (revision < applied) revision = await this.#readRevision(signal);
+    if (revision >= applied) return revision;
+    throw new OtherHistoryError(
+      `the followed cluster has another history: it ends at revision ${revision}, and this one has revision ${applied}`,
+    );
+  }
+
+  async #readRevision(signal: AbortSignal): Promise<number> {
     const { revision } = await this.#client.kv.range("\0", { countOnly: true, signal });
     this.#revision = Math.max(this.#revision, revision);
     return revision;

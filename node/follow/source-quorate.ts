@@ -9,11 +9,18 @@ import { EMPTY } from "../../src/base/bytes.ts";
 import { type Deferred, deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Client, ClientError, type LogReader, LogGoneError } from "../../src/client/client.ts";
+import { isOtherHistory } from "../../src/client/other-history.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { standbyReaderName } from "../consensus/log-readers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { repeat, runTogether, unlessAborted } from "./run-together.ts";
-import { type FollowedCommand, type FollowedLog, type Source, SourceGoneError } from "./source.ts";
+import {
+  type FollowedCommand,
+  type FollowedLog,
+  OtherHistoryError,
+  type Source,
+  SourceGoneError,
+} from "./source.ts";
 
 const ACKNOWLEDGE_EVERY_MS = 1_000;
 
@@ -129,6 +136,7 @@ function toCommand({ term, data }: LogRecord, index: number): FollowedCommand {
 }
 
 function explain(error: unknown, applied: number): unknown {
+  if (isOtherHistory(error)) return new OtherHistoryError(QuorateError.from(error).message, error);
   if (error instanceof LogGoneError)
     return new SourceGoneError(
       `the log of the followed cluster begins with entry ${error.firstIndex}, and this one needs entry ${applied + 1} next: create this cluster again from a newer snapshot`,

@@ -50,3 +50,14 @@ export class SourceGoneError extends QuorateError {
     super("outOfRange", message, cause);
   }
 }
+
+/** The source has the same cluster ID, but lacks something that this cluster has received from it. */
+export class OtherHistoryError extends QuorateError {
+  constructor(evidence: string, cause?: unknown) {
+    super(
+      "failedPrecondition",
+      `${evidence}. The followed cluster was emptied or restored, so this one may have the only copy of some writes: promote it, or save a snapshot before you delete its data`,
+      cause,
+    );
+  }
+}

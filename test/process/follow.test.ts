@@ -3,8 +3,11 @@
  * test/conformance/follow.test.ts has a real etcd.
  */
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { FollowState } from "../../src/api/gen/command.ts";
+import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
@@ -13,7 +16,7 @@ import { command } from "../unit/node/cli/command-io.ts";
 import { QUICK } from "./support.ts";
 
 /** Starts a cluster, and another one with `members` that follows it. */
-async function withBoth(members, body) {
+async function withBoth(members, body, kind: "etcd" | "quorate" = "etcd") {
   const source = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
   const from = clientOf(source);
   let standby = null;
@@ -22,7 +25,7 @@ async function withBoth(members, body) {
   try {
     const lease = await from.leases.grant(1_000, { id: 71n });
     await from.kv.put("leased", "before", { lease: lease.id });
-    standby = await startStandby(source, { members, flags: QUICK });
+    standby = await startStandby(source, { members, kind, flags: QUICK });
     to = clientOf(standby);
     await body({ source, standby, from, to });
     keep = false;
@@ -99,6 +102,37 @@ describe("a cluster that follows another one", { timeout: 300_000 }, () => {
       await awaitEqual(from, to);
     });
   });
+
+  for (const kind of ["etcd", "quorate"] as const) {
+    it(`keeps the only copy if the other one returns with empty disks (--follow=${kind})`, async () => {
+      const body = async ({ source, standby, from, to }): Promise<void> => {
+        for (let at = 0; at < 10; at++) await from.kv.put("k", "only copy");
+        await awaitEqual(from, to);
+        await source.member(0).stop("SIGKILL");
+        rmSync(source.member(0).dataDir, { recursive: true });
+        source.restart(source.member(0));
+        await source.awaitHealthy();
+        await until("the status says it", 30_000, async () =>
+          /another history/.test((await followStatus(to)).problem),
+        );
+        // The other cluster passes the position of this one, in the same term.
+        for (let at = 0; at < 30; at++) await from.kv.put("k", "other");
+        await until("it has stopped or resumed", 30_000, async () => {
+          const { follow, problem } = await followStatus(to);
+          return follow?.state === FollowState.diverged || !/another history/.test(problem);
+        });
+        const { problem } = await followStatus(to);
+        const file = join(standby.folder, "saved.db");
+        const endpoints = `--endpoints=${standby.member(0).endpoint}`;
+        const saved = await command(["snapshot", "save", file, endpoints]);
+        assert.equal(saved.code, 0, saved.stderr);
+        await to.call(Follow.promote, {}, "write");
+        assert.equal((await to.kv.get("k")).text, "only copy");
+        assert.match(problem, /may have the only copy/);
+      };
+      await withBoth(1, body, kind);
+    });
+  }
 
   it("has snapshots like any other: restored, they take writes", async () => {
     await withBoth(1, async ({ standby, from, to }) => {

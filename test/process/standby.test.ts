@@ -119,7 +119,7 @@ describe("a cluster and its standby", { timeout: 300_000 + SWITCHES * 60_000 }, 
         ),
       );
       // It may have writes that the other one never saw.
-      const reason = /promoted without a switch, .* create this cluster again/;
+      const reason = /promoted without a switch, .* save a snapshot .* create this cluster again/;
       await assert.rejects(first.call(Follow.begin, {}, "write"), reason);
     });
   });

@@ -7,6 +7,7 @@ import { UNKNOWN_HASH } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";
 import type { Logger } from "../../base/ports.ts";
 import { type Client, ClientError, LogGoneError, type LogReader } from "../../client/client.ts";
+import { isOtherHistory, OTHER_HISTORY } from "../../client/other-history.ts";
 import { type Time, sleep } from "../../process/time.ts";
 import { StoreError } from "../store.ts";
 import {
@@ -41,8 +42,6 @@ export interface AgentOptions {
 
 /** Under this name the cluster keeps the log for the archiver and its successors. */
 const READER = "archive";
-/** By these words a member says that its log does not continue what the reader has. */
-const OTHER_HISTORY = "another history";
 /** A connection that has lasted this long was no failed attempt. */
 const SESSION_MS = 60_000;
 const OPEN_MS_MAX = 60_000;
@@ -397,12 +396,4 @@ export class ArchiveAgent {
 
 function noContact(endpoint: string): ClientError {
   return new ClientError("unavailable", `${endpoint} has no contact to its cluster`);
-}
-
-function isOtherHistory(thrown: unknown): boolean {
-  return (
-    thrown instanceof ClientError &&
-    thrown.code === "failedPrecondition" &&
-    thrown.message.includes(OTHER_HISTORY)
-  );
 }

@@ -1,0 +1,13 @@
+/** Tells a reader of the log that the cluster was emptied or restored under the same ID. */
+import { ClientError } from "./error.ts";
+
+/** By these words a member says that its log does not continue what the reader has. */
+export const OTHER_HISTORY = "another history";
+
+export function isOtherHistory(thrown: unknown): boolean {
+  return (
+    thrown instanceof ClientError &&
+    thrown.code === "failedPrecondition" &&
+    thrown.message.includes(OTHER_HISTORY)
+  );
+}
