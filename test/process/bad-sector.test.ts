@@ -33,8 +33,10 @@ it("a member with a bad sector serves while the quorum needs it, and is rebuilt 
   breakSector();
   await awaitLine(member, SERVING);
   await member.awaitHealthy();
-  const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
-  assert.match(metrics, /^quorate_integrity_damaged 1$/m);
+  await until("the scrub has ended and reports the damage", 60_000, async () => {
+    const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
+    return /^quorate_integrity_damaged 1$/m.test(metrics);
+  });
   cluster.restart(cluster.member(2));
   await awaitLine(member, "rebuilt this member from its peers");
   await member.awaitHealthy();

@@ -6,6 +6,7 @@ import { createInterface } from "node:readline";
 import { after, before, describe, it } from "node:test";
 import { Client, op } from "../../src/client/client.ts";
 import type { TreeLevel } from "../../src/insight/key-tree.ts";
+import { PATIENT } from "../released/programs.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { run, Running, until } from "../support/tools.ts";
 
@@ -143,7 +144,7 @@ describe("the console", () => {
   it("shows a user only the keys that it may read", async () => {
     const { auth } = client;
     for (const name of ["root", "reader"]) {
-      await auth.addUser(name, "password");
+      await auth.addUser(name, "password", PATIENT);
       await auth.addRole(name);
       await auth.grantRole(name, name);
     }

@@ -8,6 +8,7 @@ import { Client } from "../../src/client/client.ts";
 import type { ShownEvent } from "../../src/insight/events-report.ts";
 import { readEvents } from "../../src/insight/events.ts";
 import { type Survey, surveyMembers } from "../../src/insight/members.ts";
+import { PATIENT } from "../released/programs.ts";
 import { commandOf, type Cluster, type Member } from "../support/cluster.ts";
 import { succeed, until } from "../support/tools.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
@@ -149,7 +150,7 @@ describe("the members' events", () => {
     await withMembers(1, ["--bcrypt-cost=4", "--quota-backend-bytes=4000000"], async (cluster) => {
       await using open = clientOf(cluster);
       for (const name of ["root", "rita"]) {
-        await open.auth.addUser(name, "password");
+        await open.auth.addUser(name, "password", PATIENT);
         await open.auth.addRole(name);
         await open.auth.grantRole(name, name);
       }

@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { FollowState } from "../../src/api/gen/command.ts";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
+import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
@@ -49,7 +50,7 @@ describe("a cluster that follows the log of another one", { timeout: 300_000 }, 
       await from.kv.compact(compacted);
       await until("the lease ends", 30_000, async () => (await from.kv.get("short")) === null);
       await from.auth.addRole("readers");
-      await from.auth.addUser("rita", "secret");
+      await from.auth.addUser("rita", "secret", PATIENT);
       await from.auth.grantRole("rita", "readers");
       await awaitEqual(from, to);
       const revisions = [from, to].map((client) => client.maintenance.hashKv());

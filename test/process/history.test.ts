@@ -7,6 +7,7 @@ import { timeText } from "../../src/base/time-text.ts";
 import { Client } from "../../src/client/client.ts";
 import { readHistory } from "../../src/insight/history.ts";
 import type { HistoryReport } from "../../src/insight/history-report.ts";
+import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import { HistoryCommand, outline } from "../support/history.ts";
 import { StoredHistory } from "../support/stored-archive.ts";
@@ -41,7 +42,7 @@ describe("the history of a key", () => {
     const endpoints = [cluster.endpoints];
     const setUp = new Client({ endpoints });
     for (const name of ["root", "ann"]) {
-      await setUp.auth.addUser(name, "pw");
+      await setUp.auth.addUser(name, "pw", PATIENT);
       await setUp.auth.addRole(name);
       await setUp.auth.grantRole(name, name);
     }

@@ -10,6 +10,7 @@ import { readEvents } from "../../src/insight/events.ts";
 import { readEndedLeases, readLeases } from "../../src/insight/leases.ts";
 import { readLocks } from "../../src/insight/locks.ts";
 import { readWatchers } from "../../src/insight/watchers.ts";
+import { PATIENT } from "../released/programs.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
@@ -202,7 +203,7 @@ describe("leases", { concurrency: true }, () => {
       member = users.cluster.member(0);
       const { auth } = users.admin;
       for (const name of ["root", "alice", "bob"]) {
-        await auth.addUser(name, name);
+        await auth.addUser(name, name, PATIENT);
         await auth.addRole(name);
         await auth.grantRole(name, name);
         await auth.grantPermission(name, "readwrite", { prefix: `${name}/` });

@@ -8,6 +8,7 @@ import { FollowState } from "../../src/api/gen/command.ts";
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { Follow, Maintenance } from "../../src/api/gen/methods.ts";
 import { Client, CompactedError } from "../../src/client/client.ts";
+import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import {
   awaitEqual,
@@ -48,7 +49,7 @@ function rootFlags(cluster) {
 }
 
 async function addRootUser(client, name) {
-  await client.auth.addUser(name, "secret");
+  await client.auth.addUser(name, "secret", PATIENT);
   await client.auth.grantRole(name, "root");
 }
 

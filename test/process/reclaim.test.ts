@@ -1,13 +1,20 @@
 /** The store's files shrink when the history does, and only its records count toward the quota. */
-import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
+import type { Member } from "../support/cluster.ts";
 import { assertFormat1, awaitFormat } from "../support/store-format.ts";
 import { until } from "../support/tools.ts";
 import { mountSmall } from "./small-disk.ts";
 import { putMany, statusFields, withClient, withMembers } from "./support.ts";
 
 const MIB = 1024 * 1024;
+
+async function awaitPostponed({ logFile }: Member, limit: string): Promise<void> {
+  const line = new RegExp(`"limit":"${limit}".*stays in format 1`);
+  await until("the conversion is postponed", 30_000, () =>
+    line.test(readFileSync(logFile, "utf8")),
+  );
+}
 
 it("a member returns the space of a compacted history without a defragmentation", async () => {
   await withMembers(1, [], (cluster) =>
@@ -55,8 +62,8 @@ it("a store is converted to format 2 only once the result fits into the quota", 
       `--quota-backend-bytes=${quota}`,
     ]);
     await member.awaitHealthy();
+    await awaitPostponed(member, "quota");
     assertFormat1(member.dataDir);
-    assert.match(readFileSync(member.logFile, "utf8"), /"limit":"quota".*stays in format 1/);
     await withClient(member, async (client) => {
       const { header } = await client.call(
         "KV/DeleteRange",
@@ -80,6 +87,7 @@ it("a store is converted to format 2 only once the disk has room", async (contex
     await member.stop("SIGTERM");
     member.start(cluster.initialCluster, "new", ["--store-format=2", `--data-dir=${dataDir}`]);
     await member.awaitHealthy();
+    await awaitPostponed(member, "disk");
     assertFormat1(dataDir);
     rmSync(ballast);
     await awaitFormat(member.clientUrl, 2);

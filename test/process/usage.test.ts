@@ -9,6 +9,7 @@ import { usageRequest } from "../../src/api/gen/usage.ts";
 import { Client, op } from "../../src/client/client.ts";
 import type { UsageReport } from "../../src/insight/usage-report.ts";
 import { readUsage } from "../../src/insight/usage.ts";
+import { PATIENT } from "../released/programs.ts";
 import type { Member } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
@@ -178,7 +179,7 @@ describe("usage", { concurrency: true }, () => {
       await root.auth.grantPermission("own", "read", { prefix: "/app/own/" });
       await root.auth.grantPermission("own", "write", { prefix: "/app/secret/" });
       for (const name of ["root", "own"]) {
-        await root.auth.addUser(name, "secret");
+        await root.auth.addUser(name, "secret", PATIENT);
         await root.auth.grantRole(name, name);
       }
       await root.auth.enable();
