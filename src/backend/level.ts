@@ -111,6 +111,7 @@ export class LevelBackend implements Records {
   readonly #flusher: Flusher;
   readonly #gate = new WriteGate();
   #committing = false;
+  #closed: Promise<void> | null = null;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
   #written = false;
   /** Upper bounds of the memory that all batches have taken in memtables, and those up to the last flush. */
@@ -351,9 +352,10 @@ export class LevelBackend implements Records {
 
   async close(): Promise<void> {
     await this.#lookup.close();
-    await withStorageErrors("close the store", async () =>
+    this.#closed ??= withStorageErrors("close the store", async () =>
       this.#gate.write(async () => this.#level.close()),
     );
+    await this.#closed;
   }
 }
 

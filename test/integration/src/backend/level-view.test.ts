@@ -126,3 +126,9 @@ describe("a view that has outlived its snapshot", () => {
     await assert.rejects(view.getMany([bytes("a1")]), { code: "storage" });
   });
 });
+
+it("a store with an open view can be closed twice", async () => {
+  level.view();
+  await level.close();
+  await assert.doesNotReject(level.close());
+});
