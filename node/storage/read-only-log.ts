@@ -18,12 +18,10 @@ export function logMetadata({ clusterId, memberId }: Identity): Buffer {
 
 /**
  * Throws "logCorruption", naming file and offset, or "configuration" if the log does not belong to `identity`. With
- * null, the log may belong to any member. A gap counts as damage, since only the store could show that it is harmless.
+ * null, the log may belong to any member. As in a start, the log begins after its last gap.
  */
 export function recoverReadOnly(device: ReadOnlyDevice, identity: Identity | null): Recovered {
-  const found = recover(device, identity === null ? null : logMetadata(identity));
-  if (found.gap !== null) throw found.gap.error;
-  return found;
+  return recover(device, identity === null ? null : logMetadata(identity));
 }
 
 /** The entries of a stopped member's log. */
@@ -31,10 +29,10 @@ export class ReadOnlyLog {
   readonly #device: ReadOnlyDevice;
   readonly #recovered: Recovered;
 
-  /** Throws as `recoverReadOnly` does, but begins after a gap. */
+  /** Throws as `recoverReadOnly` does. */
   constructor(directory: string, identity: Identity) {
     this.#device = new ReadOnlyDevice(directory);
-    this.#recovered = recover(this.#device, logMetadata(identity));
+    this.#recovered = recoverReadOnly(this.#device, identity);
   }
 
   /** The highest term that the member has seen. */

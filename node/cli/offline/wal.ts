@@ -1,5 +1,6 @@
 /** `quorate wal verify --data-dir DIR`: checks the write-ahead log of a stopped member without changing it. */
 import { existsSync } from "node:fs";
+import { readClosedState } from "../../../src/backend/level/heal.ts";
 import type { Recovered } from "../../../src/wal/recover.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { DataDir } from "../../storage/data-dir.ts";
@@ -31,6 +32,7 @@ export const COMMAND = command({
       const device = new ReadOnlyDevice(dataDir.wal);
       bytes = device.list().reduce((sum, name) => sum + device.sizeOf(name), 0);
       recovered = recoverReadOnly(device, dataDir.readIdentity());
+      await checkGap(dataDir, recovered);
     } finally {
       await lock.close();
     }
@@ -50,6 +52,13 @@ export const COMMAND = command({
     });
   },
 });
+
+/** A gap is damage unless the store has all entries before the log. */
+async function checkGap(dataDir: DataDir, { gap, map }: Recovered): Promise<void> {
+  if (gap === null) return;
+  const state = await readClosedState(dataDir.storePath()).catch(() => null);
+  if (state === null || state.appliedIndex < map.first - 1) throw gap.error;
+}
 
 function dataDirOf(path: string | null, walDir: string | null): DataDir {
   if (path === null) throw usageError("--data-dir is missing: name the directory of the member");

@@ -8,7 +8,14 @@ import type { Logger } from "../../base/ports.ts";
 import type { BackendOperation, RecordVisitor } from "../backend.ts";
 import { Bucket } from "../buckets.ts";
 import { BucketTotals, checkedPayload, corruption, toRecordKey } from "../record.ts";
-import { BUCKETS, decodeState, emptyTotals, STATE_KEY, totalsOf } from "../state.ts";
+import {
+  BUCKETS,
+  decodeState,
+  emptyTotals,
+  STATE_KEY,
+  type StoreState,
+  totalsOf,
+} from "../state.ts";
 import { countRow } from "../values/summary.ts";
 import { type LiveTable, readRuns } from "./manifest.ts";
 import { TableScan } from "./scan.ts";
@@ -66,11 +73,17 @@ export function splitKeys(runs: Runs): Uint8Array[] {
   );
 }
 
+/** The state with which the closed store would open; null if it is empty. Changes no file. */
+export async function readClosedState(directory: string): Promise<StoreState | null> {
+  const value = await newestValue(directory, STATE_RECORD_KEY);
+  return value === null ? null : decodeState(checkedPayload(STATE_RECORD_KEY, value));
+}
+
 async function planWrites(directory: string, logger: Logger): Promise<BackendOperation[]> {
   const runs = await readRuns(directory);
-  const state = await newestValue(directory, STATE_RECORD_KEY);
+  const state = await readClosedState(directory);
   if (state === null) return [];
-  const { totals } = decodeState(checkedPayload(STATE_RECORD_KEY, state));
+  const { totals } = state;
   const counted = emptyTotals();
   const misplaced = new Set<Key>(splitKeys(runs).map(toKey));
   const returned: Uint8Array[] = [];

@@ -3,9 +3,16 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { readProgress } from "../../../../../node/boot/boot-disk.ts";
 import { ENDED_BY_SIGNAL } from "../../../../../node/cli/base/command-io.ts";
 import { DataDir } from "../../../../../node/storage/data-dir.ts";
+import { logMetadata } from "../../../../../node/storage/read-only-log.ts";
+import { Bucket } from "../../../../../src/backend/buckets.ts";
+import { LevelBackend } from "../../../../../src/backend/level.ts";
+import { toRecordKey, toRecordValue } from "../../../../../src/backend/record.ts";
+import { emptyTotals, encodeState, STATE_KEY } from "../../../../../src/backend/state.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
+import { LogDisk } from "../../../../simulation/log-device.ts";
 import { command, type CommandOutcome } from "../../../../unit/node/cli/command-io.ts";
 import {
   databaseOf,
@@ -13,6 +20,7 @@ import {
   scratch,
   withDigest,
 } from "../../../../unit/node/cli/offline/fixture.ts";
+import { append, openOn, run } from "../../../../unit/src/wal/harness.ts";
 
 const example = await exampleMachine();
 const database = await databaseOf(example);
@@ -137,6 +145,33 @@ describe("quorate snapshot", () => {
     const { code, stderr } = await command(["wal", "verify", `--data-dir=${at.dataDir}`]);
     assert.equal(code, 1);
     assert.match(stderr, new RegExp(`^quorate wal: [^\\n]*${segment}[^\\n]*\\n$`));
+  });
+
+  it("a gap in the log is damage only if the store lacks the entries before it", async () => {
+    using at = place(withDigest(database));
+    await restore(at);
+    const dataDir = new DataDir(at.dataDir, null);
+    const identity = dataDir.readIdentity();
+    const disk = new LogDisk();
+    const { wal } = await openOn(disk, { metadata: logMetadata(identity) });
+    for (let index = 1; index <= 30; index++) await append(wal, run(index, index + 1, 1));
+    await wal.close();
+    dataDir.dropLog();
+    disk.files.delete("0000000000000002.wal");
+    for (const [name, bytes] of disk.files) writeFileSync(join(dataDir.wal, name), bytes);
+    const verify = ["wal", "verify", `--data-dir=${at.dataDir}`];
+    const { code, stderr } = await command(verify);
+    assert.equal(code, 1);
+    assert.match(stderr, /the log file before it is missing/);
+
+    const store = await LevelBackend.open(dataDir.storePath());
+    const key = toRecordKey(Bucket.meta, STATE_KEY);
+    const value = toRecordValue(key, encodeState(30, 1, emptyTotals()));
+    await store.commit([{ type: "put", key, value }]);
+    await store.flush();
+    await store.close();
+    assert.equal((await json(...verify))["lastIndex"], 30);
+    assert.equal(readProgress(dataDir, identity).lastIndex, 30);
   });
 });
 
