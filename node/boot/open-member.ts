@@ -26,6 +26,7 @@ import {
   type SavedVote,
   readRebuildRequest,
   type RebuildRequest,
+  REPLACE_HINT,
 } from "../storage/rebuild-request.ts";
 import type { Recalled } from "../integrity/recollection.ts";
 import { beginRun, readRuns, readSeen } from "../storage/runs.ts";
@@ -401,7 +402,7 @@ function assertLogExists(dataDir: DataDir): void {
     return;
   throw new QuorateError(
     "storage",
-    `${dataDir.wal} holds no log, but this member had one: mount its disk or correct --wal-dir; if the log is lost, remove the member and add a new one`,
+    `${dataDir.wal} holds no log, but this member had one: mount its disk or correct --wal-dir; if the log is lost, ${REPLACE_HINT}`,
   );
 }
 

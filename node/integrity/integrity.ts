@@ -32,6 +32,8 @@ export class Integrity {
   /** How often this member, as the leader, has had each peer rebuilt. */
   readonly #repairs = new Map<MemberId, number>();
   #checking = false;
+  /** Whether this member may be about to stop because of damage. It then rejects `Describe`, so that no peer counts on it. */
+  isLeaving = false;
   /** Comparisons that found a difference. */
   differences = 0;
   /** Whether this process has rebuilt the member when it started. */
@@ -113,11 +115,11 @@ export class Integrity {
    * A member can serve with an unreadable sector or a damaged old log file, but it may not start again. So these stop it only if
    * the cluster can do without it, and a read error only if it will be rebuilt.
    */
-  #onScrubbed(damage: QuorateError): void {
+  async #onScrubbed(damage: QuorateError): Promise<void> {
     const { config, logger } = this.#context;
     const stops = isReadError(damage)
-      ? this.#isDispensable() && canRebuild(config)
-      : damage.code === "corruption" || this.#isDispensable();
+      ? canRebuild(config) && (await this.#tryLeave())
+      : damage.code === "corruption" || (await this.#tryLeave());
     if (stops) return this.#onFatal(damage);
     logger.error(
       { reason: damage.message },
@@ -125,15 +127,22 @@ export class Integrity {
     );
   }
 
-  /** Whether the other voters that are connected form a quorum. */
-  #isDispensable(): boolean {
-    const { identity, links } = this.#context;
+  /**
+   * Resolves true if the other voters that stay form a quorum. The caller must then stop this member. Each member sets
+   * `isLeaving` before it asks, so of two that ask at the same time, at least one does not count the other.
+   */
+  async #tryLeave(): Promise<boolean> {
+    const { identity, links, peers } = this.#context;
     const { membership, suspended } = this.#context.raftStatus();
     const { voters } = membership;
     const others = voters.filter(
       (id) => id !== identity.memberId && !suspended.has(id) && links.activeSinceMs(id) !== null,
     );
-    return others.length > voters.length / 2;
+    this.isLeaving = true;
+    const answers = await Promise.allSettled(others.map((id) => peers.describe(id)));
+    const staying = answers.filter(({ status }) => status === "fulfilled");
+    this.isLeaving = staying.length > voters.length / 2;
+    return this.isLeaving;
   }
 
   #every(milliseconds: number, check: () => Promise<Difference | null>): void {

@@ -20,6 +20,7 @@ import { fetchSnapshot, type SnapshotRequest } from "./fetch-snapshot.ts";
 import {
   type SavedVote,
   type RebuildRequest,
+  REPLACE_HINT,
   writeRebuildRequest,
 } from "../storage/rebuild-request.ts";
 import { readPeers } from "../storage/peers-file.ts";
@@ -69,9 +70,7 @@ export async function repair(
   if (current.log) {
     current = { ...current, savedVote: current.savedVote ?? readLastVote(parts, current) };
     writeRebuildRequest(dataDir, current);
-    dataDir.setLogAside();
   }
-  dataDir.setStoreAside();
   const options = { fence: current.log, least };
   const { path, source } = await fetchFromAny(parts, current, options);
   writeRebuildRequest(dataDir, { ...current, source });
@@ -86,7 +85,7 @@ function readLastVote({ dataDir }: RepairParts, { reason }: RebuildRequest): Sav
   if (record !== null) return { term: record.term, vote: record.vote };
   throw new QuorateError(
     "configuration",
-    `${reason}; ${path} may lack the last vote: remove the member and add a new one`,
+    `${reason}; ${path} may lack the last vote: ${REPLACE_HINT}`,
   );
 }
 
@@ -95,11 +94,14 @@ async function fetchFromAny(
   request: RebuildRequest,
   options: Pick<SnapshotRequest, "fence" | "least">,
 ): Promise<{ readonly path: string; readonly source: MemberId }> {
-  const { logger } = parts;
+  const { logger, dataDir } = parts;
   const deadline = performance.now() + ROUNDS_MS_MAX;
   let reason = "no peer answers";
   while (performance.now() < deadline) {
     for (const { url, described } of await sources(parts, request, options.fence)) {
+      // Until a peer answers, these files may be the only copy. Moving them deletes those of an earlier rebuild, which makes room.
+      if (request.log) dataDir.setLogAside();
+      dataDir.setStoreAside();
       const source = described.memberId as MemberId;
       const client = parts.dial([url], "transfer");
       try {
@@ -116,7 +118,7 @@ async function fetchFromAny(
   }
   throw new QuorateError(
     "corruption",
-    `${request.reason}; no peer sent a snapshot (${reason}): start the other members, or restore a snapshot`,
+    `${request.reason}; no peer sent a snapshot (${reason}): start the other members, or keep a copy of the data directory and restore a snapshot`,
   );
 }
 
@@ -139,7 +141,7 @@ async function sources(
   if (asked.length === 0) {
     throw new QuorateError(
       "configuration",
-      `${request.reason}; this member has no peers to rebuild it from: restore a snapshot`,
+      `${request.reason}; this member has no peers to rebuild it from: keep a copy of the data directory, and restore a snapshot`,
     );
   }
   const answers = await Promise.all(

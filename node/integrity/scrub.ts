@@ -27,6 +27,9 @@ export interface ScrubContext {
   readonly stats: MemberStats;
 }
 
+/** The scrub waits for a promise that it returns, so calls never overlap. */
+type DamageHandler = (error: QuorateError) => unknown;
+
 /** Share of one processor that an ordinary scrub uses. With the overhead of each step, the total is 2 % at most. */
 const SHARE = 0.0125;
 /** Share of one processor if the interval is under an hour, as in tests or when damage is suspected. */
@@ -48,7 +51,7 @@ const DAMAGED_MS = 600_000;
 export class Scrub {
   readonly #context: ScrubContext;
   readonly #intervalMs: number;
-  readonly #onDamage: (error: QuorateError) => void;
+  readonly #onDamage: DamageHandler;
   readonly #share: number;
   readonly #stop = new AbortController();
   #timer: Timer | null = null;
@@ -64,7 +67,7 @@ export class Scrub {
   lastSeconds = 0;
 
   /** `intervalMs` is the time from the start of one scrub to that of the next; 0 turns it off. */
-  constructor(context: ScrubContext, intervalMs: number, onDamage: (error: QuorateError) => void) {
+  constructor(context: ScrubContext, intervalMs: number, onDamage: DamageHandler) {
     this.#context = context;
     this.#intervalMs = intervalMs;
     this.#onDamage = onDamage;
@@ -120,7 +123,7 @@ export class Scrub {
         if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
         if (error === null) continue;
         errors.push(error);
-        if (findingOf(error) !== null) this.#onDamage(error);
+        if (findingOf(error) !== null) await this.#onDamage(error);
         else logger.warn({ reason: error.message }, "scrub failed");
       }
     } finally {

@@ -84,7 +84,7 @@ export function buildPeerRouter(
       },
       onCancel: cancelHash,
     }),
-    describe: unary(() => describe(context)),
+    describe: unary(() => describe(context, integrity)),
     condemn: unary((request) => markDivergent(context, integrity, request)),
   };
   const router = new Map<string, Method>();
@@ -249,10 +249,10 @@ function markDivergent(
   return { rebuilds };
 }
 
-function describe(context: MemberContext): DescribeResponse {
+function describe(context: MemberContext, { isLeaving }: Integrity): DescribeResponse {
   const { identity, machine } = context;
   // With an empty list, this member is still joining the cluster.
-  if (machine.members.list().length === 0 || context.admission.isKeptOut)
+  if (machine.members.list().length === 0 || context.admission.isKeptOut || isLeaving)
     throw toError(API_ERRORS.unhealthy);
   return {
     clusterId: identity.clusterId,

@@ -6,6 +6,10 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberId, Term } from "../../src/raft/types.ts";
 import type { DataDir } from "./data-dir.ts";
 
+/** The remedy for a member that cannot be rebuilt. Its disk may have the only copy of some writes. */
+export const REPLACE_HINT =
+  "keep the data directory until the other members have a quorum, then remove the member and add a new one";
+
 /** The member's last vote, which must survive the loss of the log. */
 export interface SavedVote {
   readonly term: Term;
@@ -56,7 +60,7 @@ export function readRebuildRequest(dataDir: DataDir): RebuildRequest | null {
   } catch (error) {
     throw new QuorateError(
       "configuration",
-      `${dataDir.member}/REPAIR cannot be read: keep the data directory until the other members have a quorum, then remove the member and add a new one`,
+      `${dataDir.member}/REPAIR cannot be read: ${REPLACE_HINT}`,
       error,
     );
   }

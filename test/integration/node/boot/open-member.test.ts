@@ -316,7 +316,7 @@ describe("opening a member with missing or damaged files", () => {
     mkdirSync(mount);
     assert.match(
       await refusal(path, `--wal-dir=${wal}`),
-      /holds no log, .*: mount its disk or correct --wal-dir/,
+      /holds no log, .*: mount its disk or correct --wal-dir.* have a quorum/,
     );
     assert.deepEqual(readdirSync(mount), []);
     rmSync(mount, { recursive: true });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -11,6 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 
 import { LevelBackend } from "../../../../src/backend/level.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
@@ -26,11 +28,13 @@ import {
   restartToRebuild,
 } from "../../../../node/integrity/damage.ts";
 import { Integrity } from "../../../../node/integrity/integrity.ts";
+import { repair } from "../../../../node/integrity/repair.ts";
 import { LastRun } from "../../../../node/storage/last-run.ts";
 import {
   endRebuildRequest,
   planRebuildRequest,
   readRebuildRequest,
+  type SavedVote,
   writeRebuildRequest,
 } from "../../../../node/storage/rebuild-request.ts";
 import { savePeers, readPeers } from "../../../../node/storage/peers-file.ts";
@@ -207,6 +211,65 @@ describe("a damaged member whose disk is full", () => {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     new Integrity(member(place.dir) as never, false, resolve).onDivergent("other hash", [one]);
     assert.equal(findingOf(await promise)?.reason, "other hash");
+  });
+});
+
+describe("members that find a damaged log at the same moment", () => {
+  /** Returns how many have stopped. */
+  async function scrubTogether(voters: MemberId[], damaged: MemberId[]): Promise<number> {
+    const stopped = new Set<MemberId>();
+    const members = new Map<MemberId, Integrity>();
+    const verify = (): never => {
+      throw new QuorateError("logCorruption", "bad batch");
+    };
+    const ask = async (peer: MemberId): Promise<void> => {
+      await setImmediate();
+      if (members.get(peer)?.isLeaving === true) throw new QuorateError("unavailable", "unhealthy");
+    };
+    for (const memberId of damaged) {
+      const context = {
+        config: config({}),
+        logger: silentLogger,
+        identity: { memberId },
+        machine: { backend: { verify } },
+        links: { activeSinceMs: () => 0 },
+        peers: { describe: ask },
+        raftStatus: () => ({ membership: { voters }, suspended: new Set() }),
+      };
+      members.set(memberId, new Integrity(context as never, false, () => stopped.add(memberId)));
+    }
+    await Promise.all([...members.values()].map(({ scrub }) => scrub.run()));
+    for (const [member, { isLeaving }] of members) assert.ok(stopped.has(member) || !isLeaving);
+    return stopped.size;
+  }
+
+  it("stop only as far as a quorum remains", async () => {
+    assert.equal(await scrubTogether([one, two, three], [one]), 1);
+    assert.ok((await scrubTogether([one, two, three], [one, two])) <= 1);
+    assert.equal(await scrubTogether([one, two, three, four, five], [one, two]), 2);
+    assert.ok((await scrubTogether([one, two, three, four, five], [one, two, three])) <= 2);
+  });
+});
+
+describe("a rebuild that cannot begin", () => {
+  async function rebuild(dataDir: DataDir, savedVote: SavedVote | null): Promise<void> {
+    const parts = { config: config({}), logger: silentLogger, dataDir };
+    const request = planRebuildRequest(null, { reason: "bad", log: true, avoid: [] });
+    await repair(parts as never, { ...request, savedVote });
+  }
+
+  it("leaves store and log in place", async () => {
+    using place = scratch();
+    const { dir } = place;
+    mkdirSync(dir.storePath());
+    writeFileSync(join(dir.wal, "0000000000000001.wal"), "");
+    await assert.rejects(rebuild(dir, { term: 9 as Term, vote: two }), /has no peers/);
+    assert.deepEqual([existsSync(dir.storePath()), dir.hasLog], [true, true]);
+  });
+
+  it("advises to replace the member only once the others have a quorum", async () => {
+    using place = scratch();
+    await assert.rejects(rebuild(place.dir, null), /last vote: keep .* quorum, then remove/);
   });
 });
 
