@@ -231,6 +231,11 @@ function exposeLog(registry: Registry, member: Member): void {
 function exposeStore(registry: Registry, member: Member): void {
   const { gauge, histogram } = prefixed(registry, "quorate_");
   histogram("store_flush_seconds", "Duration of store flushes.", member.stats.storeFlushes);
+  gauge(
+    "store_quota_used_bytes",
+    "Bytes that count toward the quota.",
+    () => member.space.quotaUsedBytes,
+  );
   gauge("compaction_running", "1 while a compaction deletes old revisions.", () =>
     member.machine.store.isCompacting ? 1 : 0,
   );

@@ -103,7 +103,7 @@ export class DelayEvents {
     return Math.round(Math.max(this.#delays.at(1), this.#second.delayMs));
   }
 
-  vitals(): Omit<DiskVitals, "freeBytes" | "totalBytes" | "isFull"> {
+  vitals(): Omit<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
     const writes = this.#writes.sum + this.#second.writes;
     const writesMs = this.#writesMs.sum + this.#second.writesMs;
     return {

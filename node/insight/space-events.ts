@@ -37,14 +37,15 @@ export class SpaceEvents {
     episode.bytes = Math.min(episode.bytes, bytes);
   }
 
-  vitals(): Pick<DiskVitals, "freeBytes" | "totalBytes" | "isFull"> {
-    const { dataDir, wal } = this.#context;
+  vitals(): Pick<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
+    const { dataDir, space, wal } = this.#context;
     const { free, total } = dataDir.space.size;
     const isTold = Number.isSafeInteger(total);
     return {
       freeBytes: isTold ? free : 0,
       totalBytes: isTold ? total : 0,
       isFull: wal.full || dataDir.space.isFull,
+      quotaUsedBytes: space.quotaUsedBytes,
     };
   }
 

@@ -99,6 +99,7 @@ async function answer(
       earlierUnixMs: earlier?.unixMs ?? 0,
       dbBytes: context.dbSize(),
       quotaBytes: Number.isFinite(config.quotaBytes) ? config.quotaBytes : -1,
+      quotaUsedBytes: context.space.quotaUsedBytes,
       fullInMs: earlier && whole && seesAll ? fullInMs(context, whole, earlier) : -1,
     }),
   );
@@ -160,7 +161,7 @@ async function countOrRecall(
 /** `now` and `earlier` are counts of all keys. -1 if the quota is never reached at that growth. */
 function fullInMs(context: MemberContext, now: UsageCount, earlier: UsageCount): number {
   const grewBytes = bytesOf(now.total ?? usageGroup()) - bytesOf(earlier.total ?? usageGroup());
-  const leftBytes = Math.max(0, context.config.quotaBytes - context.dbSize());
+  const leftBytes = Math.max(0, context.space.roomBytes);
   const ms = Math.round((leftBytes / grewBytes) * (now.unixMs - earlier.unixMs));
   return grewBytes > 0 && Number.isSafeInteger(ms) && ms >= 0 ? ms : -1;
 }

@@ -47,13 +47,17 @@ export class StoreSpace {
   }
 
   /**
-   * What the quota leaves for writes. It limits the records, which take less than in etcd's file, and the same on every member
-   * and in both formats. Space that waits to be reclaimed counts only once the files have twice the quota.
+   * The quota limits the records, which take less than in etcd's file, and the same on every member and in both formats. Space
+   * that waits to be reclaimed fills it only once the files have twice the quota. Never 0, which stands for unknown in responses.
    */
+  get quotaUsedBytes(): number {
+    const excessBytes = Math.max(this.#quotaBytes, EXCESS_BYTES_MIN);
+    return Math.max(1, this.#machine().buffer.liveBytes, this.bytes - excessBytes);
+  }
+
+  /** What the quota leaves for writes. */
   get roomBytes(): number {
-    const quota = this.#quotaBytes;
-    const fileBytesMax = quota + Math.max(quota, EXCESS_BYTES_MIN);
-    return Math.min(quota - this.#machine().buffer.liveBytes, fileBytesMax - this.bytes);
+    return this.#quotaBytes - this.quotaUsedBytes;
   }
 
   /** Called once a second. */

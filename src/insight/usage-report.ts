@@ -48,6 +48,8 @@ export interface UsageReport extends Report {
 
 export interface UsageSpace {
   readonly dbBytes: number;
+  /** The part of it that counts toward the quota. */
+  readonly quotaUsedBytes: number;
   /** Null if there is no quota, or the member does not tell it. */
   readonly quotaBytes: number | null;
   /** The time until the quota is reached at the growth since `sinceUnixMs`; null if never, or if that is not known. */

@@ -136,6 +136,7 @@ function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
     sinceUnixMs: growth ? earlierUnixMs : null,
     space: {
       dbBytes,
+      quotaUsedBytes: response.quotaUsedBytes || dbBytes,
       quotaBytes: quotaBytes > 0 ? quotaBytes : null,
       fullInMs: fullInMs >= 0 ? fullInMs : null,
     },
@@ -173,7 +174,12 @@ async function scan(
   return {
     ...reportOf(query, count, { history: false, growth: false }),
     ageMs: Math.round(performance.now() - beganMs),
-    space: { dbBytes: dbSize, quotaBytes: dbSizeQuota > 0 ? dbSizeQuota : null, fullInMs: null },
+    space: {
+      dbBytes: dbSize,
+      quotaUsedBytes: dbSize,
+      quotaBytes: dbSizeQuota > 0 ? dbSizeQuota : null,
+      fullInMs: null,
+    },
     gaps: [
       "The member does not tell history, growth and write rates: it runs etcd or an older release of Quorate. 'quorate snapshot usage' shows the history in a snapshot.",
     ],

@@ -130,6 +130,10 @@ describe("usage", { concurrency: true }, () => {
         200,
       );
       assert.ok((total.grewBytes ?? 0) > 50_000 && (space?.fullInMs ?? 0) > 0);
+      assert.equal(
+        (await readUsage(client, { maxAgeMs: 600_000 })).space?.quotaUsedBytes,
+        (await client.maintenance.status()).dbSizeInUse,
+      );
       const text = await command(["ctl", "usage", `--endpoints=${member.endpoint}`]);
       assert.match(text.stdout, /^\/new\/ +10 +49\.\d KiB +0 B +49\.\d KiB /m);
       assert.match(text.stdout, /of its quota of 2\.0 GiB, and reaches it in \d+[mhd] /);

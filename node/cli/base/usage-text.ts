@@ -78,8 +78,8 @@ function sentences(report: UsageReport): string[] {
   if (sinceUnixMs !== null)
     said.push(`Growth is since ${age(Date.now() - sinceUnixMs)} ago${growerOf(report)}.`);
   if (space === null) return said;
-  const { dbBytes, quotaBytes, fullInMs } = space;
-  const takes = `The database takes ${size(dbBytes)}`;
+  const { dbBytes, quotaUsedBytes, quotaBytes, fullInMs } = space;
+  const takes = `The database takes ${size(quotaBytes === null ? dbBytes : quotaUsedBytes)}`;
   if (quotaBytes === null) return [...said, `${takes}.`];
   const isDue = fullInMs !== null && fullInMs > 0 && fullInMs < FORECAST_MS_MAX;
   const due = isDue ? `, and reaches it in ${age(fullInMs)} at this rate` : "";

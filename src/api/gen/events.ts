@@ -713,14 +713,19 @@ export interface DiskVitals {
   totalBytes: number;
   /** Writes are rejected for lack of disk space. */
   isFull: boolean;
+  /** What counts toward the quota; 0 from earlier releases, where the size of the files does. */
+  quotaUsedBytes: number;
 }
 
 export function diskVitals(init: Partial<DiskVitals> | null = null): DiskVitals {
-  const m: DiskVitals = { writes: 0, writeMeanMicros: 0, writeWorstMicros: 0, hangingMs: 0, freeBytes: 0, totalBytes: 0, isFull: false };
+  const m: DiskVitals = { writes: 0, writeMeanMicros: 0, writeWorstMicros: 0, hangingMs: 0, freeBytes: 0, totalBytes: 0, isFull: false, quotaUsedBytes: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendDiskVitals(w: Writer, m: DiskVitals): void {
+  if (m.quotaUsedBytes !== 0) {
+    w.int(64, m.quotaUsedBytes);
+  }
   if (m.isFull) {
     w.bool(56, m.isFull);
   }
@@ -750,7 +755,7 @@ export function encodeDiskVitals(m: DiskVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_DiskVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7]);
+const KNOWN_DiskVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
 
 export function mergeDiskVitals(r: Reader, m: DiskVitals): DiskVitals {
   while (r.at < r.end) {
@@ -782,6 +787,10 @@ export function mergeDiskVitals(r: Reader, m: DiskVitals): DiskVitals {
       }
       case 56: {
         m.isFull = r.bool();
+        break;
+      }
+      case 64: {
+        m.quotaUsedBytes = r.int64();
         break;
       }
       default:

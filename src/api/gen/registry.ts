@@ -475,6 +475,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"free_bytes","property":"freeBytes","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"total_bytes","property":"totalBytes","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"is_full","property":"isFull","number":7,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"quota_used_bytes","property":"quotaUsedBytes","number":8,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   ProcessVitals: defineMessage("quorate.ProcessVitals", processVitals, encodeProcessVitals, decodeProcessVitals, [
     {"name":"cpu_micros","property":"cpuMicros","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
@@ -1224,6 +1225,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"db_bytes","property":"dbBytes","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"quota_bytes","property":"quotaBytes","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"full_in_ms","property":"fullInMs","number":8,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"quota_used_bytes","property":"quotaUsedBytes","number":9,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   UsageCount: defineMessage("quorate.UsageCount", usageCount, encodeUsageCount, decodeUsageCount, [
     {"name":"unix_ms","property":"unixMs","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},

@@ -123,14 +123,19 @@ export interface UsageResponse {
   quotaBytes: number;
   /** The time until the quota is reached, at the growth of all keys since `earlier_unix_ms`; -1 if never, or if that is not known. */
   fullInMs: number;
+  /** What counts toward the quota; 0 from earlier releases, where `db_bytes` does. */
+  quotaUsedBytes: number;
 }
 
 export function usageResponse(init: Partial<UsageResponse> | null = null): UsageResponse {
-  const m: UsageResponse = { header: null, count: null, ageMs: 0, isPartial: false, earlierUnixMs: 0, dbBytes: 0, quotaBytes: 0, fullInMs: 0 };
+  const m: UsageResponse = { header: null, count: null, ageMs: 0, isPartial: false, earlierUnixMs: 0, dbBytes: 0, quotaBytes: 0, fullInMs: 0, quotaUsedBytes: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendUsageResponse(w: Writer, m: UsageResponse): void {
+  if (m.quotaUsedBytes !== 0) {
+    w.int(72, m.quotaUsedBytes);
+  }
   if (m.fullInMs !== 0) {
     w.int(64, m.fullInMs);
   }
@@ -167,7 +172,7 @@ export function encodeUsageResponse(m: UsageResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_UsageResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
+const KNOWN_UsageResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]);
 
 export function mergeUsageResponse(r: Reader, m: UsageResponse): UsageResponse {
   while (r.at < r.end) {
@@ -207,6 +212,10 @@ export function mergeUsageResponse(r: Reader, m: UsageResponse): UsageResponse {
       }
       case 64: {
         m.fullInMs = r.int64();
+        break;
+      }
+      case 72: {
+        m.quotaUsedBytes = r.int64();
         break;
       }
       default:

@@ -162,10 +162,15 @@ function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[
   return [{ ...fault, kind: "differs", cause, remedy }];
 }
 
+/** etcd and earlier releases count the size of their files. */
+function quotaUsedBy({ status, vitals }: MemberEvidence): number {
+  return vitals?.disk.quotaUsedBytes || (status?.storeBytes ?? 0);
+}
+
 /** The members that have raised the alarm NOSPACE, or are about to. The fullest comes first. */
 export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[] {
-  const shareOf = ({ status }: MemberEvidence): number =>
-    status === null || status.quotaBytes === 0 ? 0 : status.storeBytes / status.quotaBytes;
+  const shareOf = (member: MemberEvidence): number =>
+    member.status?.quotaBytes ? quotaUsedBy(member) / member.status.quotaBytes : 0;
   const hasAlarm = ({ name }: MemberEvidence): boolean =>
     alarms.some(({ type, member }) => type === "nospace" && member === name);
   return members
@@ -178,15 +183,16 @@ function quota(evidence: Evidence, fill: string): Fault[] {
   const alarm = evidence.alarms.find(({ type }) => type === "nospace");
   const [fullest] = membersNearQuota(evidence);
   if (alarm === undefined && fullest === undefined) return [];
-  const { storeBytes = 0, usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
+  const takenBytes = fullest === undefined ? 0 : quotaUsedBy(fullest);
+  const { usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
   const member = fullest?.name ?? alarm?.member ?? null;
-  const isFragmented = usedBytes < storeBytes / 2;
+  const isFragmented = usedBytes < takenBytes / 2;
   const sentences = [
     alarm === undefined ? "" : "The alarm NOSPACE is raised.",
     quotaBytes === 0
       ? ""
-      : `The store of ${member} takes ${size(storeBytes)} of its quota of ${size(quotaBytes)}.`,
-    isFragmented ? `Defragmenting would free ${size(storeBytes - usedBytes)}.` : "",
+      : `The store of ${member} takes ${size(takenBytes)} of its quota of ${size(quotaBytes)}.`,
+    isFragmented ? `Defragmenting would free ${size(takenBytes - usedBytes)}.` : "",
     fill,
   ];
   const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;

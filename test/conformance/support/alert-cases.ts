@@ -319,6 +319,7 @@ const REQUESTS: readonly AlertCase[] = [
 const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 const SIZE = 'etcd_mvcc_db_total_size_in_bytes{instance="a"}';
 const IN_USE = 'etcd_mvcc_db_total_size_in_use_in_bytes{instance="a"}';
+const QUOTA_USED = 'quorate_store_quota_used_bytes{instance="a"}';
 const QUOTA = 'etcd_server_quota_backend_bytes{instance="a"}';
 const RTT = "etcd_network_peer_round_trip_time_seconds";
 const COMMIT = "etcd_disk_backend_commit_duration_seconds";
@@ -382,6 +383,22 @@ const RESOURCES: readonly AlertCase[] = [
     fires: { [SIZE]: "96x60", [QUOTA]: "100x60" },
     // A quota of 0 means no limit.
     quiet: { [SIZE]: "96x60", [QUOTA]: "0x60" },
+    labels: A,
+  },
+  {
+    alert: "QuorateDatabaseQuotaLowSpace",
+    severities: CRITICAL,
+    at: "15m",
+    fires: { [QUOTA_USED]: "96x60", [SIZE]: "110x60", [QUOTA]: "100x60" },
+    quiet: { [QUOTA_USED]: "85x60", [SIZE]: "110x60", [QUOTA]: "100x60" },
+    labels: A,
+  },
+  {
+    alert: "QuorateExcessiveDatabaseGrowth",
+    severities: WARNING,
+    at: "40m",
+    fires: { [QUOTA_USED]: "0+1x60", [SIZE]: "0+1x60", [QUOTA]: "200x60" },
+    quiet: { [QUOTA_USED]: "1x60", [SIZE]: "0+1x60", [QUOTA]: "200x60" },
     labels: A,
   },
   {

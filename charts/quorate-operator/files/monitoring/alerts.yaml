@@ -389,7 +389,8 @@ groups:
             memory for garbage collection.
       - alert: QuorateDatabaseQuotaLowSpace
         expr: |
-          100 * last_over_time(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|quorate).*|.+/.+"}[5m])
+          100 * (last_over_time(quorate_store_quota_used_bytes{job=~".*(etcd|quorate).*|.+/.+"}[5m])
+            or last_over_time(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|quorate).*|.+/.+"}[5m]))
             / (last_over_time(etcd_server_quota_backend_bytes{job=~".*(etcd|quorate).*|.+/.+"}[5m]) > 0) > 95
         for: 10m
         labels:
@@ -404,7 +405,8 @@ groups:
             fills the store.
       - alert: QuorateExcessiveDatabaseGrowth
         expr: |
-          predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|quorate).*|.+/.+"}[4h], 4 * 60 * 60)
+          (predict_linear(quorate_store_quota_used_bytes{job=~".*(etcd|quorate).*|.+/.+"}[4h], 4 * 60 * 60)
+            or predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*(etcd|quorate).*|.+/.+"}[4h], 4 * 60 * 60))
             > (etcd_server_quota_backend_bytes{job=~".*(etcd|quorate).*|.+/.+"} > 0)
         for: 10m
         labels:

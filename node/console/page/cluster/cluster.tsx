@@ -111,7 +111,7 @@ function Summary({
         note={
           fullest !== undefined &&
           fullest.quotaBytes > 0 &&
-          `${percent(fullest.storeBytes / fullest.quotaBytes)} of the ${bytes(fullest.quotaBytes)} quota`
+          `${percent(Math.max(...overview.members.map((member) => quotaShareOf(member, pulse))))} of the ${bytes(fullest.quotaBytes)} quota`
         }
       >
         {fullest === undefined ? NONE : bytes(fullest.storeBytes)}
@@ -120,11 +120,23 @@ function Summary({
   );
 }
 
+type Vitals = Pulse["vitals"][number]["data"]["vitals"][number];
+
+function vitalsOf({ id, status }: Member, pulse: Pulse): Vitals | undefined {
+  if (status === null) return undefined;
+  return pulse.vitals.at(-1)?.data.vitals.find(({ memberId }) => memberId === id);
+}
+
+/** etcd and earlier releases count the size of their files. */
+function quotaShareOf(member: Member, pulse: Pulse): number {
+  const { status } = member;
+  if (status === null || status.quotaBytes === 0) return 0;
+  return (vitalsOf(member, pulse)?.disk.quotaUsedBytes || status.storeBytes) / status.quotaBytes;
+}
+
 function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
-  const vitalsOf = ({ id, status }: Member) =>
-    status && pulse.vitals.at(-1)?.data.vitals.find(({ memberId }) => memberId === id);
   const upMs = (member: Member): number | null => {
-    const vitals = vitalsOf(member);
+    const vitals = vitalsOf(member, pulse);
     return vitals ? Math.round((vitals.unixMs - vitals.startedUnixMs) / 1000) * 1000 : null;
   };
   return [
@@ -135,15 +147,20 @@ function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
     { title: "Role", cell: ({ role }) => <Badge tone={ROLE_TONES[role]}>{role}</Badge> },
     { title: "Protocol", cell: ({ status }) => status?.version ?? null },
     numberColumn("Uptime", upMs, duration),
-    numberColumn("Connections", (member) => vitalsOf(member)?.traffic.connections ?? null, count),
+    numberColumn(
+      "Connections",
+      (member) => vitalsOf(member, pulse)?.traffic.connections ?? null,
+      count,
+    ),
     numberColumn("Lag", ({ status }) => status?.lag ?? null, count),
     numberColumn("Answers in", ({ status }) => status && Math.ceil(status.answerMs), duration),
     {
       title: "Store",
       number: ({ status }) => status?.storeBytes ?? null,
-      cell: ({ status }) => {
+      cell: (member) => {
+        const { status } = member;
         if (status === null) return null;
-        const share = status.storeBytes / status.quotaBytes;
+        const share = quotaShareOf(member, pulse);
         return (
           <>
             {bytes(status.storeBytes)}

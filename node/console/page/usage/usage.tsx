@@ -117,7 +117,7 @@ function originOf({ revision, ageMs }: UsageReport): string {
 
 function Summary({ total, space, sinceUnixMs }: UsageReport): VNode {
   const { keys, liveBytes, historyBytes, grewBytes, writesPerSecond } = total;
-  const share = space?.quotaBytes ? space.dbBytes / space.quotaBytes : null;
+  const share = space?.quotaBytes ? space.quotaUsedBytes / space.quotaBytes : null;
   const tone = fillTone(share ?? 0);
   return (
     <dl class="stats">

@@ -82,6 +82,18 @@ const cut = (member: string, peer: string, second: number, seconds: number, caus
 const found = (events: readonly ShownEvent[], more: Partial<Evidence> = {}): string[] =>
   named(judge(evidence(events, more)));
 
+it("the quota is compared with what a member counts toward it, or else with its files", () => {
+  const withUsed = (quotaUsedBytes: number): string[] => {
+    const members = NAMES.map((name) => healthy(name)).map((member) => ({
+      ...member,
+      status: member.status && { ...member.status, storeBytes: 95 },
+      vitals: { ...vitalsOf(member.name), disk: diskVitals({ quotaUsedBytes }) },
+    }));
+    return found([], { members }).filter((finding) => finding.includes("quota"));
+  };
+  assert.deepEqual([60, 85, 0].map(withUsed), [[], ["warning quota a"], ["warning quota a"]]);
+});
+
 describe("a member that serves no data", () => {
   function foundWith(more: Partial<Status>): string[] {
     const member = healthy("c");
