@@ -99,7 +99,7 @@ async function fetchFromAny(
   let reason = "no peer answers";
   while (performance.now() < deadline) {
     for (const { url, described } of await sources(parts, request, options.fence)) {
-      // Until a peer answers, these files may be the only copy. Moving them deletes those of an earlier rebuild, which makes room.
+      // Until a peer answers, these files may be the only copy. Moving them frees the space of an earlier rebuild.
       if (request.log) dataDir.setLogAside();
       dataDir.setStoreAside();
       const source = described.memberId as MemberId;
