@@ -216,9 +216,10 @@ export class Resets {
     const { client, faults, faultsMs, log, random } = this.#parts;
     log("faults begin");
     faults.start();
+    const requests: Promise<unknown>[] = [];
     for (const untilMs = client.now() + faultsMs; client.now() < untilMs;) {
-      void this.#ledger.write(pick(random, asked));
-      void this.#ledger.read(pick(random, asked), NOT_LOST);
+      requests.push(this.#ledger.write(pick(random, asked)));
+      requests.push(this.#ledger.read(pick(random, asked), NOT_LOST));
       await client.sleep(RETRY_MS);
     }
     faults.stop();
@@ -226,6 +227,8 @@ export class Resets {
     this.#restart(random.chance(0.5) ? this.#members : []);
     this.#start(this.#members);
     await this.#expect(claim, serving);
+    // A delayed request must not reach a member that has become a cluster of its own.
+    await Promise.all(requests);
   }
 
   /** Writes a random number of keys, and waits until all of `members` have them. */
