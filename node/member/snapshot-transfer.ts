@@ -27,6 +27,7 @@ import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
 import { sendSnapshot } from "../peer/snapshot-sender.ts";
 
 const POLL_INSTALL_MS = 10;
+const NOT_FOLLOWED = "this member does not follow the sender";
 
 export interface SnapshotTransferContext {
   readonly config: LevelOptions;
@@ -38,7 +39,7 @@ export interface SnapshotTransferContext {
   readonly machine: StateMachine;
   readonly peers: PeerCalls;
   readonly links: Links;
-  readonly admission: Pick<Admission, "accepts">;
+  readonly admission: Pick<Admission, "accepts" | "isApart">;
   openMachine(backend: Backend): Promise<StateMachine>;
   raftStatus(): RaftStatus;
 }
@@ -133,8 +134,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       return "the snapshot header is incomplete";
     const refused = refusalOf(identity, header.handshake, (id) => machine.members.isRemoved(id));
     if (refused !== "") return refused;
-    if (!this.#context.admission.accepts(header.handshake))
-      return "this member does not follow the sender";
+    if (!this.#context.admission.accepts(header.handshake)) return NOT_FOLLOWED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     return header.mark.index <= machine.appliedIndex
       ? "the snapshot is not newer than this member's data"
@@ -170,6 +170,11 @@ export class SnapshotTransfer implements SnapshotTarget {
       membership: machine.membership() as Membership,
     };
     const from = (header.handshake?.from ?? 0n) as MemberId;
+    // During a long transfer, the sender may have turned out to have another history.
+    if (this.#context.admission.isApart(from)) {
+      await machine.close();
+      throw new QuorateError("failedPrecondition", NOT_FOLLOWED);
+    }
     this.#candidate = { path, machine };
     loop.receive({
       kind: "snapshot",

@@ -1,10 +1,11 @@
-/** What the log keeps for a member that gets a snapshot. */
+/** What the log keeps for a member that gets a snapshot, and which snapshot that member installs. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { SnapshotTransfer } from "../../../../node/member/snapshot-transfer.ts";
 import type { SnapshotTransferContext } from "../../../../node/member/snapshot-transfer.ts";
 import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { handshake, snapshotHeader } from "../../../../src/api/gen/peer.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { SnapshotMessage } from "../../../../src/raft/message.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
@@ -28,4 +29,18 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
   transfer.send({ to: PEER, term: 1, mark: { index: 100 } } as SnapshotMessage);
   await nextTurn();
   assert.equal(transfer.firstNeeded(), 100);
+});
+
+it("Raft gets no snapshot whose sender was found to have another history during the transfer", async (test) => {
+  const close = test.mock.fn();
+  const transfer = new SnapshotTransfer({
+    identity: { memberId: 1n },
+    admission: { isApart: (peer: bigint) => peer === PEER },
+    dataDir: { prepareStore: () => {} },
+    openMachine: async () => ({ buffer: {}, membership: () => ({}), close }),
+    loop: { receive: () => assert.fail("Raft has received the snapshot") },
+  } as unknown as SnapshotTransferContext);
+  const header = snapshotHeader({ handshake: handshake({ from: PEER }) });
+  await assert.rejects(transfer.complete(header, "", new MemoryBackend()), /does not follow/);
+  assert.equal(close.mock.callCount(), 1);
 });
