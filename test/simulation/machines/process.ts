@@ -1,5 +1,6 @@
 /** `process` for the program of a simulated machine. */
 import { EventEmitter } from "node:events";
+import http from "node:http";
 
 /** Thrown by what never returns, such as `process.exit`, to leave the code of a process that has ended. */
 export class ProcessEnded extends Error {}
@@ -14,6 +15,14 @@ export interface ProcessOwner {
 }
 
 const MEMORY = { rss: 1e8, heapTotal: 1e8, heapUsed: 1e8, external: 0, arrayBuffers: 0 };
+
+/** A server that listens starts a real timer, which would keep the whole run in memory. */
+const HTTP = {
+  METHODS: http.METHODS,
+  STATUS_CODES: http.STATUS_CODES,
+  createServer: (...args: Parameters<typeof http.createServer>): http.Server =>
+    http.createServer(...args).removeAllListeners("listening"),
+};
 
 export interface SimulatedProcess {
   /** The value of the global name `process`. */
@@ -53,6 +62,9 @@ export function processOf(owner: () => ProcessOwner): SimulatedProcess {
     execArgv: { value: [] },
     execPath: { value: "node" },
     exitCode: { value: undefined, writable: true },
+    getBuiltinModule: {
+      value: (name: string) => (name === "node:http" ? HTTP : process.getBuiltinModule(name)),
+    },
     memoryUsage: { value: Object.assign(() => MEMORY, { rss: () => MEMORY.rss }) },
     threadCpuUsage: { value: () => ({ user: 0, system: 0 }) },
     stdout: { value: output("stdout") },

@@ -1,8 +1,10 @@
 /** A thread that runs one seed after the other. Runs share the compiled program and nothing else. */
 import { realpathSync } from "node:fs";
+import { queryObjects } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "../../process/released-build.ts";
 import { Program, type SourceChange } from "../machines/program.ts";
+import { World } from "../machines/world.ts";
 import { type Outcome, type RunOptions, simulate } from "./cluster.ts";
 import type { MemberProgram } from "./member.ts";
 import { MUTANTS } from "./mutants.ts";
@@ -24,6 +26,9 @@ export type Report =
   | { readonly kind: "passed"; readonly outcome: Outcome }
   | { readonly kind: "failed"; readonly seed: number; readonly error: string };
 
+const LEAK_CHECK_RUNS = 20;
+
+let runs = 0;
 const port = parentPort;
 if (port === null) throw new Error("this file runs in a thread of its own");
 const report = (message: Report): void => port.postMessage(message);
@@ -107,8 +112,16 @@ async function buildReleased(): Promise<MemberProgram | null> {
   }
 }
 
+/** A leak would show only in a long series of seeds, which then spends its time on garbage collection. */
+function checkForLeak(): void {
+  if (++runs !== LEAK_CHECK_RUNS) return;
+  const kept = queryObjects(World, { format: "count" });
+  if (kept > runs / 2) throw new Error(`${kept} of ${runs} runs are still in memory`);
+}
+
 async function run(seed: number): Promise<void> {
   try {
+    checkForLeak();
     const options = { seed, ...programs, needs, ...log };
     report({ kind: "passed", outcome: await simulate(options) });
   } catch (error) {
