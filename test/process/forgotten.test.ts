@@ -71,6 +71,10 @@ async function condemn(accuser: Member, accused: Member): Promise<void> {
   );
 }
 
+function hasLogged({ logFile }: Member, text: string): boolean {
+  return readFileSync(logFile, "utf8").includes(text);
+}
+
 function replaceDisk({ dataDir }: Member, copy: string | null): void {
   rmSync(dataDir, { recursive: true, force: true });
   if (copy !== null) renameSync(copy, dataDir);
@@ -199,7 +203,7 @@ describe("a member that has forgotten", () => {
       for (const member of older) replaceDisk(member, `${member.dataDir}.older`);
       truncateSync(newest.logFile);
       cluster.restart(newest);
-      await until("it runs alone", 90_000, () => newest.logTail().includes("peer is unreachable"));
+      await until("it runs alone", 90_000, () => hasLogged(newest, "peer is unreachable"));
       await restartAll(cluster, older);
       await newest.stop("SIGTERM");
       for (const member of older) {
@@ -228,7 +232,7 @@ describe("a member that has forgotten", () => {
       await first.stop("SIGTERM");
       replaceDisk(first, null);
       cluster.restart(first);
-      await until("a peer connects", 90_000, () => first.logTail().includes("is kept out"));
+      await until("a peer connects", 90_000, () => hasLogged(first, "is kept out"));
       await awaitSidelined(first, OTHER_HISTORY);
       const { cause } = await awaitFinding([`--endpoints=${cluster.endpoints}`], "differs", "m0");
       assert.match(cause, /is kept out/);
@@ -276,7 +280,7 @@ describe("a member that has forgotten", () => {
         const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
         cluster.restart(returning);
         for (const member of majority)
-          await until("they have met", 90_000, () => member.logTail().includes("another history"));
+          await until("they have met", 90_000, () => hasLogged(member, "another history"));
         for (const member of majority) await member.stop("SIGTERM");
         await restartAll(cluster, majority);
         for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);
@@ -332,7 +336,7 @@ describe("a member that has forgotten", () => {
         rmSync(wiped.dataDir, { recursive: true });
         rmSync(wiped.logFile);
         cluster.restart(wiped);
-        await until("it runs alone", 90_000, () => wiped.logTail().includes("peer is unreachable"));
+        await until("it runs alone", 90_000, () => hasLogged(wiped, "peer is unreachable"));
         cluster.restart(peer);
         await awaitSidelined(wiped, SUSPENDED);
       } finally {
