@@ -30,6 +30,7 @@ import { Stalls } from "./member/stalls.ts";
 import { connectionsFor, descriptorsFor, limitOf } from "./runtime/process-limits.ts";
 import { RECLAIMER_TICK_MS, MemoryReclaimer, processMemory } from "./runtime/memory-reclaimer.ts";
 import { MemberStats } from "./metrics/stats.ts";
+import { deleteCanceledRestores } from "./storage/canceled-restores.ts";
 import { notifyReady } from "./runtime/systemd-notify.ts";
 import { openMember } from "./boot/open-member.ts";
 import { type PeerConnector, peerConnector, type PeerDialer, peerDialer } from "./peer/dialer.ts";
@@ -117,7 +118,10 @@ async function start(options: ServeOptions, tls: MemberTls): Promise<Running> {
   let stopped: Promise<void> | null = null;
   const stop = (graceful: boolean): Promise<void> => (stopped ??= stopMember(graceful));
   if (boot === null) status.run(member);
-  else boot.run(member, stop);
+  else {
+    boot.run(member, stop);
+    void deleteCanceledRestores(config.dataDir, options.logger);
+  }
   return {
     member,
     stop: async () => {

@@ -1,7 +1,7 @@
 /** Members with boot files, as the operator runs them: tickets, fences and the report at `/boot`. */
 import assert from "node:assert/strict";
-import { existsSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 
 import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
@@ -30,6 +30,20 @@ describe("a member whose last process still runs", () => {
         await lock.close();
       }
       await cluster.awaitReady(0);
+    });
+  });
+});
+
+describe("a member that starts after a canceled restore", () => {
+  it("deletes what that has built, and keeps the data from before an earlier restore", async () => {
+    await BootCluster.with(1, async (cluster) => {
+      const { dataDir } = cluster.member(0);
+      for (const suffix of ["restore-b", "restore-c.deleted", "before-a"])
+        mkdirSync(join(`${dataDir}.${suffix}`, "data"), { recursive: true });
+      await cluster.bootstrap();
+      const isClean = (): boolean => !readdirSync(dirname(dataDir)).join().includes(".restore-");
+      await until("the restored data are gone", 10_000, isClean);
+      assert.ok(existsSync(join(`${dataDir}.before-a`, "data")));
     });
   });
 });

@@ -5,7 +5,7 @@
  *
  * ```
  * D                    data directory of the member
- * D.restore-<nonce>    work directory, deleted at the end
+ * D.restore-<nonce>    work directory, deleted at the end, or by the member if the restore was canceled
  * D.before-<nonce>     previous data, kept until a user deletes them
  * D.restored           marker: JSON with the nonce and the phase
  * ```
@@ -14,6 +14,7 @@
  */
 import { mkdir, open, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { workDirPrefix } from "../../api/restore-dir.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { ObjectStore } from "../store.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
@@ -122,7 +123,7 @@ async function replaceData(target: Target, marker: Marker): Promise<RestoreResul
 }
 
 function workDirOf({ dataDir, nonce }: Target): string {
-  return `${dataDir}.restore-${nonce}`;
+  return workDirPrefix(dataDir) + nonce;
 }
 
 function asideOf({ dataDir, nonce }: Target): string {
@@ -207,7 +208,7 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
 async function dropLeftovers(dataDir: string): Promise<void> {
   const parent = dirname(dataDir);
   for (const name of await entriesOf(parent)) {
-    if (name.startsWith(`${basename(dataDir)}.restore-`))
+    if (name.startsWith(workDirPrefix(basename(dataDir))))
       await rm(join(parent, name), { recursive: true, force: true });
   }
 }
