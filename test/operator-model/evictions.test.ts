@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Action } from "../../operator/cluster/model/action.ts";
 import { KubeError } from "../../operator/kube/api.ts";
-import { PERSISTENT_VOLUME_CLAIM } from "../../operator/kube/resources.ts";
+import { PERSISTENT_VOLUME_CLAIM, POD_DISRUPTION_BUDGET } from "../../operator/kube/resources.ts";
 import { evictablePods, harmOfEviction } from "./judge-evictions.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { MINUTE, idOf, settled } from "./settled.ts";
@@ -110,6 +110,21 @@ it("a rollout that waits for a member lets that member be drained", async () => 
     sandbox.onAction = () => {};
     sandbox.world.cut.clear();
     await assertHarmless(sandbox, 3);
+  });
+});
+
+it("a paused cluster gets back the eviction that a rollout has reserved, but not one that a person has", async () => {
+  await settled(7, async (sandbox) => {
+    const { api, time, world } = sandbox;
+    sandbox.onAction = ({ kind }) => void (kind === "deletePod" && sandbox.edit({ paused: true }));
+    roll(sandbox);
+    await time.run(3 * MINUTE);
+    assert.notEqual(sandbox.paused, null);
+    assert.equal(evictablePods(world).length, 3);
+    const ref = { namespace: NAMESPACE, name: "kv" };
+    api.store.mergePatch(POD_DISRUPTION_BUDGET, ref, { spec: { minAvailable: 3 } }, "person");
+    await time.run(3 * MINUTE);
+    assert.deepEqual(evictablePods(world), []);
   });
 });
 

@@ -5,12 +5,17 @@
 import type { BootFile } from "../../src/api/boot.ts";
 import type { Prng } from "../../src/base/prng.ts";
 import type { Admin, RaisedAlarm } from "../../operator/members/port.ts";
-import { QUORATE_BACKUP, QUORATE_BACKUP_SCHEDULE } from "../../operator/kube/resources.ts";
+import {
+  POD_DISRUPTION_BUDGET,
+  QUORATE_BACKUP,
+  QUORATE_BACKUP_SCHEDULE,
+} from "../../operator/kube/resources.ts";
 import type { MemberBackupContext } from "../../operator/backup/context.ts";
 import { reconcileBackup } from "../../operator/backup/reconcile-backup.ts";
 import { reconcileSchedule } from "../../operator/backup/reconcile-schedule.ts";
 import { reconcileCluster } from "../../operator/cluster/reconcile.ts";
-import type { ConfigMap, StatefulSet } from "../../operator/cluster/model/kube-types.ts";
+import { podsKeptBy } from "../../operator/cluster/model/budget.ts";
+import type { Budget, ConfigMap, StatefulSet } from "../../operator/cluster/model/kube-types.ts";
 import {
   type DeleteOptions,
   type KubeApi,
@@ -43,7 +48,7 @@ class Killed extends Error {
   override readonly name = "Killed";
 }
 
-/** Calls that a paused cluster must not get. Writing a status is allowed, and so is a dry run. */
+/** Calls that a paused cluster must not get. Writing a status is allowed, and so are a dry run and a lower budget. */
 const CHANGING: ReadonlySet<string> = new Set([
   "create",
   "update",
@@ -207,11 +212,19 @@ export class OperatorProcess {
     });
   }
 
+  #lowersBudget(name: string, [resource, object]: readonly unknown[]): boolean {
+    if (name !== "apply" || resource !== POD_DISRUPTION_BUDGET) return false;
+    const [live = null] = this.#sandbox.api.store.all(POD_DISRUPTION_BUDGET);
+    const isOutdated =
+      (object as Budget).metadata.resourceVersion !== live?.metadata.resourceVersion;
+    return isOutdated || podsKeptBy(object as Budget) < podsKeptBy(live);
+  }
+
   #judge(name: string, args: readonly unknown[]): void {
     // If the cluster was resumed during the reconcile, the operator may know it already.
     const isPaused = this.#paused !== null && this.#sandbox.paused === this.#paused;
     const isDryRun = (args.at(-1) as { dryRun?: boolean } | undefined)?.dryRun === true;
-    if (isPaused && CHANGING.has(name) && !isDryRun)
+    if (isPaused && CHANGING.has(name) && !isDryRun && !this.#lowersBudget(name, args))
       this.#judges.breach("pause", `${name} ${JSON.stringify(args[1]).slice(0, 80)}`);
     const [{ plural }] = args as [Resource];
     if (name === "delete") {

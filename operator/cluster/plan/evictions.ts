@@ -10,6 +10,7 @@ import {
   buildView,
   isFencedByUser,
 } from "../model/cluster-view.ts";
+import { differs } from "../model/drift.ts";
 import { type Budget, isTerminating } from "../model/kube-types.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { buildBudget } from "../objects/policies.ts";
@@ -17,11 +18,16 @@ import { type Admit, plan } from "./plan.ts";
 
 export function planWithinBudget(observed: ObservedState, admit: Admit): Action {
   const { cluster, journal } = observed;
-  if (journal === null || cluster.spec.paused === true || isTerminating(cluster))
-    return plan(observed, admit);
+  if (journal === null || isTerminating(cluster)) return plan(observed, admit);
   const view = buildView(observed, journal.document);
   const budget = liveBudget(view);
   if (budget === null) return plan(observed, admit);
+  // A reservation would block drains for the whole pause, so it is given back. What a person has set meanwhile stays.
+  if (
+    cluster.spec.paused === true &&
+    differs(buildBudget(cluster, podsKeptBy(budget)).object, budget)
+  )
+    return plan(observed, admit);
   let isReserved = false;
   const next = plan(observed, (action) => {
     const voter = view.slots.find((slot) => stopsVoter(view, action, slot));
