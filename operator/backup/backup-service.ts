@@ -24,13 +24,14 @@ import type {
 } from "../cluster/model/backup-port.ts";
 import type { KubeApi, ObjectRef } from "../kube/api.ts";
 import { archiveState } from "./archive-health.ts";
+import { attachedNode } from "./attached-claim.ts";
 import { type AskArchive, askArchive, observeArchive } from "./observe-archive.ts";
 import { buildCheckJob, readCheck } from "./jobs/verify.ts";
 import { backupHealth } from "./health.ts";
 import type { TransferImage } from "./jobs/job.ts";
 import { buildRestoreJob, isPermanent, leavesDataAlone, readRestore } from "./jobs/restore.ts";
-import { withOwnProgram } from "./jobs/own-program.ts";
-import { buildRelayJob, buildRelayObjects } from "./jobs/relay.ts";
+import { withProgram } from "./jobs/own-program.ts";
+import { buildRelayJob, buildRelayObjects, onNode } from "./jobs/relay.ts";
 import type { Job } from "./objects.ts";
 import { jobOutcome, runningJob } from "./outcome.ts";
 import { readJob } from "./reconcile-backup.ts";
@@ -66,7 +67,7 @@ export class BackupService implements BackupPort {
   async start({ pull, ...order }: RestoreRequest): Promise<void> {
     const image = { image: order.image, ...pulled(pull) };
     const job = buildRestoreJob({ ...order, image, deadlineSeconds: DEADLINE_SECONDS });
-    await this.#kube.create(JOB, withOwnProgram(job, order.operatorImage));
+    await this.#kube.create(JOB, withProgram(job, order));
   }
 
   async checked(
@@ -87,7 +88,7 @@ export class BackupService implements BackupPort {
   async check({ pull, ...order }: CheckRequest): Promise<void> {
     const image = { image: order.image, ...pulled(pull) };
     const job = buildCheckJob({ ...order, image, deadlineSeconds: DEADLINE_SECONDS });
-    await this.#kube.create(JOB, withOwnProgram(job, order.operatorImage));
+    await this.#kube.create(JOB, withProgram(job, order));
   }
 
   async relayed(job: ObjectRef, now: number): Promise<RelayProgress> {
@@ -105,7 +106,9 @@ export class BackupService implements BackupPort {
     const image = { image: order.image, ...pulled(pull) };
     // It serves the check, and then the restore.
     const wanted = buildRelayJob({ ...order, image, deadlineSeconds: 2 * DEADLINE_SECONDS });
-    const job = (await kube.get<Job>(JOB, ref)) ?? (await kube.create(JOB, wanted));
+    const job =
+      (await kube.get<Job>(JOB, ref)) ??
+      (await kube.create(JOB, onNode(wanted, await attachedNode(kube, wanted))));
     // They are never updated, since a pod may have read the key.
     for (const { resource, object } of buildRelayObjects(job, randomBytes(32), hasNetworkPolicy))
       if ((await kube.get(resource, ref)) === null) await kube.create(resource, object);

@@ -116,7 +116,23 @@ export function runningJob(
     job.spec.template.spec.volumes?.some(({ name }) => name === CLAIM_VOLUME) === true;
   const node = running[0]?.spec?.nodeName;
   const why = node === undefined ? note : `the node ${node} does not answer`;
-  return { kind: "running", note: why, idleMs, cannotMountBackups };
+  const blockedImages = blockedImagesOf(job, pods);
+  return { kind: "running", note: why, idleMs, cannotMountBackups, blockedImages };
+}
+
+/** The kubelet's reasons for a container whose image it cannot get. */
+const PULL_FAILED = /Image|^RegistryUnavailable$|^SignatureValidationFailed$/;
+
+function blockedImagesOf(job: Job, pods: readonly JobPod[]): string[] {
+  const { initContainers = [], containers } = job.spec.template.spec;
+  const waiting = pods
+    .flatMap(({ status }) => [status?.initContainerStatuses, status?.containerStatuses])
+    .flatMap((statuses) => statuses ?? [])
+    .filter(({ state }) => PULL_FAILED.test(state?.waiting?.reason ?? ""));
+  const hasNoPod = missingPodOf(job, pods) !== undefined;
+  return [...initContainers, ...containers]
+    .filter(({ name }) => hasNoPod || waiting.some((each) => each.name === name))
+    .map(({ image }) => image);
 }
 
 /** When the node controller marked the pod of a silent node as unready. Unlike a kubelet, it gives no reason. */

@@ -135,6 +135,27 @@ export function keepActive(api: FakeApi, job: Job, node?: string, silentAt?: num
   api.setStatus(JOB, { namespace: NAMESPACE, name: job.metadata.name }, { active: 1 });
 }
 
+/** Gives the Job a pod on this node whose first container waits for this reason. */
+export function keepWaiting(api: FakeApi, job: Job, node: string, reason: string): void {
+  const [init] = job.spec.template.spec.initContainers ?? [];
+  const statuses = [{ name: init?.name ?? "transfer", state: { waiting: { reason } } }];
+  api.setStatus(
+    POD,
+    { namespace: NAMESPACE, name: createPod(api, job, node).metadata.name },
+    {
+      phase: "Pending",
+      [init === undefined ? "containerStatuses" : "initContainerStatuses"]: statuses,
+    },
+  );
+  api.setStatus(JOB, { namespace: NAMESPACE, name: job.metadata.name }, { active: 1 });
+}
+
+/** The image with the program that runs the Job. */
+export function programImageOf(job: Job): string {
+  const { initContainers = [], containers } = job.spec.template.spec;
+  return [...initContainers, ...containers][0]?.image ?? "";
+}
+
 /** The Job has a pod on the machine "off". The pod was deleted, and the kubelet never confirms it. Returns its name. */
 export function strandPod(api: FakeApi, job: Job): string {
   const { name, namespace = "", uid = "" } = job.metadata;

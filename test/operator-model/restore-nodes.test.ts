@@ -4,18 +4,20 @@ import { describe, it } from "node:test";
 import type { RestoreSource } from "../../operator/api/gen/types.ts";
 import type { Job } from "../../operator/backup/objects.ts";
 import { journalText } from "../../operator/cluster/model/stored-journal.ts";
+import { KubeError } from "../../operator/kube/api.ts";
 import {
   CONFIG_MAP,
   JOB,
   NETWORK_POLICY,
   NODE,
   PERSISTENT_VOLUME_CLAIM,
+  POD,
   QUORATE_TASK,
   SECRET,
   SERVICE,
 } from "../../operator/kube/resources.ts";
 import { PLACING, objectsOf } from "./contract/placing.ts";
-import { endJob, keepActive, purposeOf } from "./jobs.ts";
+import { endJob, keepActive, programImageOf, purposeOf } from "./jobs.ts";
 import { at } from "./problems.ts";
 import { SPARE_NODE } from "./restores.ts";
 import { Sandbox } from "./sandbox.ts";
@@ -27,16 +29,21 @@ const [IN_BACKUP, LATER] = [7, 8];
 const SNAPSHOT: RestoreSource = { pvc: { claimName: "shelf", path: "kv.db" } };
 const ARCHIVE: RestoreSource = { archive: { pvc: { claimName: "shelf" } } };
 
-function shelve({ api, volumes, restores }: Sandbox, node: string): void {
-  volumes.makeLocal(node);
+function shelve({ api, volumes, restores }: Sandbox, node: string | null): void {
+  if (node !== null) volumes.makeLocal(node);
   restores.snapshot = [IN_BACKUP];
   restores.archives.set("data/kv", [IN_BACKUP]);
-  const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: at("shelf") };
+  const claim = {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: at("shelf"),
+    spec: { accessModes: ["ReadWriteOnce"] },
+  };
   api.store.create(PERSISTENT_VOLUME_CLAIM, claim, "person");
 }
 
 /** Writes something that the backup lacks, and creates the task. */
-function begin(sandbox: Sandbox, from = SNAPSHOT, node = SPARE_NODE): void {
+function begin(sandbox: Sandbox, from = SNAPSHOT, node: string | null = SPARE_NODE): void {
   shelve(sandbox, node);
   const lineage = lineageOf(sandbox);
   lineage.propose({ kind: "write", id: LATER }, sandbox.world.running(lineage));
@@ -121,6 +128,21 @@ describe("a restore from a claim", () => {
     });
   });
 
+  it("completes if another pod keeps the claim attached to another node", async () => {
+    await settled(14, async (sandbox) => {
+      const { api, restores } = sandbox;
+      restores.attachedTo = "node-kv-2";
+      const volumes = [{ name: "files", persistentVolumeClaim: { claimName: "shelf" } }];
+      const spec = { nodeName: restores.attachedTo, volumes };
+      const pod = { apiVersion: "v1", kind: "Pod", metadata: at("uploader"), spec };
+      api.store.create(POD, pod, "person");
+      api.setStatus(POD, at("uploader"), { phase: "Running" });
+      begin(sandbox, SNAPSHOT, null);
+      await ended(sandbox, "Done");
+      await assertWhole(sandbox, IN_BACKUP);
+    });
+  });
+
   it("creates a new cluster on other nodes", async () => {
     await started(
       3,
@@ -171,6 +193,76 @@ describe("a restore from a claim", () => {
       },
       { version: "1.3.0" },
     );
+  });
+});
+
+describe("a restore without the operator's image", () => {
+  const [OPERATOR, MEMBERS] = ["example.org/quorate:1.4.2", "example.org/quorate:1.3.0"];
+  const older = { version: "1.3.0" };
+
+  for (const obstacle of ["private", "denied"] as const)
+    it(`completes with the program of an earlier release if that image is ${obstacle}`, async () => {
+      const act = async (sandbox: Sandbox): Promise<void> => {
+        sandbox.restores.images.set(OPERATOR, obstacle).set(MEMBERS, "released");
+        begin(sandbox, ARCHIVE, null);
+        await ended(sandbox, "Done");
+        await assertWhole(sandbox, IN_BACKUP);
+      };
+      await settled(15, act, older);
+    });
+
+  it("tries the members' image if a policy rejects the Job", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      const on = { verb: "create", resource: "jobs" } as const;
+      sandbox.api.faults.plan({ on, times: 1, error: new KubeError("forbidden", "denied") });
+      begin(sandbox, SNAPSHOT, null);
+      assert.equal(programImageOf(await jobFor(sandbox, "verify")), MEMBERS);
+    };
+    await settled(16, act, older);
+  });
+
+  it("keeps its relay and its stages if the members' program has them", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(OPERATOR, "private");
+      begin(sandbox);
+      await jobFor(sandbox, "replace");
+      await ended(sandbox, "Done");
+    };
+    await settled(17, act, older);
+  });
+
+  it("stops no member if it needs a relay that their program lacks", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(OPERATOR, "private").set(MEMBERS, "released");
+      begin(sandbox);
+      await sandbox.time.run(9 * MINUTE);
+      assert.match(await ended(sandbox, "Failed"), /relays the backup.*No member was stopped/);
+    };
+    await settled(18, act, older);
+  });
+
+  it("creates a new cluster", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(OPERATOR, "private").set(MEMBERS, "released");
+      shelve(sandbox, null);
+      await assertWhole(sandbox, IN_BACKUP);
+    };
+    await started(19, act, { ...older, bootstrap: { restoreFrom: SNAPSHOT } });
+  });
+
+  it("runs the program in the image that jobTemplate names, if that knows clusterID", async () => {
+    const image = "mirror.example.org/quorate:1.3.0";
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(image, "released");
+      begin(sandbox, { archive: { ...ARCHIVE.archive, clusterID: "abc" } }, null);
+      const job = await jobFor(sandbox, "verify");
+      assert.equal(programImageOf(job), image);
+      assert.match(String(job.spec.template.spec.containers[0]?.["command"]), /ignores clusterID/);
+      await ended(sandbox, "Done");
+    };
+    await settled(20, act, {
+      jobTemplate: { spec: { containers: [{ name: "transfer", image }] } },
+    });
   });
 });
 

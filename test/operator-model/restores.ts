@@ -5,7 +5,16 @@ import type { Job } from "../../operator/backup/objects.ts";
 import type { ObjectRef } from "../../operator/kube/api.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { Lineage, emptyDisk } from "./consensus.ts";
-import { dueJobs, endJob, expiredJobs, flagOf, keepActive, purposeOf } from "./jobs.ts";
+import {
+  dueJobs,
+  endJob,
+  expiredJobs,
+  flagOf,
+  keepActive,
+  keepWaiting,
+  programImageOf,
+  purposeOf,
+} from "./jobs.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { feasibleNodes } from "./scheduler.ts";
 import type { Snapshot } from "./stored-backups.ts";
@@ -20,6 +29,8 @@ type Built = Snapshot & { readonly follows?: true };
 /** A node without a member. */
 export const SPARE_NODE = "node-spare";
 const NODES = [SPARE_NODE, ...Array.from({ length: 9 }, (_, at) => `node-kv-${at}`)];
+/** Commands and flags that earlier releases reject. */
+const NEW_WORDS = /^(relay|replace|--relay|--build-only|--check-program)/;
 
 export class Restores {
   readonly #sandbox: Sandbox;
@@ -29,6 +40,10 @@ export class Restores {
   isMeshed = false;
   /** Whether network policies keep Jobs from reaching each other. */
   isIsolated = false;
+  /** Images that nodes cannot pull, that a policy denies to pods, or that have the program of an earlier release. */
+  readonly images: Map<string, "private" | "denied" | "released"> = new Map();
+  /** The node to which the claim with backups is attached; null if any node can attach it. */
+  attachedTo: string | null = null;
   /** Number of checks that will be killed and not retried before their deadline. */
   checkKills = 0;
   /** Number of restores that will be killed after they wrote the data, before they reported it. */
@@ -87,12 +102,30 @@ export class Restores {
   #placed(purpose: string): Job[] {
     const { api, time } = this.#sandbox;
     return dueJobs(api, time, purpose).filter((job) => {
-      if (feasibleNodes(api, NAMESPACE, job.spec.template.spec, NODES).length > 0) return true;
+      const [node] = feasibleNodes(api, NAMESPACE, job.spec.template.spec, NODES);
+      if (node !== undefined) return this.#starts(job, node);
       keepActive(api, job);
       if (purpose === "restore" && this.#wasServing)
         this.onIdle(`for ${job.metadata.name}, which no node accepts`);
       return false;
     });
+  }
+
+  /** Whether the Job gets to do its work. If not, its status says why. */
+  #starts(job: Job, node: string): boolean {
+    const { api, time } = this.#sandbox;
+    const image = this.images.get(programImageOf(job));
+    const unknown = job.spec.template.spec.containers[0]?.args.find((arg) => NEW_WORDS.test(arg));
+    if (image === "denied")
+      api.setStatus(JOB, refTo(job), { startTime: job.metadata.creationTimestamp });
+    else if (flagOf(job, "store") === "claim" && (this.attachedTo ?? node) !== node)
+      keepWaiting(api, job, node, "ContainerCreating");
+    else if (image === "private") keepWaiting(api, job, node, "ImagePullBackOff");
+    else if (image === "released" && unknown !== undefined) {
+      const message = `unknown flag ${unknown}: see --help`;
+      endJob(api, time, job, { kind: "failure", reason: "Misconfigured", message });
+    } else return true;
+    return false;
   }
 
   /** Null unless the Job needs a relay that it cannot reach. */

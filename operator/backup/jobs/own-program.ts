@@ -2,6 +2,8 @@
  * Runs the operator's program in the image of the members. Only their `quorate` writes data that they can certainly read, but an
  * older `quorate-operator` would ignore or reject what this operator asks of it. Pure.
  */
+import { EXIT_PERMANENT, encodeResult } from "../../../src/backup/transfer/result.ts";
+import type { RestoreRequest } from "../../cluster/model/backup-port.ts";
 import { TRANSFER_CONTAINER } from "../../cluster/model/transfer-pod.ts";
 import type { Container, Job } from "../objects.ts";
 
@@ -10,8 +12,37 @@ const INSTALLED = "/opt/quorate";
 const MOUNT = { name: "quorate-operator", mountPath: "/mnt/operator" };
 const COMMAND = ["node", `${MOUNT.mountPath}/quorate/node/bin/quorate-operator.js`];
 
+const IGNORES_ID = encodeResult({
+  kind: "failure",
+  reason: "Misconfigured",
+  message: "the program in this image ignores clusterID: use a newer version",
+});
+/** Runs the image's program, unless it is from the release that accepts `--cluster-id` for an archive and ignores it. */
+const SELECTING_COMMAND: readonly string[] = [
+  "sh",
+  "-c",
+  `"$0" transfer verify --help | grep -q -e --cluster-id && exec "$0" "$@"
+echo '${IGNORES_ID}'
+exit ${EXIT_PERMANENT}`,
+  "quorate-operator",
+];
+
+type Program = Pick<RestoreRequest, "programImage" | "isOwnProgram" | "origin" | "clusterId">;
+
+export function withProgram(job: Job, program: Program): Job {
+  const { programImage, isOwnProgram, origin, clusterId } = program;
+  if (isOwnProgram) return withOwnProgram(job, programImage);
+  const wanted = origin !== null && "archive" in origin ? origin.archive.clusterId : undefined;
+  if (wanted === undefined || wanted === clusterId) return job;
+  const { metadata, spec: pod } = job.spec.template;
+  const containers = pod.containers.map((each) =>
+    each.name === TRANSFER_CONTAINER ? { ...each, command: SELECTING_COMMAND } : each,
+  );
+  return { ...job, spec: { ...job.spec, template: { metadata, spec: { ...pod, containers } } } };
+}
+
 /** Adds an init container that copies the program. It needs no network, which a service mesh would not give it. */
-export function withOwnProgram(job: Job, operatorImage: string): Job {
+function withOwnProgram(job: Job, operatorImage: string): Job {
   const { metadata, spec: pod } = job.spec.template;
   const transfer = pod.containers.find(({ name }) => name === TRANSFER_CONTAINER);
   if (transfer === undefined || transfer.image === operatorImage) return job;

@@ -3,6 +3,7 @@ import type { AppliedObject } from "../../cluster/model/action.ts";
 import type { BackupStorage, JobBase } from "../../cluster/model/backup-port.ts";
 import { CLUSTER_LABEL } from "../../cluster/model/names.ts";
 import { JOB_NAME_LABEL, TRANSFER_NAME } from "../../cluster/model/transfer-pod.ts";
+import { affinityTo } from "../../cluster/objects/job-template.ts";
 import { tcp } from "../../cluster/objects/policies.ts";
 import type { Resource } from "../../kube/api.ts";
 import { NETWORK_POLICY, SECRET, SERVICE, apiVersion } from "../../kube/resources.ts";
@@ -27,6 +28,14 @@ export function buildRelayJob({ place, ...rest }: RelayJobInput): Job {
     args: ["relay", `--port=${RELAY_PORT}`],
     attached: [attachStorage(place, true), attachKey(rest.name)],
   });
+}
+
+/** `node`: the only one that can mount the claim now; null if the scheduler may choose. */
+export function onNode(job: Job, node: string | null): Job {
+  if (node === null) return job;
+  const { metadata, spec } = job.spec.template;
+  const template = { metadata, spec: { ...spec, affinity: affinityTo(node) } };
+  return { ...job, spec: { ...job.spec, template } };
 }
 
 /** What a Job needs to read through the relay with this name. */

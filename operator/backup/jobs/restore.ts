@@ -14,8 +14,9 @@ import { type Attached, NOTHING } from "./attached.ts";
 import { type TransferImage, buildJob } from "./job.ts";
 import { attachRelay } from "./relay.ts";
 import { attachStorage } from "./storage.ts";
+import { readRunningJob } from "../attached-claim.ts";
 import type { Job } from "../objects.ts";
-import { type JobOutcome, jobOutcome, runningJob } from "../outcome.ts";
+import { type JobOutcome, jobOutcome } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 import type { FailureReason, RestoreResult } from "../../../src/backup/transfer/result.ts";
 
@@ -95,7 +96,7 @@ export async function readRestore(
   const seen = await readJob(kube, ref);
   if (seen === null) return { kind: "absent" };
   const outcome = jobOutcome(seen.job, seen.pods, now);
-  if (outcome.kind === "running") return runningJob(seen, outcome.note, now);
+  if (outcome.kind === "running") return await readRunningJob(kube, seen, outcome.note, now);
   if (outcome.kind !== "succeeded") return outcome;
   const { result } = outcome;
   return result.kind === "restore" ? { kind: "succeeded", result } : { kind: "lost" };

@@ -6,8 +6,9 @@ import type { CheckProgress, JobBase, SnapshotLocation } from "../../cluster/mod
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
 import { MEMORY_LIMIT, type TransferImage, buildJob } from "./job.ts";
 import { attachOrigin } from "./restore.ts";
+import { readRunningJob } from "../attached-claim.ts";
 import type { Job } from "../objects.ts";
-import { jobOutcome, runningJob } from "../outcome.ts";
+import { jobOutcome } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 
 /** Normally the restore operation deletes the Job. This removes one that a delayed operator created after the operation ended. */
@@ -17,6 +18,8 @@ export interface CheckJobInput extends JobBase {
   readonly image: TransferImage;
   readonly origin: SnapshotLocation;
   readonly relay?: string | undefined;
+  /** Earlier releases have no `--check-program`. */
+  readonly isOwnProgram?: boolean;
   readonly deadlineSeconds: number;
 }
 
@@ -25,7 +28,10 @@ export function buildCheckJob({ origin, ...rest }: CheckJobInput): Job {
     ...rest,
     memoryLimit: MEMORY_LIMIT,
     keptSeconds: KEPT_SECONDS,
-    args: ["verify", ...("archive" in origin ? ["--check-program"] : [])],
+    args: [
+      "verify",
+      ...("archive" in origin && rest.isOwnProgram === true ? ["--check-program"] : []),
+    ],
     attached: attachOrigin(origin, rest),
   });
 }
@@ -41,7 +47,7 @@ export async function readCheck(
   const outcome = jobOutcome(seen.job, seen.pods, now);
   switch (outcome.kind) {
     case "running":
-      return runningJob(seen, outcome.note, now);
+      return await readRunningJob(kube, seen, outcome.note, now);
     case "held":
       return outcome;
     case "failed":

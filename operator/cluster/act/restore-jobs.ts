@@ -8,7 +8,8 @@ import { PERSISTENT_VOLUME_CLAIM, VOLUME_SNAPSHOT } from "../../kube/resources.t
 import { DATA_DIR, MEMBER_DIR } from "../objects/layout.ts";
 import { jobTemplateOf, nodeJobTemplateOf, volumeJobTemplateOf } from "../objects/job-template.ts";
 import { ownerOf } from "../objects/owned.ts";
-import { buildClaim, imageOf } from "../objects/stateful-set.ts";
+import { restoreImagesOf } from "../objects/restore-images.ts";
+import { buildClaim } from "../objects/stateful-set.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { type Journal, templateSource, type Operation } from "../model/journal.ts";
 import type { Claim } from "../model/kube-types.ts";
@@ -47,13 +48,14 @@ export const RESTORE_HANDLERS = {
   restoreJob: restoring(({ restores, observed }, { origin }, journal, operation) =>
     restores.start(restoreRequestOf(observed, journal, operation, origin)),
   ),
-  relayJob: restoring(({ restores, observed }, { place }, journal, { nonce }) => {
-    const { cluster, defaults } = observed;
-    const { podTemplate, image: pull } = templateSource(journal).spec;
-    const job = relayJobName(cluster.metadata.name, nonce);
+  relayJob: restoring(({ restores, observed }, { place }, journal, operation) => {
+    const { cluster } = observed;
+    const { podTemplate } = templateSource(journal).spec;
+    const { programImage: image, pull } = readerOf(observed, journal, operation);
+    const job = relayJobName(cluster.metadata.name, operation.nonce);
     const base = jobBaseOf(observed, journal, job, jobTemplateOf(cluster, podTemplate));
     const hasNetworkPolicy = journal.accepted.spec.networkPolicy === "Enabled";
-    return restores.relay({ ...base, place, image: defaults.image, pull, hasNetworkPolicy });
+    return restores.relay({ ...base, place, image, pull, hasNetworkPolicy });
   }),
   deleteCheckJob: deletingJob(checkJobName),
   deleteRestoreJob: deletingJob(restoreJobName),
@@ -130,18 +132,20 @@ function jobBaseOf(
   return { namespace, name: job, owner, labels: labelsOf(name), template, assignsIds };
 }
 
-/** Jobs have the image that members run now. After a failed rollout the new one may be the reason for the restore. */
 function readerOf(
-  { cluster, defaults }: ObservedState,
+  observed: ObservedState,
   journal: Journal,
-  { nonce, stage, isRelayed }: Operation<"Restore">,
+  { nonce, stage, isRelayed, lacksOperatorImage }: Operation<"Restore">,
 ): Omit<SnapshotSource, "origin"> {
-  const { spec, pinned } = templateSource(journal);
+  const { cluster, defaults } = observed;
+  const { image, programImage } = restoreImagesOf(observed, journal, lacksOperatorImage);
   return {
     // Renaming directories needs no program of the members.
-    image: stage === "Replace" ? defaults.image : imageOf(spec, pinned),
-    operatorImage: defaults.image,
-    pull: spec.image,
+    image: stage === "Replace" ? programImage : image,
+    programImage,
+    isOwnProgram: programImage === defaults.image,
+    clusterId: journal.clusterId,
+    pull: templateSource(journal).spec.image,
     relay: isRelayed === true ? relayJobName(cluster.metadata.name, nonce) : undefined,
   };
 }

@@ -126,7 +126,12 @@ export interface SnapshotSource {
   readonly origin: SnapshotLocation;
   /** The members' image with its tag. */
   readonly image: string;
-  readonly operatorImage: string;
+  /** The image whose `quorate-operator` runs the Job. */
+  readonly programImage: string;
+  /** Whether that program is this operator's. Any other may be from an earlier release. */
+  readonly isOwnProgram: boolean;
+  /** The cluster's present ID; null if it has none. */
+  readonly clusterId: string | null;
   readonly pull: DefaultedImageSpec;
   /** Name of the relay through which the snapshot is read; absent: none. */
   readonly relay?: string | undefined;
@@ -146,8 +151,10 @@ export interface RunningJob {
   readonly note: string;
   /** For how long none of its pods has been running on a node that answers; absent while one is. */
   readonly idleMs?: number;
-  /** Its pod needs a claim with backups, and no node accepts it. */
+  /** Its pod needs a claim with backups, and no node accepts it, or the claim is attached to another node. */
   readonly cannotMountBackups?: boolean;
+  /** Images that its pod cannot pull. All of them if it has no pod, since an admission policy may reject any. */
+  readonly blockedImages?: readonly string[];
 }
 
 export type RelayProgress = { readonly kind: "absent" } | { readonly kind: "ended" } | RunningJob;

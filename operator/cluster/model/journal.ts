@@ -210,12 +210,14 @@ interface OperationStates {
     readonly origin: SnapshotLocation | null;
     /** Result of the check that runs before the members stop; null before it ends, or if no member runs. */
     readonly verdict: RestoreCheckResult | null;
-    /** Absent if one Job does both: in a new cluster, or if an earlier release has stopped the members. */
+    /** Absent if one Job does both: in a new cluster, or if an earlier release has stopped the members or runs the Job. */
     readonly stage?: RestoreStage | undefined;
     /** Whether the other members were a quorum without the first one when they stopped. */
     readonly isFirstSpare?: boolean;
     /** Whether Jobs read the claim with the backups through a relay. */
     readonly isRelayed?: boolean;
+    /** Whether a Job could not start with the operator's image. */
+    readonly lacksOperatorImage?: boolean;
     /** Result of the Job; null before it has succeeded. */
     readonly restored: {
       readonly clusterId: string;

@@ -58,11 +58,15 @@ export function nodeJobTemplateOf(
   node: string,
 ): JobTemplateSpec {
   const template = volumeJobTemplateOf(cluster, podTemplate);
+  return { ...template, spec: { ...template.spec, affinity: affinityTo(node) } };
+}
+
+export function affinityTo(node: string): JsonObject {
   const term = { matchFields: [{ key: "metadata.name", operator: "In", values: [node] }] };
   const nodeAffinity = {
     requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [term] },
   };
-  return { ...template, spec: { ...template.spec, affinity: { nodeAffinity } } };
+  return { nodeAffinity };
 }
 
 function templateOf({ spec: cluster }: QuorateCluster, spec: JsonObject): JobTemplateSpec {

@@ -145,7 +145,7 @@ function withoutTarget(port: Fields, own: ReadonlySet<unknown>): Fields {
   return own.has(port["name"]) ? rest : port;
 }
 
-function listOf(value: unknown): readonly Fields[] {
+export function listOf(value: unknown): readonly Fields[] {
   return Array.isArray(value) ? (value as readonly Fields[]) : [];
 }
 

@@ -97,6 +97,7 @@ import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./version-skew.ts";
 import { type ClusterView, buildView, slotOf } from "../model/cluster-view.ts";
 import { planRestoreTimeout } from "./restore-cancel.ts";
+import { planImageFallback } from "./restore-fallback.ts";
 import { planHeldJob, planLeftoverJobs } from "./restore-job.ts";
 
 /** `held`: why there may be no disruptions; null if there may. */
@@ -288,6 +289,7 @@ function planStep(walk: Walk, operation: Operation): Action {
         ? proceed(view, operation, { step: operation.step })
         : null,
     () => (isOvertaken(view, operation, next) ? abort(view, operation, why) : null),
+    () => planImageFallback(view, operation, next),
     () => planRestoreTimeout(view, operation, next),
     () => planRecoveryPreemption(view, operation, next),
     () => planRepairPreemption(view, operation, next),

@@ -122,6 +122,10 @@ function applyResult(
   { refusal }: RestoreCheckResult,
 ): Action {
   if (refusal === null) return awaitObstacle(view, operation) ?? stopMembers(view, operation);
-  const message = `the snapshot cannot be restored: ${refusal}. No member was stopped, and nothing was changed`;
+  const cause =
+    operation.lacksOperatorImage === true
+      ? ` (Jobs could not start with the operator's image ${view.observed.defaults.image})`
+      : "";
+  const message = `the snapshot cannot be restored: ${refusal}${cause}. No member was stopped, and nothing was changed`;
   return finish(view, "Failed", message);
 }

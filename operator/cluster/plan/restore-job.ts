@@ -82,6 +82,9 @@ function planFailedJob(
   { reason, message, harmless, lasting }: Extract<RestoreProgress, { readonly kind: "failed" }>,
 ): Action {
   const { stage, step, inPlace, isRelayed = false } = operation;
+  // The program of an earlier release does both stages in one Job. Its pod has just shown that it can start.
+  if (stage === "Build" && /unknown (flag|option) '?--build-only/i.test(message))
+    return proceed(view, operation, { step, stage: undefined });
   if (stage === "Build") return startAgain(view, operation, message);
   // Its pod may still write to the volume, so no other one may start.
   if (reason === NODE_LOST) return stalled("PodNotStopped", `the restore cannot go on: ${message}`);

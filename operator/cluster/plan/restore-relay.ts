@@ -1,6 +1,6 @@
 /**
  * A claim with backups may be in another zone, or on another node, than the first member's volume. The scheduler knows that best,
- * so a Job first tries to mount the claim. If no node accepts its pod, the restore reads the claim through a relay.
+ * so a Job first tries to mount the claim. If it cannot, the restore reads the claim through a relay.
  */
 import { type Action, wait } from "../model/action.ts";
 import type { RunningJob, SnapshotLocation } from "../model/backup-port.ts";
@@ -27,12 +27,17 @@ export function planDetour(
 
 /** Starts the relay before a Job that reads from it. Null if it runs, or if none is needed. */
 export function planRelay(
-  { observed: { relay, cluster } }: ClusterView,
-  { nonce }: Operation<"Restore">,
+  view: ClusterView,
+  operation: Operation<"Restore">,
   origin: SnapshotLocation,
 ): Action | null {
+  const { relay, cluster } = view.observed;
+  const { nonce, step, lacksOperatorImage = false } = operation;
   if (relay === undefined || "followed" in origin) return null;
   if (relay.kind === "absent") return { kind: "relayJob", place: origin.place };
+  // The members' program may have no relay. The status then says again what is wrong with the operator's image.
+  if (relay.kind === "ended" && lacksOperatorImage)
+    return proceed(view, operation, { step, lacksOperatorImage: false });
   if (relay.kind === "ended")
     return { kind: "deleteHeldJob", job: relayJobName(cluster.metadata.name, nonce) };
   if (relay.idleMs === undefined) return null;

@@ -186,13 +186,14 @@ describe("readCheck", () => {
     const sandbox = new BackupSandbox();
     const { kube } = sandbox.host;
     assert.equal(await readCheck(kube, at("c"), 0), null);
-    await sandbox.make(JOB, "c", { spec: {} });
+    await sandbox.make(JOB, "c", { spec: { template: { spec: { containers: [] } } } });
     const created = Date.parse((await kube.get(JOB, at("c")))?.metadata.creationTimestamp ?? "");
     assert.deepEqual(await readCheck(kube, at("c"), created + 5), {
       kind: "running",
       note: "",
       idleMs: 5,
       cannotMountBackups: false,
+      blockedImages: [],
     });
     sandbox.setJob("c", "Complete");
     assert.deepEqual(await readCheck(kube, at("c"), 0), { kind: "sound" });
@@ -210,7 +211,7 @@ describe("readRestore", () => {
     const { kube } = sandbox.host;
     const look = async (): Promise<string> => (await readRestore(kube, at("r"), 0)).kind;
     assert.equal(await look(), "absent");
-    await sandbox.make(JOB, "r", { spec: {} });
+    await sandbox.make(JOB, "r", { spec: { template: { spec: { containers: [] } } } });
     assert.equal(await look(), "running");
     sandbox.setJob("r", "Complete");
     assert.equal(await look(), "lost");

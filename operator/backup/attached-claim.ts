@@ -1,0 +1,44 @@
+/**
+ * A ReadWriteOnce volume is attached to one node at a time. The scheduler ignores that, so a pod on another node never starts.
+ * The operator's own pods avoid it with an affinity, but any other pod may use a claim with backups too.
+ */
+import type { RunningJob } from "../cluster/model/backup-port.ts";
+import { type Pod, isTerminating } from "../cluster/model/kube-types.ts";
+import type { KubeApi } from "../kube/api.ts";
+import { POD } from "../kube/resources.ts";
+import { CLAIM_VOLUME } from "./jobs/storage.ts";
+import { CLAIM_LABEL } from "./names.ts";
+import type { Job, JobPod } from "./objects.ts";
+import { runningJob } from "./outcome.ts";
+
+/** Some storage, such as NFS, lets several nodes mount such a volume anyway. */
+const MOUNT_MS = 60_000;
+
+/** The node on which a pod uses the Job's claim with backups; null if none does, or if nodes can share the claim. */
+export async function attachedNode(kube: KubeApi, { metadata, spec }: Job): Promise<string | null> {
+  if (metadata.labels?.[CLAIM_LABEL] === undefined) return null;
+  const volume = spec.template.spec.volumes?.find(({ name }) => name === CLAIM_VOLUME);
+  const claim = volume?.persistentVolumeClaim?.claimName ?? "";
+  const { items } = await kube.list<Pod>(POD, { namespace: metadata.namespace ?? "" });
+  const user = items.find(
+    (pod) =>
+      pod.status?.phase === "Running" &&
+      !isTerminating(pod) &&
+      pod.spec?.volumes?.some((each) => each.persistentVolumeClaim?.claimName === claim) === true,
+  );
+  return user?.spec?.nodeName ?? null;
+}
+
+/** Like `runningJob`, but also notices a pod that waits for a claim which is attached to another node. */
+export async function readRunningJob(
+  kube: KubeApi,
+  seen: { readonly job: Job; readonly pods: readonly JobPod[] },
+  note: string,
+  now: number,
+): Promise<RunningJob> {
+  const running = runningJob(seen, note, now);
+  const node = seen.pods.find(({ status }) => status?.phase === "Pending")?.spec?.nodeName;
+  if (node === undefined || (running.idleMs ?? 0) < MOUNT_MS) return running;
+  const attached = await attachedNode(kube, seen.job);
+  return { ...running, cannotMountBackups: attached !== null && attached !== node };
+}

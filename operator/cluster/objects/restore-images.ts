@@ -1,0 +1,27 @@
+/** The images of a restore's Jobs. Pure. */
+import { type Journal, templateSource } from "../model/journal.ts";
+import type { ObservedState } from "../model/observed-state.ts";
+import { TRANSFER_CONTAINER } from "../model/transfer-pod.ts";
+import { listOf } from "./overlay.ts";
+import { imageOf } from "./stateful-set.ts";
+
+export interface RestoreImages {
+  /** The image whose `quorate` writes the data. */
+  readonly image: string;
+  /** The image whose `quorate-operator` runs the Job. */
+  readonly programImage: string;
+}
+
+/** Jobs have the image that members run now. After a failed rollout the new one may be the reason for the restore. */
+export function restoreImagesOf(
+  { cluster, defaults }: ObservedState,
+  journal: Journal,
+  lacksOperatorImage = false,
+): RestoreImages {
+  const containers = listOf(cluster.spec.jobTemplate?.spec?.["containers"]);
+  const given = containers.find(({ name }) => name === TRANSFER_CONTAINER)?.["image"];
+  if (typeof given === "string") return { image: given, programImage: given };
+  const { spec, pinned } = templateSource(journal);
+  const image = imageOf(spec, pinned);
+  return { image, programImage: lacksOperatorImage ? image : defaults.image };
+}
