@@ -25,16 +25,25 @@ export function memoryLimitOf(pod: Pod): number {
   return limit === undefined ? Infinity : quantityOf(limit);
 }
 
-/** In the model, all of the limit is left for the keys. */
+function heapLimitOf(pod: Pod): number {
+  const options = containerOf(pod)?.env?.find(({ name }) => name === "NODE_OPTIONS")?.value ?? "";
+  return Number(/--max-old-space-size=(\d+)/.exec(options)?.[1] ?? Infinity) * 2 ** 20;
+}
+
+/** In the model, all of the limit or of the heap is left for the keys. */
 export function memoryReport(pod: Pod | null, keysBytes: number): Pick<BootReport, "memory"> {
   const limit = pod === null ? Infinity : memoryLimitOf(pod);
   const limitBytes = limit === Infinity ? null : limit;
+  const heapLimitBytes = pod === null ? Infinity : heapLimitOf(pod);
+  if (heapLimitBytes < limit)
+    return { memory: { keysBytes, limitBytes, heapLimitBytes, keysBytesMax: heapLimitBytes } };
   return { memory: { keysBytes, limitBytes, keysBytesMax: limitBytes } };
 }
 
 interface Container {
   readonly image?: string;
   readonly args?: readonly string[];
+  readonly env?: readonly { readonly name: string; readonly value?: string }[];
   readonly resources?: { readonly limits?: { readonly memory?: string } };
 }
 

@@ -60,6 +60,11 @@ export function limited(memory: string): Partial<QuorateClusterSpec> {
   return { podTemplate: { spec: { containers } } };
 }
 
+export function heapOf(mebibytes: number): Partial<QuorateClusterSpec> {
+  const env = [{ name: "NODE_OPTIONS", value: `--max-old-space-size=${mebibytes}` }];
+  return { podTemplate: { spec: { containers: [{ name: "quorate", env }] } } };
+}
+
 export function sizeOf(size: string): Partial<QuorateClusterSpec> {
   return { storage: { size } };
 }

@@ -103,6 +103,12 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: problems.outOfMemory, follow: edit(limited("1Gi")) },
       { problem: problems.manyKeys, follow: edit(limited("1Gi")) },
     ],
+    raiseHeap: [
+      {
+        problem: { ...problems.manyKeys, spec: problems.heapOf(256) },
+        follow: edit(problems.heapOf(512)),
+      },
+    ],
     shrinkKeys: [
       { problem: problems.manyKeys, follow: ({ world }) => void (world.memoryBytes /= 2) },
     ],
