@@ -40,6 +40,8 @@ export class Member implements ProcessOwner, Endpoint {
   #next: MemberProgram | null;
   /** The process was asked to end, and starts again then. */
   #isRestarting = false;
+  /** A member that was asked to stop does not wait for space on a full disk. */
+  #stopsOnFullDisk = false;
   isUpgraded = false;
   /** Null if it never runs the last release. */
   #release: { readonly program: MemberProgram; readonly mayExit: boolean } | null = null;
@@ -190,7 +192,7 @@ export class Member implements ProcessOwner, Endpoint {
   }
 
   #begin(flags: readonly string[]): void {
-    this.#isRestarting = false;
+    this.#isRestarting = this.#stopsOnFullDisk = false;
     this.args = flags;
     if (this.#release?.program === this.#program) this.#log(`${this.name} runs the last release`);
     this.onStart();
@@ -230,6 +232,7 @@ export class Member implements ProcessOwner, Endpoint {
 
   onLog(line: string): void {
     if ((this.mayBeRefused || this.#mayExit) && REFUSAL.test(line)) this.refusal = line;
+    this.#stopsOnFullDisk ||= this.#isRestarting && /fatal error.*ENOSPC/.test(line);
     this.#log(`${this.name} ${line}`);
     // Its repair would hide the loss from all clients.
     if (!this.#isDamaged && DAMAGED_VALUES.test(line))
@@ -240,7 +243,7 @@ export class Member implements ProcessOwner, Endpoint {
   onExit(code: number): void {
     this.#log(`${this.name} ends with code ${code}`);
     const mayFail = this.#mayExit || this.hasFailingDisk || this.#isDamaged || !this.#hasLog();
-    if (code !== 0 && !mayFail && this.refusal === null) {
+    if (code !== 0 && !mayFail && !this.#stopsOnFullDisk && this.refusal === null) {
       const text = `a process ends by itself only if its disk fails: ${this.name}, code ${code}`;
       // The program may catch what is thrown here.
       this.machine.world.fail(new Violation(text));
