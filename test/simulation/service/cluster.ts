@@ -2,6 +2,7 @@
  * One run: members, clients and faults decided by a seed. While faults occur, no checker may find a violation. Then the faults
  * end, and the cluster must serve again within a bound, with the same data on every member.
  */
+import { codeOf } from "../../../src/base/errors.ts";
 import type { Member as ApiMember } from "../../../src/api/gen/cluster.ts";
 import { check } from "../../history/violation.ts";
 import { Workload } from "../../history/workload.ts";
@@ -77,14 +78,17 @@ export async function simulate(options: RunOptions): Promise<Outcome> {
       fail(thrown);
     }
   };
-  process.on("unhandledRejection", fail);
+  // Background work leaves damaged data to the process's last handler, which rebuilds the member. Other rejections are bugs.
+  const onRejection = (error: unknown): void =>
+    codeOf(error) === "corruption" ? end(error) : fail(error);
+  process.on("unhandledRejection", onRejection);
   process.on("uncaughtException", end);
   try {
     return await cluster.run();
   } finally {
     // What was rejected in the last event belongs to this run.
     await new Promise(setImmediate);
-    process.off("unhandledRejection", fail);
+    process.off("unhandledRejection", onRejection);
     process.off("uncaughtException", end);
   }
 }
