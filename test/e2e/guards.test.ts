@@ -59,21 +59,21 @@ function list(...items: object[]): object {
   return { apiVersion: "v1", kind: "List", items };
 }
 
-/** An admission policy that denies every change of a StatefulSet in the namespace. */
-function frozenSets(namespace: string): object {
+/** An admission policy that denies changes of this resource in the namespace, unless the expression holds. */
+function freeze(namespace: string, resource: string, expression = "false"): object {
   const head = { apiVersion: "admissionregistration.k8s.io/v1", metadata: { name: namespace } };
   const matchConstraints = {
     namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": namespace } },
     resourceRules: [
       {
-        apiGroups: ["apps"],
+        apiGroups: ["*"],
         apiVersions: ["v1"],
         operations: ["UPDATE"],
-        resources: ["statefulsets"],
+        resources: [resource],
       },
     ],
   };
-  const validations = [{ expression: "false", message: "change freeze" }];
+  const validations = [{ expression, message: "change freeze" }];
   return list(
     { ...head, kind: "ValidatingAdmissionPolicy", spec: { matchConstraints, validations } },
     {
@@ -86,6 +86,8 @@ function frozenSets(namespace: string): object {
 
 async function loseDisk(cluster: ClusterUnderTest, ordinal: number): Promise<void> {
   await cluster.patch({ paused: true });
+  // The pod of a finished restore would keep the claim, and a paused operator does not delete it.
+  await kubectl(["delete", "jobs", "--all", "--namespace", cluster.namespace]);
   await api.delete(PERSISTENT_VOLUME_CLAIM, cluster.claim(ordinal));
   await api.delete(POD, cluster.pod(ordinal), { gracePeriodSeconds: 1 });
   const isNew = (claim: KubeObject | null): boolean =>
@@ -228,6 +230,18 @@ describe("the operator's guards", { concurrency: 2 }, () => {
       assert.deepEqual(await backupNames(namespace), ["copy", "early"]);
     });
 
+    it("start no second cluster if the first disk is lost during the bootstrap", async () => {
+      const isUnfinished = "!object.?data.?journal.orValue('').contains('seed-0 started cluster')";
+      const policy = freeze(namespace, "configmaps", isUnfinished);
+      await kubectl(["apply", "--filename=-"], policy);
+      const seed = await cluster.sibling("seed", spec);
+      await says(seed, /^Refused: .*change freeze/);
+      await loseDisk(seed, 0);
+      await kubectl(["delete", "--filename=-"], policy);
+      await says(seed, /^SeedLost/);
+      await seed.unmake();
+    });
+
     it("take no object of another owner", async () => {
       await kubectl([
         "create",
@@ -270,6 +284,23 @@ describe("the operator's guards", { concurrency: 2 }, () => {
       await cluster.ready(STEP_MS_MAX);
       assert.deepEqual([await cluster.lives(), await cluster.ids()], earlier);
     }
+
+    it("restart no member while another one may be getting evicted, and let a task pass a late rollout", () =>
+      undisturbed(async () => {
+        await inNamespace("wait", "pdb/kv", "--for=jsonpath={.status.disruptionsAllowed}=1");
+        // Kubernetes records the eviction in the budget, for two minutes, before it checks the UID.
+        await assert.rejects(api.evict(cluster.pod(0), { uid: "another" }), /precondition/i);
+        await cluster.patch(NEW_TEMPLATE);
+        await says(cluster, /^AwaitEviction/);
+        const read = (): Promise<string> =>
+          inNamespace("get", "configmap/kv-journal", "-o=jsonpath={.data.journal}");
+        // In place of ten minutes of waiting.
+        const journal = (await read()).replace(/(?<="deadline": ?")\d{4}/, "2000");
+        await api.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } });
+        await cluster.task("move", { moveLeader: {} }, STEP_MS_MAX);
+        assert.match(await read(), /another operation had its turn/);
+        await cluster.patch({ podTemplate: null });
+      }));
 
     it("refuse a recovery while there is a quorum", () =>
       undisturbed(async () => {
@@ -321,7 +352,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
 
     it("restart no member while Kubernetes refuses its template", () =>
       undisturbed(async () => {
-        await kubectl(["apply", "--filename=-"], frozenSets(namespace));
+        await kubectl(["apply", "--filename=-"], freeze(namespace, "statefulsets"));
         const isFrozen = (): Promise<boolean> =>
           inNamespace("annotate", "statefulset/kv", "a=b", "--dry-run=server").then(
             () => false,
@@ -332,7 +363,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         await says(cluster, /^Refused: .*change freeze/);
         await cluster.patch({ podTemplate: null });
         await cluster.ready(STEP_MS_MAX);
-        await kubectl(["delete", "--filename=-"], frozenSets(namespace));
+        await kubectl(["delete", "--filename=-"], freeze(namespace, "statefulsets"));
       }));
 
     it("give members no certificate that they cannot use", () =>
@@ -387,6 +418,14 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         await cluster.patch({ replicas: 3 });
         await cluster.ready(STEP_MS_MAX);
         await inNamespace("delete", "quota", "small");
+        // The StatefulSet creates a claim before its pod, and the status lists retained claims.
+        for (const ordinal of [3, 4])
+          await api.delete(PERSISTENT_VOLUME_CLAIM, cluster.claim(ordinal));
+        await cluster.until(
+          "it lists three",
+          ({ status }) => status?.members?.length === 3,
+          STEP_MS_MAX,
+        );
       }));
 
     it("neither fence, restart, nor remove a second member while one is fenced", async () => {
@@ -429,12 +468,16 @@ describe("the operator's guards", { concurrency: 2 }, () => {
       },
     );
 
-    it("do not erase a retained volume for a new member", async () => {
+    it("finish a removal despite a newer spec, and do not erase a retained volume for a new member", async () => {
+      await api.mergePatch(POD, cluster.pod(1), { metadata: { finalizers: ["example.org/hold"] } });
       await cluster.patch({ replicas: 1 });
-      await cluster.ready(STEP_MS_MAX);
+      await says(cluster, /^AwaitPodGone: .*kv-1/);
       const retained = await api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(1));
       await cluster.patch({ replicas: 3 });
+      await says(cluster, /^AwaitPodGone: .*kv-1/);
+      await api.mergePatch(POD, cluster.pod(1), { metadata: { finalizers: null } });
       await says(cluster, /^RetainedClaim: .*data-kv-1/);
+      assert.match(await inNamespace("get", "configmap/kv-journal", "-o=json"), /kv-1 was removed/);
       const { uid, deletionTimestamp } =
         (await api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(1)))?.metadata ?? {};
       assert.deepEqual([uid, deletionTimestamp], [retained?.metadata.uid, undefined]);

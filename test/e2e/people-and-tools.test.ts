@@ -175,17 +175,18 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
   it("replaces pruned claims one at a time, and warns", async () => {
     const ids = await cluster.ids();
     await inNamespace("delete", "pvc", "--selector=app.kubernetes.io/instance=kv", "--wait=false");
-    let fewest = 3;
+    const counts = new Set<number>();
     const isReplaced = (found: QuorateCluster): boolean => {
       const voters = found.status?.members?.filter(({ role }) => role === "Voter") ?? [];
-      if (voters.length > 0) fewest = Math.min(fewest, voters.length);
+      if (voters.length > 0) counts.add(voters.length);
       return (
         conditionOf(found, "Ready") === "True" &&
         voters.every(({ name, id }) => !ids.includes(`${name} ${id}`))
       );
     };
     await cluster.until("all members are new", isReplaced, 3 * STEP_MS_MAX);
-    assert.ok(fewest >= 2, `only ${fewest} voted`);
+    // A surge member votes before the first one leaves.
+    assert.deepEqual(counts, new Set([3, 4]));
     await cluster.told("ClaimsDeleted", /do not delete these pods/, FOLLOWS_MS_MAX);
     await continues("pruned claims");
   });

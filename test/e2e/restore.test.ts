@@ -76,6 +76,7 @@ describe("a restore from a claim on another node", () => {
       Toolbox.start(cluster.ref, { claim: "backups", node }),
       Witness.start(cluster.ref, { members: 3, node }),
     ]);
+    await witness.writes(100);
     inBackup = await witness.acknowledgedKeys();
     await makeBackup(BACKUP, { pvc: { claimName: "backups" } });
     await completed(BACKUP, DONE_MS_MAX);
@@ -116,6 +117,7 @@ describe("a restore from a claim on another node", () => {
     await cluster.ready(DONE_MS_MAX);
     const keys = new Set((await box.ctl("get", "", "--prefix", "--keys-only")).split("\n"));
     assert.deepEqual([inBackup.filter((key) => !keys.has(key)), keys.has("later")], [[], false]);
+    console.log(`    the cluster has all ${inBackup.length} writes from before the backup`);
     await until(
       "the relay is gone",
       60_000,
