@@ -433,7 +433,7 @@ export const CLUSTER_CONDITIONS = {
       ),
       Diverged: info(
         "The data of both clusters differ.",
-        "Delete this cluster, and create it again.",
+        "Check that the other cluster has lost no data. Then delete this one, and create it again.",
       ),
       Switching: info("This cluster is about to take over."),
       Done: info("This cluster takes writes. spec.follow can stay for the way back."),

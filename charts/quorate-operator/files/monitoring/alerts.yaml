@@ -123,7 +123,7 @@ groups:
           summary: >-
             A cluster that follows another one has other data.
           description: >-
-            It follows no more, and cannot take over. Create it again from a new snapshot.
+            It no longer follows. Check that the other cluster has lost no data, and then recreate this one.
       - alert: QuorateTwoWriters
         expr: |
           max without (instance, pod, quorate_io_role, evidence) (quorate_follow_second_writer{job=~".*(etcd|quorate).*|.+/.+", evidence="writes"}) == 1
