@@ -136,9 +136,10 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (refused !== "") return refused;
     if (!this.#context.admission.accepts(header.handshake)) return NOT_FOLLOWED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
-    return header.mark.index <= machine.appliedIndex
-      ? "the snapshot is not newer than this member's data"
-      : "";
+    if (header.mark.index > machine.appliedIndex) return "";
+    // Raft replies with how far this member is. A leader that missed a rebuild would otherwise offer snapshots and no entries.
+    this.#offer(header, machine);
+    return "the snapshot is not newer than this member's data";
   }
 
   async open(
@@ -159,30 +160,18 @@ export class SnapshotTransfer implements SnapshotTarget {
   }
 
   async complete(header: SnapshotHeader, path: string, backend: Backend): Promise<void> {
-    const { loop, identity, logger } = this.#context;
+    const { admission, logger } = this.#context;
     // Once Raft has accepted the snapshot, a full disk must not prevent its use.
     this.#context.dataDir.prepareStore(path);
     const machine = await this.#context.openMachine(backend);
     this.#ended(true, machine.buffer.liveBytes);
-    const mark: SnapshotMark = {
-      index: machine.appliedIndex as Index,
-      term: machine.appliedTerm as Term,
-      membership: machine.membership() as Membership,
-    };
-    const from = (header.handshake?.from ?? 0n) as MemberId;
     // During a long transfer, the sender may have turned out to have another history.
-    if (this.#context.admission.isApart(from)) {
+    if (admission.isApart(header.handshake?.from ?? 0n)) {
       await machine.close();
       throw new QuorateError("failedPrecondition", NOT_FOLLOWED);
     }
     this.#candidate = { path, machine };
-    loop.receive({
-      kind: "snapshot",
-      from,
-      to: identity.memberId,
-      term: header.term as Term,
-      mark,
-    });
+    const mark = this.#offer(header, machine);
     await nextTurn();
     while (this.#mayInstall(mark)) await sleep(POLL_INSTALL_MS);
     if (this.#candidate === null) {
@@ -192,6 +181,25 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#candidate = null;
     await machine.close();
     throw new QuorateError("failedPrecondition", "the snapshot is no longer needed");
+  }
+
+  /** Tells Raft that the state of `machine` is here, as the snapshot from the sender of `header`. */
+  #offer(header: SnapshotHeader, machine: StateMachine): SnapshotMark {
+    const { identity, loop } = this.#context;
+    const mark: SnapshotMark = {
+      index: machine.appliedIndex as Index,
+      term: machine.appliedTerm as Term,
+      membership: machine.membership() as Membership,
+    };
+    const from = (header.handshake?.from ?? 0n) as MemberId;
+    loop.receive({
+      kind: "snapshot",
+      from,
+      to: identity.memberId,
+      term: header.term as Term,
+      mark,
+    });
+    return mark;
   }
 
   /** Raft counts a snapshot that it accepts as committed at once, but installs it only after the log write in progress. */

@@ -5,6 +5,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { SnapshotTransfer } from "../../../../node/member/snapshot-transfer.ts";
 import type { SnapshotTransferContext } from "../../../../node/member/snapshot-transfer.ts";
 import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { makeHandshake } from "../../../../node/peer/handshake.ts";
+import type { Identity } from "../../../../node/storage/data-dir.ts";
 import { handshake, snapshotHeader } from "../../../../src/api/gen/peer.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { SnapshotMessage } from "../../../../src/raft/message.ts";
@@ -43,4 +45,27 @@ it("Raft gets no snapshot whose sender was found to have another history during 
   const header = snapshotHeader({ handshake: handshake({ from: PEER }) });
   await assert.rejects(transfer.complete(header, "", new MemoryBackend()), /does not follow/);
   assert.equal(close.mock.callCount(), 1);
+});
+
+it("Raft answers a leader whose snapshot is rejected because the member has rebuilt itself as far", (test) => {
+  const identity = { clusterId: 1n, memberId: 1n, incarnation: 1n } as Identity;
+  const receive = test.mock.fn();
+  const members = { isRemoved: () => false };
+  const transfer = new SnapshotTransfer({
+    identity,
+    admission: { accepts: () => true },
+    machine: { appliedIndex: 91, appliedTerm: 3, members, membership: () => ({}) },
+    loop: { softState: { term: 3 }, receive },
+  } as unknown as SnapshotTransferContext);
+  const leader = makeHandshake({ ...identity, memberId: PEER } as Identity, identity.memberId);
+  const offer = (index: number) =>
+    transfer.refusal(
+      snapshotHeader({ handshake: leader, term: 3, mark: { index, term: 3, membership: null } }),
+    );
+  assert.equal(offer(92), "");
+  assert.equal(receive.mock.callCount(), 0);
+  assert.match(offer(91), /not newer/);
+  assert.partialDeepStrictEqual(receive.mock.calls[0]?.arguments, [
+    { kind: "snapshot", from: PEER, term: 3, mark: { index: 91 } },
+  ]);
 });
