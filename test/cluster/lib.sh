@@ -19,6 +19,8 @@ NS=q8s                     # the control plane's namespace; node i lives in q8s-
 CONTROL_IP=10.87.0.1
 REGISTRY=$CONTROL_IP:5000
 export PATH=$BIN:$PATH
+# Processors are scarcer than memory, so Go's compiler and the cluster's programs collect garbage less often.
+RARE_GC=400
 
 # Q8S_FAMILY=ipv6: pods, Services and nodes have IPv6 addresses first, and IPv4 ones too.
 FAMILY=${Q8S_FAMILY:-ipv4}
@@ -40,7 +42,7 @@ start() {
   (
     # Closes the caller's open files. Otherwise the program would keep its locks.
     for fd in /proc/self/fd/*; do fd=${fd##*/}; [ "$fd" -le 2 ] || eval "exec $fd>&-"; done
-    exec nsenter --net=/run/netns/"$ns" "$@"
+    GOGC=$RARE_GC exec nsenter --net=/run/netns/"$ns" "$@"
   ) >"$Q8S_STATE/log/$name.log" 2>&1 </dev/null &
   echo $! >"$Q8S_STATE/pid/$name"
 }
