@@ -1,7 +1,7 @@
 /** Traces and profiles. Their modules are loaded only if a flag asks for them, and a member serves even if that fails. */
 import type { Profiles } from "./http/profiles.ts";
 import type { Member } from "./member/member.ts";
-import type { CallSpans } from "./metrics/call-spans.ts";
+import type { CallSpans } from "./stats/call-spans.ts";
 
 /** Each is null if it is off. */
 export interface Diagnostics {
@@ -23,7 +23,7 @@ export async function openDiagnostics(member: Member): Promise<Diagnostics> {
 async function openSpans(member: Member): Promise<CallSpans | null> {
   const { config, logger } = member;
   if (config.tracing === null) return null;
-  const { CallSpans } = await import("./metrics/call-spans.ts");
+  const { CallSpans } = await import("./stats/call-spans.ts");
   const spans = new CallSpans({
     config: config.tracing,
     logger,

@@ -11,7 +11,7 @@ if (command === "transfer" || command === "archive") {
   const program =
     command === "transfer"
       ? await import("../src/backup/transfer/transfer.ts")
-      : await import("../src/backup/archive/commands.ts");
+      : await import("../src/backup/archiver/commands.ts");
   await runAsProcess(program, rest);
 } else {
   const { main } = await import("./process.ts");

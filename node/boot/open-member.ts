@@ -34,7 +34,7 @@ import { repair } from "../integrity/repair.ts";
 import { openCheckpoint } from "../storage/index-checkpoint.ts";
 import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import { logMetadata, ReadOnlyDevice, recoverReadOnly } from "../storage/read-only-log.ts";

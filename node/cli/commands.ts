@@ -64,7 +64,7 @@ export const COMMANDS: readonly Listed[] = [
   {
     words: "archive",
     help: "archives a cluster continuously, so that it can be restored to any second",
-    load: () => import("../../src/backup/archive/commands.ts"),
+    load: () => import("../../src/backup/archiver/commands.ts"),
   },
   {
     words: "console",

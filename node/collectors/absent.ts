@@ -4,7 +4,7 @@
  */
 import type { Registry } from "prom-client";
 import { expose, exposeHistogram } from "../../src/process/metrics.ts";
-import { exponentialBounds, Histogram } from "../metrics/histogram.ts";
+import { exponentialBounds, Histogram } from "../stats/histogram.ts";
 
 const DISK_SECONDS = exponentialBounds(0.001, 2, 14);
 const SAVE_SECONDS = exponentialBounds(0.1, 2, 10);

@@ -1,7 +1,7 @@
 /** Builds all metrics of a member: those of etcd, so that its dashboards and alerts work unchanged, and those of Quorate. */
 import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../src/grpc/server.ts";
-import type { CallStats } from "../metrics/grpc-calls.ts";
+import type { CallStats } from "../stats/grpc-calls.ts";
 import type { Member } from "../member/member.ts";
 import type { ReceivedBytes } from "../rpc/peer-service.ts";
 import { exposeAbsent } from "./absent.ts";
@@ -16,7 +16,7 @@ import { exposeProcess } from "./process.ts";
 import { MemberRegistry } from "./scrapes.ts";
 import { exposeServer } from "./server.ts";
 import { exposeStore } from "./store.ts";
-import type { SlowRequests } from "../metrics/slow-requests.ts";
+import type { SlowRequests } from "../stats/slow-requests.ts";
 import { exposeTls } from "./tls.ts";
 import { exposeUsage } from "./usage.ts";
 import type { MemberTls } from "../tls/open.ts";

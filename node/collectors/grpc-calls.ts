@@ -3,7 +3,7 @@ import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { Status } from "../../src/grpc/service.ts";
 import { STATUS_NAMES } from "../../src/api/api-errors.ts";
-import type { CallStats, MethodStats } from "../metrics/grpc-calls.ts";
+import type { CallStats, MethodStats } from "../stats/grpc-calls.ts";
 import {
   expose,
   exposeHistograms,

@@ -10,7 +10,7 @@ import {
 import type { Member } from "../member/member.ts";
 import type { Link } from "../peer/link.ts";
 import type { ReceivedBytes } from "../rpc/peer-service.ts";
-import type { TransferStats, Transfers } from "../metrics/transfer-stats.ts";
+import type { TransferStats, Transfers } from "../stats/transfer-stats.ts";
 
 export interface NetworkParts {
   readonly member: Member;

@@ -8,9 +8,9 @@ import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../src/process/metrics.ts";
 import { lacksDiskSpace } from "../member/disk-watch.ts";
 import type { Member } from "../member/member.ts";
-import type { SlowRequests } from "../metrics/slow-requests.ts";
+import type { SlowRequests } from "../stats/slow-requests.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
-import type { Transfers } from "../metrics/transfer-stats.ts";
+import type { Transfers } from "../stats/transfer-stats.ts";
 
 export interface QuorateParts {
   readonly member: Member;

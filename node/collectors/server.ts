@@ -13,7 +13,7 @@ import { GATES } from "../config/gate-flags.ts";
 import type { Member } from "../member/member.ts";
 import { clusterVersionOf } from "../consensus/cluster-version.ts";
 import { ETCD_VERSION } from "../runtime/version.ts";
-import type { CheckOutcome } from "../metrics/health-stats.ts";
+import type { CheckOutcome } from "../stats/health-stats.ts";
 
 export function exposeServer(registry: Registry, member: Member): void {
   exposeLeadership(registry, member);

@@ -1,7 +1,7 @@
 /** Metrics `etcd_mvcc_…` and `etcd_debugging_…` of the store, watchers and leases. Names, types and help texts are etcd's. */
 import type { Registry } from "prom-client";
 import { expose, exposeHistogram, prefixed } from "../../src/process/metrics.ts";
-import { exponentialBounds } from "../metrics/histogram.ts";
+import { exponentialBounds } from "../stats/histogram.ts";
 import type { Member } from "../member/member.ts";
 
 export function exposeStore(registry: Registry, member: Member): void {

@@ -2,12 +2,12 @@
 import type { Registry } from "prom-client";
 import { type UsageGroup, usageGroup, UsageKind } from "../../src/api/gen/usage.ts";
 import { toKey } from "../../src/base/bytes.ts";
-import { printable } from "../../src/insight/report.ts";
-import { REGISTRY } from "../../src/insight/resource-key.ts";
-import { bytesOf, isRowOf, restOf } from "../../src/insight/usage-tally.ts";
+import { printable } from "../../src/reports/report.ts";
+import { REGISTRY } from "../../src/reports/resource-key.ts";
+import { bytesOf, isRowOf, restOf } from "../../src/reports/usage-tally.ts";
 import { expose, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
-import { BY_RESOURCE } from "../insight/usage.ts";
+import { BY_RESOURCE } from "../recorder/usage.ts";
 
 const PREFIXES_MAX = 64;
 const OTHER = "other";

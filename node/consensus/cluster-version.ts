@@ -10,7 +10,7 @@ import type { MemberId } from "../../src/raft/types.ts";
 import type { Identity } from "../storage/data-dir.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import type { Links } from "../peer/links.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { proposeInternal } from "./propose.ts";
 import { ETCD_VERSION } from "../runtime/version.ts";

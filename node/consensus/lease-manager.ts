@@ -16,7 +16,7 @@ import type { Time } from "../../src/process/time.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { RaftLoop } from "./raft-loop.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { linearize, proposeAsLeader } from "./propose.ts";
 

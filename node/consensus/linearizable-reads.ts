@@ -6,7 +6,7 @@
 import { assertDefined } from "../../src/base/assert.ts";
 import { NumberMap } from "../../src/base/number-map.ts";
 import type { Index } from "../../src/raft/types.ts";
-import type { ReadTimes } from "../metrics/request-trace.ts";
+import type { ReadTimes } from "../stats/request-trace.ts";
 
 export type ReadFailure = "timedOut" | "stopped";
 

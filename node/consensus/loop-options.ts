@@ -12,7 +12,7 @@ import type {
   SnapshotMark,
   Term,
 } from "../../src/raft/types.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 
 export interface LoopLog {
   append(entries: readonly Entry[], hardState: HardState | null, onDurable: () => void): void;

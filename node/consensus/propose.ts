@@ -21,11 +21,11 @@ import {
 } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { EntryKind } from "../../src/raft/types.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 import type { Proposal, ProposalFailure } from "./proposals.ts";
 import type { ReadFailure, ReadWaiter } from "./linearizable-reads.ts";
-import type { Timeline } from "../metrics/log-timeline.ts";
-import { writePhases, type Phases, type Trace } from "../metrics/request-trace.ts";
+import type { Timeline } from "../stats/log-timeline.ts";
+import { writePhases, type Phases, type Trace } from "../stats/request-trace.ts";
 import { describeCommand } from "./describe-request.ts";
 import type { MemberContext } from "./member-context.ts";
 

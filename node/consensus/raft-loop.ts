@@ -22,7 +22,7 @@ import type {
 import type { LoopStateMachine, LoopOptions } from "./loop-options.ts";
 import { Proposals, type Proposal } from "./proposals.ts";
 import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
-import { Timeline } from "../metrics/log-timeline.ts";
+import { Timeline } from "../stats/log-timeline.ts";
 
 /** A turn applies entries for this long at most. */
 const APPLY_SLICE_MS = 8;

@@ -3,15 +3,15 @@
  * query of the address that the command prints. Keys and prefixes in queries are the `text` of a `ShownKey`, and times are
  * milliseconds since 1970.
  */
-import type { Diagnosis } from "../../src/insight/doctor-report.ts";
-import type { EventsReport } from "../../src/insight/events-report.ts";
-import type { HistoryReport } from "../../src/insight/history-report.ts";
-import type { TreeLevel } from "../../src/insight/key-tree.ts";
-import type { EndedLeases, Leases, Locks, Watchers } from "../../src/insight/holders-report.ts";
-import type { Overview } from "../../src/insight/overview.ts";
-import type { ShownKey } from "../../src/insight/report.ts";
-import type { UsageBy, UsageReport } from "../../src/insight/usage-report.ts";
-import type { ShownValue } from "../../src/insight/shown-value.ts";
+import type { Diagnosis } from "../../src/reports/doctor-report.ts";
+import type { EventsReport } from "../../src/reports/events-report.ts";
+import type { HistoryReport } from "../../src/reports/history-report.ts";
+import type { TreeLevel } from "../../src/reports/key-tree.ts";
+import type { EndedLeases, Leases, Locks, Watchers } from "../../src/reports/holders-report.ts";
+import type { Overview } from "../../src/reports/overview.ts";
+import type { ShownKey } from "../../src/reports/report.ts";
+import type { UsageBy, UsageReport } from "../../src/reports/usage-report.ts";
+import type { ShownValue } from "../../src/reports/shown-value.ts";
 
 interface Route<Query, Answer> {
   readonly query: Query;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Watch, WatchEvent } from "../../src/client/client.ts";
-import { shownKey } from "../../src/insight/report.ts";
+import { shownKey } from "../../src/reports/report.ts";
 import type { Change, ChangeLine } from "./api.ts";
 
 const LINE_MS = 250;

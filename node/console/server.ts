@@ -9,7 +9,7 @@ import type { AddressInfo } from "node:net";
 import { QuorateError } from "../../src/base/errors.ts";
 import { isSameSecret } from "../../src/base/secrets.ts";
 import { toClientError } from "../../src/client/error.ts";
-import { fromPrintable, printable } from "../../src/insight/report.ts";
+import { fromPrintable, printable } from "../../src/reports/report.ts";
 import { answer, isRoute, type Viewer } from "./answers.ts";
 import type { Failure } from "./api.ts";
 import { type Asset, loadAssets } from "./assets.ts";

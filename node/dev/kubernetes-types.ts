@@ -7,12 +7,12 @@ import { existsSync, globSync, readFileSync, readdirSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { LEAF_TYPES } from "../../src/insight/kubernetes/protobuf.ts";
+import { LEAF_TYPES } from "../../src/reports/kubernetes/protobuf.ts";
 
 /** Kubernetes 1.37.3. */
 const VERSION = "v0.37.3";
 export const TABLE_FILE: string = fileURLToPath(
-  new URL("../../src/insight/gen/kubernetes-types.ts", import.meta.url),
+  new URL("../../src/reports/gen/kubernetes-types.ts", import.meta.url),
 );
 const SCALARS = ["string", "bool", "int32", "int64", "float64"];
 

@@ -11,7 +11,7 @@ import type { Plugin } from "esbuild";
 
 /** Plain properties can be listed, and so logged. Code that keeps secrets in fields must not be among these. */
 const REQUEST_PATH =
-  /^dist\/(?:src\/(?:api|backend|base|grpc|lease|mvcc|raft|state-machine|wal)|node\/(?:consensus|insight|member|metrics|peer|rpc|storage))\//;
+  /^dist\/(?:src\/(?:api|backend|base|grpc|lease|mvcc|raft|state-machine|wal)|node\/(?:consensus|member|peer|recorder|rpc|stats|storage))\//;
 
 export const plainMembers: Plugin = {
   name: "plain-members",

@@ -15,7 +15,7 @@ import { VOTE_FILE, VOTE_FILE_SIZE } from "../../src/wal/format.ts";
 import { verifyLog } from "../../src/wal/verify.ts";
 import { areVotesValid } from "../../src/wal/vote.ts";
 import type { Wal } from "../../src/wal/wal.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { findingOf } from "./damage.ts";
 

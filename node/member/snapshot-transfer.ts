@@ -16,7 +16,7 @@ import type { Index, MemberId, Membership, SnapshotMark, Term } from "../../src/
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
 import type { Admission } from "../integrity/admission.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";
 import type { Links } from "../peer/links.ts";

@@ -20,7 +20,7 @@ import {
   RETRY_FIRST_MS,
   RETRY_MAX_MS,
 } from "./dialer.ts";
-import { exponentialBounds, Histogram } from "../metrics/histogram.ts";
+import { exponentialBounds, Histogram } from "../stats/histogram.ts";
 import { REMOVED_REFUSAL } from "./handshake.ts";
 
 /** Where a peer has accepted a link. Each connection has an object of its own. */

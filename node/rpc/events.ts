@@ -13,7 +13,7 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { failWith } from "../consensus/propose.ts";
-import { EVENTS_PER_TURN } from "../insight/event-file.ts";
+import { EVENTS_PER_TURN } from "../recorder/event-file.ts";
 import { headerOf } from "./headers.ts";
 import type { Principal } from "./principal.ts";
 

@@ -14,7 +14,7 @@ import type { Store } from "../../src/mvcc/store.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
-import { AuthorSearch, type Step } from "../insight/change-author.ts";
+import { AuthorSearch, type Step } from "../recorder/change-author.ts";
 import { headerOf } from "./headers.ts";
 import { outdated } from "./principal.ts";
 import type { Unary } from "./row.ts";

@@ -35,7 +35,7 @@ import {
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { type Answer, fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
-import type { ClientConnection } from "../insight/lease-holder.ts";
+import type { ClientConnection } from "../recorder/lease-holder.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, lostIdentity, outdated, renewed, type Principal } from "./principal.ts";

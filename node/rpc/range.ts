@@ -28,9 +28,9 @@ import {
   type RevisionError,
 } from "../../src/mvcc/range.ts";
 import { PART_BYTES, RowsReleased } from "../../src/mvcc/row-fields.ts";
-import type { MemberStats } from "../metrics/stats.ts";
-import type { Timeline } from "../metrics/log-timeline.ts";
-import type { Phases, Trace } from "../metrics/request-trace.ts";
+import type { MemberStats } from "../stats/stats.ts";
+import type { Timeline } from "../stats/log-timeline.ts";
+import type { Phases, Trace } from "../stats/request-trace.ts";
 import { fail, failWith, takeoverError } from "../consensus/propose.ts";
 import { describeRange } from "../consensus/describe-request.ts";
 import type { MemberContext } from "../consensus/member-context.ts";

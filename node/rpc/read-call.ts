@@ -3,8 +3,8 @@ import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, READ_ERRORS } from "../consensus/propose.ts";
-import type { Timeline } from "../metrics/log-timeline.ts";
-import { type Phases, readPhases, type ReadTimes, type Trace } from "../metrics/request-trace.ts";
+import type { Timeline } from "../stats/log-timeline.ts";
+import { type Phases, readPhases, type ReadTimes, type Trace } from "../stats/request-trace.ts";
 import type { Principal } from "./principal.ts";
 
 export abstract class ReadCall<Request> implements ReadWaiter, Trace {

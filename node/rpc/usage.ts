@@ -17,10 +17,10 @@ import {
   PREFIX_BYTES_MAX,
   ROWS_DEFAULT,
   ROWS_MAX,
-} from "../../src/insight/usage-tally.ts";
+} from "../../src/reports/usage-tally.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, failWith } from "../consensus/propose.ts";
-import type { Rows } from "../insight/usage.ts";
+import type { Rows } from "../recorder/usage.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import { headerOf } from "./headers.ts";
 import { outdated, type Principal } from "./principal.ts";

@@ -19,7 +19,7 @@ import {
   type WatchStream,
 } from "../../src/mvcc/watch/watcher.ts";
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
-import { certificateName } from "../insight/lease-holders.ts";
+import { certificateName } from "../recorder/lease-holders.ts";
 import { headerOf } from "./headers.ts";
 import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, identityOf, lostIdentity, type Principal } from "./principal.ts";

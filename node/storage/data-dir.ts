@@ -11,8 +11,8 @@
  *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
  *   times                   when the member had applied which entry of the log (log-times.ts)
- *   events                  what has happened to the member (node/insight/event-file.ts)
- *   usage                   what has filled the store in the last 30 days (node/insight/usage-file.ts)
+ *   events                  what has happened to the member (node/recorder/event-file.ts)
+ *   usage                   what has filled the store in the last 30 days (node/recorder/usage-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
  *   RUNS, SEEN              the runs of this member, and the newest run of each peer (runs.ts)
  *   LIFE                    tells the next process that this one was not shut down, or had not caught up after a crash

@@ -19,7 +19,7 @@ import {
   syncDirectory,
   syncDirectoryNow,
 } from "../../src/process/sync-directory.ts";
-import type { SlowWrites } from "../metrics/slow-writes.ts";
+import type { SlowWrites } from "../stats/slow-writes.ts";
 import { WriteThreadChoice } from "./write-thread-choice.ts";
 
 export interface LogDeviceOptions {

@@ -9,7 +9,7 @@ import type {
   Values,
 } from "../../src/backend/backend.ts";
 import type { Bucket } from "../../src/backend/buckets.ts";
-import type { MemberStats } from "../metrics/stats.ts";
+import type { MemberStats } from "../stats/stats.ts";
 import type { DiskSpace } from "./disk-space.ts";
 
 export class TimedBackend implements Backend {

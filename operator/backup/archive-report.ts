@@ -1,5 +1,5 @@
 /** What the pod of an archive tells about it at `/status`, as `quorate archive status` prints it. */
-import type { ArchiveStatus } from "../../src/backup/archive/state.ts";
+import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 
 export type ArchiveReport = Omit<ArchiveStatus, "index">;
 

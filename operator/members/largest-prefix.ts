@@ -1,6 +1,6 @@
 /** Remembers what fills a store. Counting may take seconds, so it happens beside the reconciles, which use the last answer. */
 import { UsageKind, type UsageResponse } from "../../src/api/gen/usage.ts";
-import { printable } from "../../src/insight/report.ts";
+import { printable } from "../../src/reports/report.ts";
 import type { LargestPrefix } from "./port.ts";
 
 export const RECOUNT_MS = 300_000;

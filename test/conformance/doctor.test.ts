@@ -9,7 +9,7 @@ import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertDefined } from "../../src/base/assert.ts";
 import { Client } from "../../src/client/client.ts";
-import type { Finding, FindingKind } from "../../src/insight/doctor-report.ts";
+import type { Finding, FindingKind } from "../../src/reports/doctor-report.ts";
 import { createNetwork, Machine } from "../chaos/machines.ts";
 import { QUICK } from "../process/support.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Holders } from "../../src/api/gen/methods.ts";
-import { readEndedLeases, readLeases } from "../../src/insight/leases.ts";
-import { readLocks } from "../../src/insight/locks.ts";
-import { readWatchers } from "../../src/insight/watchers.ts";
+import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
+import { readLocks } from "../../src/reports/locks.ts";
+import { readWatchers } from "../../src/reports/watchers.ts";
 import { signalTo } from "../process/client/support.ts";
 import { LeaseUsers, LOOPBACK, TTL } from "../process/lease-users.ts";
 import { unpackReleasedBuild } from "../process/released-build.ts";

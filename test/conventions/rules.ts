@@ -11,7 +11,7 @@ const COMMENT_COLUMNS_MAX = 130;
 /** Contains bad examples, which test the rules. */
 const EXAMPLES = /^test\/conventions\//;
 /** Generated files, which another test compares with their generator's output. */
-const GENERATED = /^(src\/api|src\/insight|operator\/api)\/gen\//;
+const GENERATED = /^(src\/api|src\/reports|operator\/api)\/gen\//;
 /** Long imports and URLs cannot be wrapped. */
 const UNBREAKABLE = /^\s*(import|export) .* from |https?:\/\//;
 /** node:test loads a reporter by its default export. */

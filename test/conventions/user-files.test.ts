@@ -12,7 +12,7 @@ const OWN_FILES: readonly string[] = [
   "node/dev/",
   "node/discovery/srv.ts",
   "node/etcd-database/wal.ts",
-  "node/insight/",
+  "node/recorder/",
   "node/integrity/",
   "node/runtime/",
   "node/storage/",

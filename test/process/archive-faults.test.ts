@@ -4,8 +4,8 @@ import { readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:f
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { QUIET_MS } from "../../src/backup/archive/place.ts";
-import type { ArchiveStatus } from "../../src/backup/archive/state.ts";
+import { QUIET_MS } from "../../src/backup/archiver/place.ts";
+import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import { openSource } from "../../src/backup/transfer/source.ts";
 import { type Time, systemTime } from "../../src/process/time.ts";
 import { freezeId } from "../../src/api/freeze-alarm.ts";

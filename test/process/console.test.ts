@@ -5,7 +5,7 @@ import { get, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
 import { after, before, describe, it } from "node:test";
 import { Client, op } from "../../src/client/client.ts";
-import type { TreeLevel } from "../../src/insight/key-tree.ts";
+import type { TreeLevel } from "../../src/reports/key-tree.ts";
 import { PATIENT } from "../released/programs.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { run, Running, until } from "../support/tools.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import type { DiskDiagnosis } from "../../src/insight/doctor/disk.ts";
+import type { DiskDiagnosis } from "../../src/reports/doctor/disk.ts";
 import { refusingEndpoint } from "../support/cluster.ts";
 import { awaitFinding, doctor } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";

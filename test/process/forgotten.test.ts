@@ -11,7 +11,7 @@ import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { encodeCondemnRequest } from "../../src/api/gen/peer.ts";
 import { Client } from "../../src/client/client.ts";
-import { surveyMembers } from "../../src/insight/members.ts";
+import { surveyMembers } from "../../src/reports/members.ts";
 import { Cluster, commandOf, Member } from "../support/cluster.ts";
 import { awaitFinding } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";

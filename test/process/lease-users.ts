@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { hex16 } from "../../src/base/hex.ts";
 import { Client, type ClientOptions } from "../../src/client/client.ts";
-import type { EndedLease, ShownLease } from "../../src/insight/holders-report.ts";
-import { readEndedLeases, readLeases } from "../../src/insight/leases.ts";
-import { surveyMembers } from "../../src/insight/members.ts";
+import type { EndedLease, ShownLease } from "../../src/reports/holders-report.ts";
+import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
+import { surveyMembers } from "../../src/reports/members.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { Client } from "../../src/client/client.ts";
-import { readEvents } from "../../src/insight/events.ts";
+import { readEvents } from "../../src/reports/events.ts";
 import { MemberClient } from "../support/client.ts";
 import { Cluster, freePorts, type Member, refusingEndpoint } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";

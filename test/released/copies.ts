@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ArchiveStatus } from "../../src/backup/archive/state.ts";
+import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import { Client } from "../../src/client/client.ts";
 import { freePorts } from "../support/cluster.ts";
 import { Running, until } from "../support/tools.ts";

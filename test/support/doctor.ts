@@ -1,6 +1,6 @@
 /** Runs `quorate ctl doctor` in this process. */
 import assert from "node:assert/strict";
-import type { Diagnosis, Finding, FindingKind } from "../../src/insight/doctor-report.ts";
+import type { Diagnosis, Finding, FindingKind } from "../../src/reports/doctor-report.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 
 export interface Verdict extends Diagnosis {

@@ -1,6 +1,6 @@
 /** Runs `quorate ctl history` in this process. */
 import assert from "node:assert/strict";
-import type { HistoryReport } from "../../src/insight/history-report.ts";
+import type { HistoryReport } from "../../src/reports/history-report.ts";
 import { command, type CommandOutcome } from "../unit/node/cli/command-io.ts";
 
 export class HistoryCommand {

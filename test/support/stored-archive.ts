@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { baseFolder, originKey, segmentKey, tailKey } from "../../src/backup/archive/layout.ts";
+import { baseFolder, originKey, segmentKey, tailKey } from "../../src/backup/archiver/layout.ts";
 import { encodeManifest, manifestKey, snapshotKey } from "../../src/backup/layout.ts";
 import {
   encodeSegment,

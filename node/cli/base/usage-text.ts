@@ -2,10 +2,10 @@
 import { age, columns, size } from "../../../src/base/columns.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { fitText } from "../../../src/base/terminal-text.ts";
-import { fromPrintable } from "../../../src/insight/report.ts";
-import type { UsageFigures, UsageReport } from "../../../src/insight/usage-report.ts";
-import { ROWS_DEFAULT, ROWS_MAX } from "../../../src/insight/usage-tally.ts";
-import type { UsageOptions } from "../../../src/insight/usage.ts";
+import { fromPrintable } from "../../../src/reports/report.ts";
+import type { UsageFigures, UsageReport } from "../../../src/reports/usage-report.ts";
+import { ROWS_DEFAULT, ROWS_MAX } from "../../../src/reports/usage-tally.ts";
+import type { UsageOptions } from "../../../src/reports/usage.ts";
 import * as flag from "../../../src/process/flag.ts";
 
 const LARGEST_SHOWN = 3;

@@ -2,8 +2,8 @@
 import { writeFile } from "node:fs/promises";
 import { fitText } from "../../../src/base/terminal-text.ts";
 import { localTimeText } from "../../../src/base/time-text.ts";
-import type { Finding } from "../../../src/insight/doctor-report.ts";
-import type { Report } from "../../../src/insight/report.ts";
+import type { Finding } from "../../../src/reports/doctor-report.ts";
+import type { Report } from "../../../src/reports/report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { QUORATE_VERSION } from "../../runtime/version.ts";
 import { type Context, command, type CtlCommand } from "./context.ts";
@@ -49,7 +49,7 @@ interface Examined {
 }
 
 async function ofCluster(ctl: Context<typeof FLAGS>): Promise<Examined> {
-  const { examine } = await import("../../../src/insight/doctor.ts");
+  const { examine } = await import("../../../src/reports/doctor.ts");
   return await examine(await ctl.client(), {
     sinceUnixMs: ctl.flags.since,
     readsAllData: !ctl.flags.quick,
@@ -59,7 +59,7 @@ async function ofCluster(ctl: Context<typeof FLAGS>): Promise<Examined> {
 }
 
 async function ofDisk(ctl: Context, directory: string): Promise<Examined> {
-  const { diagnoseDisk } = await import("../../../src/insight/doctor/disk.ts");
+  const { diagnoseDisk } = await import("../../../src/reports/doctor/disk.ts");
   const diagnosis = await diagnoseDisk(directory, ctl.io.signal);
   return { diagnosis, shareable: diagnosis };
 }

@@ -1,7 +1,7 @@
 /** `events`: what the members have recorded, merged by time. */
 import { columns } from "../../../src/base/columns.ts";
 import { localTimeText } from "../../../src/base/time-text.ts";
-import type { EventsReport } from "../../../src/insight/events-report.ts";
+import type { EventsReport } from "../../../src/reports/events-report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { command, type CtlCommand } from "./context.ts";
 import { CtlError, Exit } from "./exit.ts";
@@ -20,7 +20,7 @@ export const EVENTS_COMMAND: CtlCommand = command({
   formats: REPORT_FORMATS,
   misuse: "events command does not take arguments",
   run: async (ctl) => {
-    const { readEvents } = await import("../../../src/insight/events.ts");
+    const { readEvents } = await import("../../../src/reports/events.ts");
     const { since: sinceUnixMs, limit } = ctl.flags;
     const report = await readEvents(await ctl.client(), { sinceUnixMs, limit });
     showReport(ctl, report, (width) => table(report, width));

@@ -3,10 +3,10 @@ import { CLUSTER_ID, PLACE, STORE } from "../../../src/backup/flags.ts";
 import { size } from "../../../src/base/columns.ts";
 import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
 import { timeText } from "../../../src/base/time-text.ts";
-import type { HistoryPoint, KeyArchive } from "../../../src/insight/archived-changes.ts";
-import type { HistoryReport, KeyVersion } from "../../../src/insight/history-report.ts";
-import type { Change } from "../../../src/insight/key-changes.ts";
-import { fromPrintable, printable, shownKey } from "../../../src/insight/report.ts";
+import type { HistoryPoint, KeyArchive } from "../../../src/reports/archived-changes.ts";
+import type { HistoryReport, KeyVersion } from "../../../src/reports/history-report.ts";
+import type { Change } from "../../../src/reports/key-changes.ts";
+import { fromPrintable, printable, shownKey } from "../../../src/reports/report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
@@ -71,7 +71,7 @@ export const HISTORY_COMMAND = command({
     const point = pointOf(ctl);
     if (name === "") throw badArgs("the key is empty");
     using archive = await openArchive(ctl);
-    const { resolveKey } = await import("../../../src/insight/object-name.ts");
+    const { resolveKey } = await import("../../../src/reports/object-name.ts");
     const resolved = ctl.flags.literal ? name : await resolveKey(await ctl.client(), name);
     if (resolved !== name) ctl.warn(`Key: ${printable(resolved)} (see --literal)`);
     const key = ctl.flags.literal ? Buffer.from(name) : fromPrintable(resolved);
@@ -106,7 +106,7 @@ async function openArchive({ flags, io }: Ctl): Promise<(KeyArchive & Disposable
 
 async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined): Promise<void> {
   const { flags, io } = ctl;
-  const { readHistory } = await import("../../../src/insight/history.ts");
+  const { readHistory } = await import("../../../src/reports/history.ts");
   const report = await readHistory(await ctl.client(), {
     key,
     limit: flags.limit,
@@ -127,8 +127,8 @@ async function printVersion(
   archive: KeyArchive | undefined,
   asManifest: boolean,
 ): Promise<void> {
-  const { readVersion } = await import("../../../src/insight/version-at.ts");
-  const { describeChanges } = await import("../../../src/insight/history.ts");
+  const { readVersion } = await import("../../../src/reports/version-at.ts");
+  const { describeChanges } = await import("../../../src/reports/history.ts");
   const { signal } = ctl.io;
   const { change, gaps } = await readVersion(await ctl.client(), { key, point, archive, signal });
   const versions = await describeChanges([change], { showsSecrets: ctl.flags["show-secrets"] });
@@ -146,7 +146,7 @@ async function outputOf(
   shown: KeyVersion["value"],
   asManifest: boolean,
 ): Promise<string | Uint8Array> {
-  const { applicable } = await import("../../../src/insight/value.ts");
+  const { applicable } = await import("../../../src/reports/value.ts");
   if (asManifest || shown?.isHidden) {
     const found = await applicable(kv.key, kv.value, { showsSecrets: ctl.flags["show-secrets"] });
     if (found.kind === "unavailable") {

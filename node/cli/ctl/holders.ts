@@ -9,8 +9,8 @@ import type {
   ShownClient,
   ShownLease,
   ShownLock,
-} from "../../../src/insight/holders-report.ts";
-import { clientText } from "../../../src/insight/lease-text.ts";
+} from "../../../src/reports/holders-report.ts";
+import { clientText } from "../../../src/reports/lease-text.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs } from "./exit.ts";
@@ -26,7 +26,7 @@ function limitFlag(initial: number, max: number, what: string): flag.Flag<number
 
 /** `lease list --holders`. */
 export async function listHolders(ctl: Context, limit: number): Promise<void> {
-  const { readLeases } = await import("../../../src/insight/leases.ts");
+  const { readLeases } = await import("../../../src/reports/leases.ts");
   const report = await readLeases(await ctl.client(), { limit });
   const rows = report.leases.map((lease) => [
     lease.id,
@@ -73,7 +73,7 @@ export const HOLDERS_COMMANDS = [
       const id = ctl.flags.id === null ? undefined : leaseOf(ctl.flags.id, "bad lease ID in --id");
       if (id === 0n) throw badArgs("--id is 0, which names no lease");
       if (key === "") throw badArgs("the key is empty");
-      const { readEndedLeases } = await import("../../../src/insight/leases.ts");
+      const { readEndedLeases } = await import("../../../src/reports/leases.ts");
       const report = await readEndedLeases(await ctl.client(), {
         key: key === undefined ? undefined : Buffer.from(key),
         id,
@@ -96,7 +96,7 @@ export const HOLDERS_COMMANDS = [
     formats: REPORT_FORMATS,
     misuse: "locks takes at most one argument, a prefix of their names",
     async run(ctl, [prefix = ""]) {
-      const { readLocks } = await import("../../../src/insight/locks.ts");
+      const { readLocks } = await import("../../../src/reports/locks.ts");
       const report = await readLocks(await ctl.client(), { prefix: Buffer.from(prefix) });
       const titles = ["NAME", "STATE", "CLIENT", "ASKED", "ENDS IN", "LEASE", "VALUE"];
       showReport(ctl, report, (width) => columns(titles, report.locks.flatMap(lockRows), width));
@@ -110,7 +110,7 @@ export const HOLDERS_COMMANDS = [
     formats: REPORT_FORMATS,
     misuse: "watchers takes no arguments",
     async run(ctl) {
-      const { readWatchers } = await import("../../../src/insight/watchers.ts");
+      const { readWatchers } = await import("../../../src/reports/watchers.ts");
       const report = await readWatchers(await ctl.client(), { limit: ctl.flags.limit });
       const rows = report.watchers.map(
         ({ member, client, rangeText, lagRevisions, queuedBytes }) => [

@@ -45,8 +45,8 @@ async function showDecoded(
   isValueOnly: boolean,
   showsSecrets: boolean,
 ): Promise<void> {
-  const { printable } = await import("../../../src/insight/report.ts");
-  const { showValue } = await import("../../../src/insight/value.ts");
+  const { printable } = await import("../../../src/reports/report.ts");
+  const { showValue } = await import("../../../src/reports/value.ts");
   for (const { key, value } of kvs) {
     const { text, isCut } = await showValue(key, value, { showsSecrets });
     ctl.print(isValueOnly ? `${text}\n` : `${printable(key)}\n${text}\n`);

@@ -1,7 +1,7 @@
-/** Prints a report of `src/insight`, and declares the flags that such commands share. */
+/** Prints a report of `src/reports`, and declares the flags that such commands share. */
 import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
-import { parseMoment } from "../../../src/insight/moment.ts";
-import type { Report } from "../../../src/insight/report.ts";
+import { parseMoment } from "../../../src/reports/moment.ts";
+import type { Report } from "../../../src/reports/report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import type { Context } from "./context.ts";
 import type { Format } from "./globals.ts";

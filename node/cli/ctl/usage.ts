@@ -1,5 +1,5 @@
 /** The command usage. */
-import { readUsage } from "../../../src/insight/usage.ts";
+import { readUsage } from "../../../src/reports/usage.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
 import { command, type CtlCommand } from "./context.ts";

@@ -10,10 +10,10 @@ import {
   type ChangeQuery,
   type Changes,
   withExtent,
-} from "../../../src/insight/key-changes.ts";
+} from "../../../src/reports/key-changes.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import type { Version } from "../../../src/mvcc/version.ts";
-import { authorOf } from "../../insight/change-author.ts";
+import { authorOf } from "../../recorder/change-author.ts";
 import type { ReplayObserver } from "./log-source.ts";
 
 export class KeyReplay implements ReplayObserver {

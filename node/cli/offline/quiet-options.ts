@@ -2,7 +2,7 @@
 import { QuorateError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/ports.ts";
 import type { Config } from "../../config/config.ts";
-import { MemberStats } from "../../metrics/stats.ts";
+import { MemberStats } from "../../stats/stats.ts";
 import type { OpenOptions } from "../../boot/open-member.ts";
 
 /** `failed` rejects if reading or writing fails in the background. Use it with `Promise.race`. */

@@ -1,8 +1,8 @@
 /** `quorate snapshot usage FILE [PREFIX]`: shows what fills a snapshot. */
 import { type Key, prefixEnd } from "../../../src/base/bytes.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
-import type { UsageReport } from "../../../src/insight/usage-report.ts";
-import { reportOf, tallyFor, type UsageOptions, usageQuery } from "../../../src/insight/usage.ts";
+import type { UsageReport } from "../../../src/reports/usage-report.ts";
+import { reportOf, tallyFor, type UsageOptions, usageQuery } from "../../../src/reports/usage.ts";
 import { measureSlice } from "../../../src/mvcc/key-sizes.ts";
 import { OPEN_END } from "../../../src/mvcc/tree-node.ts";
 import * as flag from "../../../src/process/flag.ts";

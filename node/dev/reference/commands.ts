@@ -1,7 +1,7 @@
 /** docs/reference/commands.md: every command beside the member, with its flags. */
 import { COMMANDS as PLUGIN_COMMANDS } from "../../../operator/plugin/arguments.ts";
 import { GLOBAL_FLAGS as PLUGIN_FLAGS } from "../../../operator/plugin/command.ts";
-import { SUBCOMMANDS as ARCHIVE } from "../../../src/backup/archive/commands.ts";
+import { SUBCOMMANDS as ARCHIVE } from "../../../src/backup/archiver/commands.ts";
 import { STORE } from "../../../src/backup/flags.ts";
 import { SUBCOMMANDS as TRANSFER } from "../../../src/backup/transfer/transfer.ts";
 import { type Command, placeholderOf, synopsis } from "../../../src/process/command.ts";

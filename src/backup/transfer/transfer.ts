@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { FlagValues } from "../../process/flag.ts";
-import { checkRestore, fetchArchive } from "../archive/fetch.ts";
+import { checkRestore, fetchArchive } from "../archiver/fetch.ts";
 import { ClaimStore } from "../claim.ts";
 import {
   AGENT,

@@ -1,7 +1,7 @@
 /** Deliberate bugs in the archive and in the times of the log. */
 import type { Mutant } from "./mutants.ts";
 
-const WINDOW = "src/backup/archive/window.ts";
+const WINDOW = "src/backup/archiver/window.ts";
 const TIME_KEEPER = "node/member/time-keeper.ts";
 const HAS_ITS_TIME = "a restore has the state of its time";
 
@@ -22,7 +22,7 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["archive"],
   },
   "the archive of a frozen cluster goes on": {
-    file: "src/backup/archive/member-watch.ts",
+    file: "src/backup/archiver/member-watch.ts",
     find: "const isFrozen = reportsFreeze(errors);",
     replace: "const isFrozen = false;",
     also: [
@@ -36,12 +36,12 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     needs: ["archive", "standby"],
   },
   "an archiver believes a member's clock that has jumped": {
-    file: "src/backup/archive/clocks.ts",
+    file: "src/backup/archiver/clocks.ts",
     find: "return [this.#own, this.#store].some((clock) => clock.agrees(unixMs, sinceMs, nowMs));",
     replace: "return true;",
     also: [
       {
-        file: "src/backup/archive/timeline.ts",
+        file: "src/backup/archiver/timeline.ts",
         find: "const isBehind = unixMs < (this.#last?.unixMs ?? 0) - BACK_MS_MAX;",
         replace: "const isBehind = false;",
       },

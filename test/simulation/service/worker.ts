@@ -49,13 +49,13 @@ const SMALL_LOG_FILES = {
 };
 /** An archiver notes that nothing was written so often that it happens in a short run. */
 const FREQUENT_TAILS = {
-  file: "src/backup/archive/upkeep.ts",
+  file: "src/backup/archiver/upkeep.ts",
   find: "const TAIL_MS = 20_000;",
   replace: "const TAIL_MS = 2_000;",
 };
 /** It waits for as many of these notes as before to find out whether another cluster uses its folder. */
 const SHORT_QUIET = {
-  file: "src/backup/archive/place.ts",
+  file: "src/backup/archiver/place.ts",
   find: "const QUIET_MS = 45_000;",
   replace: "const QUIET_MS = 5_000;",
 };

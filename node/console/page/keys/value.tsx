@@ -1,8 +1,8 @@
 /** Values and their differences, as text. */
 import type { ComponentChildren, VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import type { ValueDiff } from "../../../../src/insight/history-report.ts";
-import type { ShownValue, ValueFormat } from "../../../../src/insight/shown-value.ts";
+import type { ValueDiff } from "../../../../src/reports/history-report.ts";
+import type { ShownValue, ValueFormat } from "../../../../src/reports/shown-value.ts";
 import { bytes } from "../base/format.ts";
 import { Gaps } from "../base/states.tsx";
 

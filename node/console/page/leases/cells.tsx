@@ -1,6 +1,6 @@
 /** What the tables of leases, locks and watchers have in common. */
 import type { VNode } from "preact";
-import type { ShownClient, ShownLease } from "../../../../src/insight/holders-report.ts";
+import type { ShownClient, ShownLease } from "../../../../src/reports/holders-report.ts";
 import { count, duration } from "../base/format.ts";
 import { Badge, Meter } from "../base/parts.tsx";
 import { linkTo } from "../base/route.ts";

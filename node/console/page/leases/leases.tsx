@@ -6,7 +6,7 @@ import type {
   ShownLease,
   ShownLock,
   ShownWatcher,
-} from "../../../../src/insight/holders-report.ts";
+} from "../../../../src/reports/holders-report.ts";
 import { bytes, count, counted } from "../base/format.ts";
 import {
   Badge,

@@ -6,7 +6,7 @@ import type {
   UsageFigures,
   UsageReport,
   UsageRow,
-} from "../../../../src/insight/usage-report.ts";
+} from "../../../../src/reports/usage-report.ts";
 import { colorAt } from "../base/colors.ts";
 import { bytes, count, counted, duration, moment, NONE, percent, rough } from "../base/format.ts";
 import {

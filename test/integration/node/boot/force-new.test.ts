@@ -10,7 +10,7 @@ import { ForceNewError, type ForceOptions } from "../../../../node/boot/force-ne
 import { type Config, loadConfig } from "../../../../node/config/config.ts";
 import { DataDir } from "../../../../node/storage/data-dir.ts";
 import { forcedClusterId } from "../../../../node/storage/member-ids.ts";
-import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../node/stats/stats.ts";
 import { type Opened, openMember } from "../../../../node/boot/open-member.ts";
 import {
   type CommandKind,

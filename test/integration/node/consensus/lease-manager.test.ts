@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { type Renewal, LeaseManager } from "../../../../node/consensus/lease-manager.ts";
-import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../node/stats/stats.ts";
 import { RequestIds } from "../../../../node/consensus/request-ids.ts";
 import { proposeInternal } from "../../../../node/consensus/propose.ts";
 import { encodeLeaseGrantRequest } from "../../../../src/api/gen/lease.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../node/stats/stats.ts";
 import { TimedBackend } from "../../../../node/storage/timed-backend.ts";
 import { openStore } from "../../../../src/backend/open-store.ts";
 

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { captured } from "../../../support/transfer-commands.ts";
 import { Terminal } from "../../../support/terminal.ts";
-import { runArchive } from "../../../../src/backup/archive/commands.ts";
+import { runArchive } from "../../../../src/backup/archiver/commands.ts";
 import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
 import { timeText } from "../../../../src/base/time-text.ts";
 import { commandOf } from "../../../support/cluster.ts";

@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 
 import { RaftLoop } from "../../../../node/consensus/raft-loop.ts";
-import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../node/stats/stats.ts";
 import type { ProposalFailure } from "../../../../node/consensus/proposals.ts";
 import { MemberRaftStorage } from "../../../../node/consensus/raft-storage.ts";
 import { storedMember, type CommandKind } from "../../../../src/api/gen/command.ts";

@@ -6,7 +6,7 @@ import type { ReadWaiter } from "../../../../node/consensus/linearizable-reads.t
 import type { MemberContext } from "../../../../node/consensus/member-context.ts";
 import { roleOf } from "../../../../node/follow/role.ts";
 import { SuccessorWatch } from "../../../../node/follow/successor-watch.ts";
-import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../node/stats/stats.ts";
 import { storedFollow } from "../../../../src/api/gen/command.ts";
 import { encodeFollowRoleResponse } from "../../../../src/api/gen/follow.ts";
 import { Follow } from "../../../../src/api/gen/methods.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { Scrub } from "../../../../node/integrity/scrub.ts";
-import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../node/stats/stats.ts";
 import { DataDir } from "../../../../node/storage/data-dir.ts";
 import { LogDisk } from "../../../simulation/log-device.ts";
 import { MachineFixture } from "../../src/state-machine/fixture.ts";

@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { SnapshotTransfer } from "../../../../node/member/snapshot-transfer.ts";
 import type { SnapshotTransferContext } from "../../../../node/member/snapshot-transfer.ts";
-import { MemberStats } from "../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../node/stats/stats.ts";
 import { makeHandshake } from "../../../../node/peer/handshake.ts";
 import type { Identity } from "../../../../node/storage/data-dir.ts";
 import { handshake, snapshotHeader } from "../../../../src/api/gen/peer.ts";

@@ -1,8 +1,8 @@
 /** What an archiver reports about itself. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { folderAfter } from "../../../../src/backup/archive/place.ts";
-import { ArchiveState } from "../../../../src/backup/archive/state.ts";
+import { folderAfter } from "../../../../src/backup/archiver/place.ts";
+import { ArchiveState } from "../../../../src/backup/archiver/state.ts";
 import { StoreError } from "../../../../src/backup/store.ts";
 
 const NOON = Date.UTC(2026, 11, 19, 12);

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { MemberClient, pauseAfterFirst, statusOf } from "../../../../support/client.ts";
 import { freePorts } from "../../../../support/cluster.ts";
 import { EtcdFile } from "../../../../../node/etcd-database/import.ts";
-import { MemberStats } from "../../../../../node/metrics/stats.ts";
+import { MemberStats } from "../../../../../node/stats/stats.ts";
 import { SnapshotStreams } from "../../../../../node/rpc/snapshot.ts";
 import { Maintenance } from "../../../../../src/api/gen/methods.ts";
 import { Bucket } from "../../../../../src/backend/buckets.ts";

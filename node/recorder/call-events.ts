@@ -1,0 +1,205 @@
+/** Records failed and slow calls, rejected connections, and heavy callers. A call that succeeds in time costs nothing here. */
+import { API_ERRORS, codeOfStatus, STATUS_NAMES } from "../../src/api/api-errors.ts";
+import type { EventCauses } from "../../src/api/event-kinds.ts";
+import type { TrafficVitals } from "../../src/api/gen/events.ts";
+import { withoutPort } from "../../src/base/urls.ts";
+import type { ConnectionTraffic } from "../../src/grpc/connection.ts";
+import type { GrpcServer } from "../../src/grpc/server.ts";
+import { type ServerCall, Status } from "../../src/grpc/service.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import type { CallStats } from "../stats/grpc-calls.ts";
+import type { SlowRequests } from "../stats/slow-requests.ts";
+import type { MemberTls } from "../tls/open.ts";
+import { TEXT_LENGTH_MAX } from "./event-record.ts";
+import { percentOf } from "./process-events.ts";
+
+/** A caller is heavy with one of these rates, per second. */
+const HEAVY_CALLS = 500;
+const HEAVY_BYTES = 5 * 1024 * 1024;
+/** Of several heavy callers, so many are recorded. */
+const HEAVIEST = 3;
+/** Of one host. A signature takes up to a millisecond to check, and a host may have thousands of connections. */
+const NAMED_CONNECTIONS_MAX = 32;
+
+/** A status text may contain a key, so only its name is recorded. */
+const ERROR_NAMES = new Map(Object.entries(API_ERRORS).map(([name, { text }]) => [text, name]));
+const STATUS_CAUSES = STATUS_NAMES.map((_, status) => codeOfStatus(status) ?? "unknown");
+/** They wait for other clients, so giving up is one of their normal ends, as it is for streams. */
+const WAITING = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
+
+export interface Listeners {
+  readonly clients: Pick<GrpcServer, "counters" | "takeTraffic">;
+  readonly calls: CallStats;
+  readonly slow: SlowRequests;
+  readonly tls: MemberTls;
+  /** Empty if the caller names no user. */
+  readonly userOf: (caller: Pick<ServerCall, "header" | "certificate">) => string;
+}
+
+interface Counted {
+  readonly first: { readonly method: string; readonly address: string; readonly user: string };
+  readonly firstMs: number;
+  count: number;
+  totalMs: number;
+  worstMs: number;
+}
+
+interface Load {
+  readonly address: string;
+  readonly user: string;
+  readonly calls: number;
+  readonly bytes: number;
+  readonly method: string;
+}
+
+export class CallEvents {
+  readonly #context: MemberContext;
+  readonly #listeners: Listeners;
+  /** By cause, since the last `flush`. */
+  readonly #failed = new Map<string, Counted>();
+  readonly #slow = new Map<string, Counted>();
+  #failedCalls = 0;
+  readonly #rejected = { limit: 0, clientTls: 0, peerTls: 0 };
+  #lookedMs = performance.now();
+
+  constructor(context: MemberContext, listeners: Listeners) {
+    this.#context = context;
+    this.#listeners = listeners;
+    listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) => {
+      const isUnary = kind === "unary";
+      const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
+      if (hasGivenUp && (!isUnary || WAITING.has(call.path))) return;
+      const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
+      this.#failedCalls++;
+      this.#count(this.#failed, call, cause, isUnary ? elapsedMs : 0);
+    };
+    listeners.slow.onCounted = (call, phase, elapsedMs) => {
+      if (!WAITING.has(call.path)) this.#count(this.#slow, call, phase, elapsedMs);
+    };
+  }
+
+  /** Called once a second. */
+  tick(): void {
+    const { clients, tls } = this.#listeners;
+    const elapsedMs = performance.now() - this.#lookedMs;
+    this.#lookedMs += elapsedMs;
+    this.flush();
+    this.#noteRejected("limit", clients.counters.connectionsRefused);
+    this.#noteRejected("clientTls", tls.client.rejectedConnections);
+    this.#noteRejected("peerTls", tls.peer.rejectedConnections);
+    this.#noteHeavy(clients.takeTraffic(), Math.max(elapsedMs, 1000));
+  }
+
+  /** Records the calls that were counted so far. */
+  flush(): void {
+    this.#flush("failedCalls", this.#failed);
+    this.#flush("slowCalls", this.#slow);
+  }
+
+  #flush(kind: "failedCalls" | "slowCalls", byCause: Map<string, Counted>): void {
+    const { events } = this.#context;
+    for (const [cause, { first, firstMs, count, totalMs, worstMs }] of byCause) {
+      const episode = events.episode({ kind, cause }, performance.now() - firstMs);
+      if (episode.count === 0) Object.assign(episode, first);
+      events.tally(episode, count, totalMs, worstMs);
+    }
+    byCause.clear();
+  }
+
+  vitals(): TrafficVitals {
+    const { calls, clients } = this.#listeners;
+    const { stats, watch } = this.#context;
+    const sumOf = (types: readonly string[]): [count: number, micros: number] => {
+      const all = types
+        .map((type) => stats.requests.of(type))
+        .flatMap(({ succeeded, failed }) => [succeeded, failed]);
+      return [total(all, ({ count }) => count), Math.round(1e6 * total(all, ({ sum }) => sum))];
+    };
+    const [reads, readMicros] = sumOf(["Range", "ReadonlyTxn"]);
+    const [writes, writeMicros] = sumOf(["Put", "DeleteRange", "Txn"]);
+    return {
+      calls: total([...calls.byPath.values()], ({ started }) => started),
+      failedCalls: this.#failedCalls,
+      reads,
+      readMicros,
+      writes,
+      writeMicros,
+      receivedBytes: clients.counters.bytesReceived,
+      sentBytes: clients.counters.bytesSent,
+      connections: clients.counters.connections,
+      watchers: watch.watcherCount,
+    };
+  }
+
+  #count(byCause: Map<string, Counted>, call: ServerCall, cause: string, elapsedMs: number): void {
+    let counted = byCause.get(cause);
+    if (counted === undefined) {
+      const user = this.#listeners.userOf(call).slice(0, TEXT_LENGTH_MAX);
+      const first = { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
+      counted = { first, firstMs: performance.now(), count: 0, totalMs: 0, worstMs: 0 };
+      byCause.set(cause, counted);
+    }
+    counted.count++;
+    counted.totalMs += elapsedMs;
+    counted.worstMs = Math.max(counted.worstMs, elapsedMs);
+  }
+
+  #noteRejected(cause: EventCauses["rejectedConnections"], sinceStart: number): void {
+    const count = sinceStart - this.#rejected[cause];
+    this.#rejected[cause] = sinceStart;
+    if (count > 0)
+      this.#context.events.episode({ kind: "rejectedConnections", cause }).count += count;
+  }
+
+  #noteHeavy(traffic: readonly ConnectionTraffic[], elapsedMs: number): void {
+    const weightOf = ({ calls, bytes }: Pick<Load, "calls" | "bytes">): number =>
+      (Math.max(calls / HEAVY_CALLS, bytes / HEAVY_BYTES) * 1000) / elapsedMs;
+    const all = sums(traffic);
+    if (weightOf(all) < 1) return;
+    const heavy = [...Map.groupBy(traffic, ({ remoteAddress }) => withoutPort(remoteAddress))]
+      // Finding a user takes a hash or a signature check, so most connections are ruled out before.
+      .filter(([, connections]) => weightOf(sums(connections)) >= 1)
+      .flatMap(([address, connections]) => this.#loadsOf(address, connections, weightOf))
+      .filter((load) => weightOf(load) >= 1)
+      .toSorted((a, b) => weightOf(b) - weightOf(a));
+    for (const { calls, bytes, ...caller } of heavy.slice(0, HEAVIEST)) {
+      const fields = { kind: "heavyCaller", cause: "", ...caller } as const;
+      const episode = this.#context.events.episode(fields, elapsedMs);
+      episode.count += calls;
+      episode.bytes += bytes;
+      const isByCalls = calls / HEAVY_CALLS >= bytes / HEAVY_BYTES;
+      const percent = isByCalls ? percentOf(calls, all.calls) : percentOf(bytes, all.bytes);
+      episode.percent = Math.max(episode.percent, percent);
+    }
+  }
+
+  /** The load of each user at one address. The less busy connections count for the user of all others, or else for none. */
+  #loadsOf(
+    address: string,
+    connections: readonly ConnectionTraffic[],
+    weightOf: (traffic: ConnectionTraffic) => number,
+  ): Load[] {
+    const busiestFirst = connections.toSorted((a, b) => weightOf(b) - weightOf(a));
+    const named = busiestFirst.slice(0, NAMED_CONNECTIONS_MAX).map(this.#listeners.userOf);
+    const usual = new Set(named).size === 1 ? (named[0] ?? "") : "";
+    return [...Map.groupBy(busiestFirst, (_, at) => named[at] ?? usual)].map(([user, own]) => {
+      return { address, user, ...sums(own), method: methodOf(own[0]?.path ?? "") };
+    });
+  }
+}
+
+function sums(traffic: readonly ConnectionTraffic[]): Pick<Load, "calls" | "bytes"> {
+  return {
+    calls: total(traffic, ({ calls }) => calls),
+    bytes: total(traffic, ({ bytes }) => bytes),
+  };
+}
+
+function total<Item>(items: readonly Item[], figureOf: (item: Item) => number): number {
+  return items.reduce((sum, item) => sum + figureOf(item), 0);
+}
+
+/** "KV/Range" for "/etcdserverpb.KV/Range". */
+function methodOf(path: string): string {
+  return path.slice(path.lastIndexOf(".") + 1);
+}

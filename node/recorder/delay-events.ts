@@ -1,0 +1,180 @@
+/**
+ * Records stalls of the event loop and slow writes. They are judged together, because each looks like the other: the event loop
+ * does small writes itself, and a write seems slow if the whole process stood still.
+ */
+import type { EventCauses } from "../../src/api/event-kinds.ts";
+import type { DiskVitals } from "../../src/api/gen/events.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import type { TakenWrites } from "../stats/slow-writes.ts";
+import type { ControlGroup } from "../runtime/control-group.ts";
+import { Recent } from "./recent.ts";
+
+const STALL_MS_MIN = 200;
+
+/** What the event loop's thread did during a stall. */
+export interface StallEvidence {
+  readonly stallMs: number;
+  /** The process got SIGCONT. */
+  readonly wasContinued: boolean;
+  readonly cpuMs: number;
+  readonly writeMs: number;
+  /** These two also cover up to a second before the stall. */
+  readonly throttledMs: number;
+  readonly runQueueMs: number;
+}
+
+export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
+  const { stallMs, cpuMs, writeMs, throttledMs, runQueueMs } = evidence;
+  // A heartbeat's delay is never longer than the stall, so each cause needs to explain only half of it.
+  const half = stallMs / 2;
+  if (evidence.wasContinued) return "paused";
+  if (throttledMs >= half && cpuMs < stallMs) return "throttled";
+  if (writeMs >= half) return "disk";
+  if (cpuMs >= Math.max(half, runQueueMs)) return "busy";
+  if (runQueueMs >= half) return "starved";
+  return cpuMs >= half ? "busy" : "paused";
+}
+
+export class DelayEvents {
+  readonly #context: MemberContext;
+  readonly #group: ControlGroup;
+  #cpuMs = 0;
+  #withheld = { throttledMs: 0, runQueueMs: 0 };
+  /** Only a heartbeat on time renews the counters: at any other moment, they may include a stall that is yet to be noticed. */
+  #isWithheldOld = false;
+  #wasContinued = false;
+  /** The process stood still for so long just before the last heartbeat. A write may end only after that heartbeat. */
+  #excusedMs = 0;
+  #writeBeganMs: number | null = null;
+  #hangingMs = 0;
+  #second = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
+  readonly #delays = new Recent();
+  readonly #writes = new Recent();
+  readonly #writesMs = new Recent();
+  readonly #worstWrites = new Recent();
+
+  constructor(context: MemberContext, group: ControlGroup) {
+    this.#context = context;
+    this.#group = group;
+  }
+
+  start(): void {
+    this.#cpuMs = threadCpuMs();
+    this.#takeWithheld();
+    process.on("SIGCONT", this.#onContinued);
+  }
+
+  stop(): void {
+    process.off("SIGCONT", this.#onContinued);
+  }
+
+  readonly #onContinued = (): void => {
+    this.#wasContinued = true;
+  };
+
+  onHeartbeat(lateMs: number): void {
+    const cpuMs = threadCpuMs() - this.#cpuMs;
+    this.#cpuMs += cpuMs;
+    this.#second.delayMs = Math.max(this.#second.delayMs, lateMs);
+    this.#lookForHanging();
+    if (lateMs < STALL_MS_MIN) {
+      if (this.#isWithheldOld) this.#takeWithheld();
+      this.#wasContinued = false;
+      this.#judgeWrites(this.#context.stats.slowLogWrites.take(), 0);
+      return;
+    }
+    const withheld = this.#takeWithheld();
+    // Timers run before signals are delivered.
+    setImmediate(() => this.#onStall({ stallMs: lateMs, cpuMs, ...withheld }));
+  }
+
+  /** Called once a second. */
+  tick(): void {
+    this.#isWithheldOld = true;
+    const { delayMs, writes, writesMs, worstMs } = this.#second;
+    this.#second = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
+    this.#delays.push(delayMs);
+    this.#writes.push(writes);
+    this.#writesMs.push(writesMs);
+    this.#worstWrites.push(worstMs);
+  }
+
+  get loopDelayMs(): number {
+    return Math.round(Math.max(this.#delays.at(1), this.#second.delayMs));
+  }
+
+  vitals(): Omit<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
+    const writes = this.#writes.sum + this.#second.writes;
+    const writesMs = this.#writesMs.sum + this.#second.writesMs;
+    return {
+      writes,
+      writeMeanMicros: writes === 0 ? 0 : Math.round((1000 * writesMs) / writes),
+      writeWorstMicros: Math.round(1000 * Math.max(this.#worstWrites.at(1), this.#second.worstMs)),
+      hangingMs: this.#hangingMs,
+    };
+  }
+
+  #onStall(known: Omit<StallEvidence, "wasContinued" | "writeMs">): void {
+    const { config, events, stats } = this.#context;
+    const { stallMs } = known;
+    const writes = stats.slowLogWrites.take();
+    const wasContinued = this.#wasContinued;
+    this.#wasContinued = false;
+    const cause = causeOfStall({ ...known, wasContinued, writeMs: writes.loopWorstMs });
+    events.tally(events.episode({ kind: "stall", cause }, stallMs), 1, stallMs, stallMs);
+    const isOwn = cause === "busy" || cause === "disk";
+    this.#judgeWrites(writes, isOwn ? 0 : stallMs + config.heartbeatMs);
+    // The event loop times the store's commits, so any stall prolongs them.
+    stats.slowCommits.take();
+  }
+
+  #judgeWrites(writes: TakenWrites, stoodMs: number): void {
+    const { stats } = this.#context;
+    const excusedMs = Math.min(writes.worstMs, Math.max(stoodMs, this.#excusedMs));
+    const second = this.#second;
+    second.writes += writes.count;
+    second.writesMs += writes.totalMs - excusedMs;
+    second.worstMs = Math.max(second.worstMs, writes.worstMs - excusedMs);
+    this.#noteSlow("wal", writes, stats.slowLogWrites.slowMs, excusedMs);
+    if (stoodMs === 0)
+      this.#noteSlow("store", stats.slowCommits.take(), stats.slowCommits.slowMs, this.#excusedMs);
+    this.#excusedMs = stoodMs;
+  }
+
+  #noteSlow(cause: "wal" | "store", writes: TakenWrites, slowMs: number, excusedMs: number): void {
+    const { events } = this.#context;
+    const worstMs = writes.worstMs - excusedMs;
+    if (worstMs < slowMs) return;
+    const episode = events.episode({ kind: "slowDisk", cause }, writes.worstMs);
+    events.tally(episode, writes.slowCount, writes.slowTotalMs - excusedMs, worstMs);
+  }
+
+  /** Counts heartbeats instead of time, so that a pause of the process does not count. */
+  #lookForHanging(): void {
+    const { config, events, stats, wal } = this.#context;
+    const beganMs = wal.writeBeganMs;
+    const isSame = beganMs !== null && beganMs === this.#writeBeganMs;
+    this.#writeBeganMs = beganMs;
+    this.#hangingMs = isSame ? this.#hangingMs + config.heartbeatMs : 0;
+    if (this.#hangingMs < Math.max(STALL_MS_MIN, stats.slowLogWrites.slowMs)) return;
+    const episode = events.episode({ kind: "slowDisk", cause: "wal" }, this.#hangingMs);
+    events.tally(episode, 0, 0, this.#hangingMs);
+  }
+
+  #takeWithheld(): Pick<StallEvidence, "throttledMs" | "runQueueMs"> {
+    const before = this.#withheld;
+    const throttledMs = this.#group.cpuQuota()?.throttledMs ?? 0;
+    const runQueueMs = this.#group.runQueueMs();
+    this.#withheld = { throttledMs, runQueueMs };
+    this.#isWithheldOld = false;
+    return {
+      throttledMs: throttledMs - before.throttledMs,
+      runQueueMs: runQueueMs - before.runQueueMs,
+    };
+  }
+}
+
+function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}

@@ -1,0 +1,136 @@
+/**
+ * The last count of all keys, and samples of the counts of 30 days, which tell the growth. The older samples are, the further
+ * apart: 45 of them at most, and more for a day after the clock was set.
+ *
+ * ```
+ * member/usage = version, 1 byte: 1 | StoredUsage of usage.proto | CRC-32C of the bytes before, 4 bytes big-endian
+ * ```
+ * The file is never synced. If it is damaged, of another version or of another cluster, the member begins a new one.
+ */
+import { open, readFile, rename, rm } from "node:fs/promises";
+import {
+  decodeStoredUsage,
+  decodeUsageCount,
+  encodeStoredUsage,
+  encodeUsageCount,
+  type StoredUsage,
+  storedUsage,
+  type StoredUsageSample,
+  type UsageCount,
+  usageCount,
+  type UsageGroup,
+  usageGroup,
+} from "../../src/api/gen/usage.ts";
+import { copyBytes } from "../../src/base/bytes.ts";
+import { crc32c } from "../../src/base/checksum.ts";
+import { bytesOf } from "../../src/reports/usage-tally.ts";
+
+const VERSION = 1;
+const CRC_BYTES = 4;
+const SAMPLE_GAP_MS_MIN = 600_000;
+const DAY_MS = 86_400_000;
+const KEPT_MS = 30 * DAY_MS;
+/** Counts are at most half an hour apart, unless the member was down or its clock was set. */
+const COUNT_GAP_MS_MAX = 7_200_000;
+const DOUBTED_SAMPLES_MAX = 90;
+
+export class UsageFile {
+  readonly #path: string;
+  readonly #stored: StoredUsage;
+  #stepUnixMs = -Infinity;
+
+  /** Never rejects. */
+  static async open(path: string, clusterId: bigint): Promise<UsageFile> {
+    const stored = await readFile(path)
+      .then(decodeFile)
+      .catch(() => null);
+    return new UsageFile(
+      path,
+      stored?.clusterId === clusterId ? stored : storedUsage({ clusterId }),
+    );
+  }
+
+  private constructor(path: string, stored: StoredUsage) {
+    this.#path = path;
+    this.#stored = stored;
+  }
+
+  get last(): UsageCount | null {
+    return this.#stored.last;
+  }
+
+  /** The sample that is nearest to `unixMs`, of those before `beforeUnixMs`. Its `liveBytes` include the history. */
+  earlier(unixMs: number, beforeUnixMs: number): UsageCount | null {
+    const [nearest] = this.#stored.samples
+      .filter((sample) => sample.unixMs < beforeUnixMs && isCurrent(sample, beforeUnixMs))
+      .toSorted((a, b) => Math.abs(a.unixMs - unixMs) - Math.abs(b.unixMs - unixMs));
+    return nearest === undefined ? null : decodeUsageCount(nearest.count);
+  }
+
+  /** Returns whether the count has also become a sample. */
+  add(count: UsageCount): boolean {
+    const { unixMs, total, rows } = count;
+    const stored = this.#stored;
+    const gapMs = unixMs - (stored.last?.unixMs ?? unixMs);
+    if (gapMs < 0 || gapMs > COUNT_GAP_MS_MAX) this.#stepUnixMs = unixMs;
+    stored.last = count;
+    // The clock may be wrong after a step, so for a day the samples from before it are neither thinned nor dropped.
+    const isInDoubt = unixMs - this.#stepUnixMs < DAY_MS;
+    const fromUnixMs = isInDoubt ? this.#stepUnixMs : 0;
+    const current = stored.samples
+      .filter((sample) => isCurrent(sample, unixMs) && sample.unixMs >= fromUnixMs)
+      .toSorted((a, b) => a.unixMs - b.unixMs);
+    if (unixMs - (current.at(-1)?.unixMs ?? -Infinity) < SAMPLE_GAP_MS_MIN) return false;
+    const others = isInDoubt ? stored.samples.filter((sample) => !current.includes(sample)) : [];
+    const sizes = usageCount({ unixMs, total: total && sizeOf(total), rows: rows.map(sizeOf) });
+    const sample = { unixMs, count: copyBytes(encodeUsageCount(sizes)) };
+    stored.samples = [
+      ...others.slice(-DOUBTED_SAMPLES_MAX),
+      ...thinned([...current, sample], unixMs),
+    ];
+    return true;
+  }
+
+  /** Calls must not overlap. */
+  async save(): Promise<void> {
+    const parts = [Buffer.of(VERSION), encodeStoredUsage(this.#stored), Buffer.alloc(CRC_BYTES)];
+    const bytes = Buffer.concat(parts);
+    bytes.writeUInt32BE(crc32c(bytes.subarray(0, -CRC_BYTES)), bytes.length - CRC_BYTES);
+    const draft = `${this.#path}.new`;
+    try {
+      const file = await open(draft, "w", 0o600);
+      await file.writeFile(bytes).finally(async () => file.close());
+      await rename(draft, this.#path);
+    } catch (error) {
+      await rm(draft, { force: true });
+      throw error;
+    }
+  }
+}
+
+function decodeFile(bytes: Buffer): StoredUsage | null {
+  const end = bytes.length - CRC_BYTES;
+  if (end < 1 || bytes[0] !== VERSION) return null;
+  if (crc32c(bytes.subarray(0, end)) !== bytes.readUInt32BE(end)) return null;
+  return decodeStoredUsage(bytes, 1, end);
+}
+
+function sizeOf(group: UsageGroup): UsageGroup {
+  return usageGroup({ kind: group.kind, name: group.name, liveBytes: bytesOf(group) });
+}
+
+/** The oldest sample that `thinned` keeps is somewhat older than `KEPT_MS`. */
+function isCurrent({ unixMs }: StoredUsageSample, nowUnixMs: number): boolean {
+  return unixMs <= nowUnixMs && nowUnixMs - unixMs < 2 * KEPT_MS;
+}
+
+/** Drops a sample if its neighbors are less than half their age apart. */
+function thinned(samples: readonly StoredUsageSample[], nowUnixMs: number): StoredUsageSample[] {
+  const kept: StoredUsageSample[] = [];
+  for (const [at, sample] of samples.entries()) {
+    const newer = samples[at + 1]?.unixMs ?? nowUnixMs;
+    const gapMs = newer - (kept.at(-1)?.unixMs ?? -Infinity);
+    if (nowUnixMs - newer < KEPT_MS && gapMs >= (nowUnixMs - newer) / 2) kept.push(sample);
+  }
+  return kept;
+}

@@ -1,0 +1,240 @@
+/**
+ * Counts what fills the store. A request gets a count of its own, from the sizes in the index. The member also counts all keys
+ * from time to time: for the metrics, for the growth, and for requests whose own count would take long.
+ */
+import {
+  type UsageCount,
+  type UsageGroup,
+  UsageGrouping,
+  UsageKind,
+} from "../../src/api/gen/usage.ts";
+import type { Interval } from "../../src/auth/permission.ts";
+import { Bucket } from "../../src/backend/buckets.ts";
+import { fromKey, type Key, prefixEnd, toKey } from "../../src/base/bytes.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import { bytesOf, type Grouping, idOf, isRowOf, Tally } from "../../src/reports/usage-tally.ts";
+import type { Store } from "../../src/mvcc/store.ts";
+import { OPEN_END } from "../../src/mvcc/tree-node.ts";
+import type { MemberContext } from "../consensus/member-context.ts";
+import { systemScheduler } from "../runtime/scheduler.ts";
+import { UsageFile } from "./usage-file.ts";
+
+export type Rows = Grouping & { readonly limit: number };
+
+const ALL = "" as Key;
+export const BY_RESOURCE: Grouping = { prefix: ALL, by: UsageGrouping.resource, depth: 1 };
+/** What the periodic count keeps. Four segments reach the namespaces of a custom resource. */
+const PERIODIC: readonly Rows[] = [
+  ...[1, 2, 3, 4].map((depth) => ({ prefix: ALL, by: UsageGrouping.prefix, depth, limit: 64 })),
+  // Groups by the first byte, for the total of the prefix `/`.
+  { prefix: "/" as Key, by: UsageGrouping.prefix, depth: 0, limit: 256 },
+  { ...BY_RESOURCE, limit: 192 },
+  { prefix: ALL, by: UsageGrouping.namespace, depth: 1, limit: 128 },
+];
+
+/** Write rates are those of so many seconds. */
+const WRITE_SECONDS = 300;
+/** About what the periodic count takes for each key. */
+const KEY_MS = 0.001;
+/** The pause between periodic counts is this multiple of their work, so that they take 0.2 % of a processor. */
+const PAUSE_FACTOR = 500;
+const PAUSE_MS_MIN = 60_000;
+const PAUSE_MS_MAX = 1_800_000;
+/** The pause if the last count is misleading, and the store is idle or nearly full, or a client has got that count. */
+const HURRIED_FACTOR = 20;
+/** Idle means no writes for so long, and few reads. */
+const IDLE_SECONDS = 3;
+const IDLE_READS_MAX = 1_000;
+const NEARLY_FULL = 0.8;
+/** A count is misleading once the size of all keys has changed by this share, and by this size. */
+const CHANGED_SHARE = 1 / 16;
+const CHANGED_BYTES_MIN = 1024 * 1024;
+/** A periodic count sleeps this multiple of each slice, unless a client waits for it. */
+const SLEEP_FACTOR = 3;
+
+export class Usage {
+  readonly #context: MemberContext;
+  #opening: Promise<UsageFile> | null = null;
+  #file: UsageFile | null = null;
+  /** The revision of `#store`, and the number of reads so far, at each of the last seconds. */
+  #revisions: { readonly atMs: number; readonly revision: number; readonly reads: number }[] = [];
+  #store: Store | null = null;
+  /** The end of the last periodic count, or the start; what it took; and the size of all records at its beginning. */
+  #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0 };
+  #isCounting = false;
+  #isWanted = false;
+  #saving: Promise<void> = Promise.resolve();
+  #isUnsaved = false;
+  #isStopped = false;
+  /** Clients' calls that need a count of their own, and those of them whose count has begun. */
+  calls = 0;
+  counts = 0;
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+  }
+
+  /** The last periodic count, which may be from before the start. */
+  get last(): UsageCount | null {
+    return this.#file?.last ?? null;
+  }
+
+  /** Resolves once `last` and the growth are known from the file. */
+  async load(): Promise<UsageFile> {
+    const { dataDir, identity } = this.#context;
+    this.#opening ??= UsageFile.open(dataDir.usagePath, identity.clusterId);
+    return (this.#file = await this.#opening);
+  }
+
+  /** Called once a second. */
+  tick(nowMs: number): void {
+    const { machine, config } = this.#context;
+    const { store } = machine;
+    if (store !== this.#store) {
+      this.#store = store;
+      this.#revisions = [];
+      void this.load();
+    }
+    const reads = this.#context.stats.readActivity;
+    if (this.#revisions.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
+      this.#revisions.shift();
+    if (this.#isCounting) return;
+    const { atMs, workMs, recordBytes } = this.#counted;
+    const costMs = Math.max(workMs, store.keyCount * KEY_MS);
+    const changed = Math.abs(machine.buffer.totals(Bucket.keys).bytes - recordBytes);
+    const isMisleading = changed >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
+    const before = this.#revisions.at(-1 - IDLE_SECONDS);
+    const isIdle = before?.revision === store.revision && reads - before.reads < IDLE_READS_MAX;
+    const isFull = this.#context.dbSize() >= config.quotaBytes * NEARLY_FULL;
+    const isHurried = this.#isWanted || (isMisleading && (isIdle || isFull));
+    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs * PAUSE_FACTOR));
+    if (nowMs - atMs >= (isHurried ? Math.min(pauseMs, workMs * HURRIED_FACTOR) : pauseMs))
+      void this.#countAll(isMisleading);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    if (this.#isUnsaved) this.#save();
+    await this.#saving;
+  }
+
+  /** A client has got the last periodic count in place of its own, so the next one should come soon. */
+  hurry(): void {
+    this.#isWanted = true;
+  }
+
+  /** Counts the keys in `ranges`, which must ascend. `pause` is awaited after each slice. */
+  async count(
+    groupings: readonly Rows[],
+    ranges: readonly Interval[],
+    pause: () => Promise<void>,
+  ): Promise<UsageCount> {
+    const { store } = this.#context.machine;
+    const { revision } = store;
+    const unixMs = Date.now();
+    // Changes before the last compaction cannot be counted any more.
+    const since = this.#revisions.find((then) => then.revision >= store.compactRevision);
+    const sinceMs = since === undefined ? 0 : Math.round(performance.now() - since.atMs);
+    const writesMs = sinceMs < 1_000 || store !== this.#store ? 0 : sinceMs;
+    const writes = { after: since?.revision ?? revision, upTo: revision };
+    const tally = new Tally(groupings);
+    for (const { from, end } of ranges)
+      await store.measure({ from, end: end ?? OPEN_END, writes, visit: tally.add }, pause);
+    return { ...tally.finish(), unixMs, revision, writesMs };
+  }
+
+  /** The part of the last periodic count that answers a request; null if that has too little of it. */
+  lastFor(wanted: Rows): UsageCount | null {
+    const { last } = this;
+    const total = last && this.#totalIn(last, wanted.prefix);
+    if (last === null || total === null) return null;
+    const rows = last.rows.filter((row) => isRowOf(wanted, row)).slice(0, wanted.limit);
+    const bytes = rows.reduce((sum, row) => sum + bytesOf(row), 0);
+    if (rows.length < Math.min(wanted.limit, 20) && bytes < 0.9 * bytesOf(total)) return null;
+    const largest = last.largest.filter(({ name }) => toKey(name).startsWith(wanted.prefix));
+    return { ...last, total, rows, largest };
+  }
+
+  /** Adds to a count under `prefix` what its groups had in an earlier one. */
+  compare(count: UsageCount, prefix: Key, earlier: UsageCount | null): UsageCount {
+    const sizes = new Map(earlier?.rows.map((row) => [idOf(row), bytesOf(row)]));
+    // A group that is missing was absent, or no larger than the last one that was kept.
+    const floors = PERIODIC.map((kept) => {
+      const smallest = earlier?.rows.filter((row) => isRowOf(kept, row))[kept.limit - 1];
+      return { kept, floorBytes: smallest === undefined ? 0 : bytesOf(smallest) };
+    });
+    const withEarlier = (row: UsageGroup): UsageGroup => {
+      if (earlier === null) return { ...row, earlierBytes: -1 };
+      // It counts as new if that makes an error of a tenth at most.
+      const isNew = floors.some(
+        ({ kept, floorBytes }) => floorBytes <= bytesOf(row) / 10 && isRowOf(kept, row),
+      );
+      return { ...row, earlierBytes: sizes.get(idOf(row)) ?? (isNew ? 0 : -1) };
+    };
+    // The namespaces of the periodic count are those of all resources.
+    const isComparable = (row: UsageGroup): boolean =>
+      row.kind !== UsageKind.keysOfNamespace ||
+      isRowOf({ prefix, by: UsageGrouping.namespace, depth: 1 }, row);
+    const before = earlier && this.#totalIn(earlier, prefix);
+    const total = count.total && withEarlier({ ...count.total, name: fromKey(prefix) });
+    return {
+      ...count,
+      total: total && before ? { ...total, earlierBytes: bytesOf(before) } : total,
+      rows: count.rows.map((row) =>
+        isComparable(row) ? withEarlier(row) : { ...row, earlierBytes: -1 },
+      ),
+    };
+  }
+
+  /** The group of a periodic count with the keys under `prefix`. People leave out the last slash, which often changes nothing. */
+  #totalIn({ total, rows }: UsageCount, prefix: Key): UsageGroup | null {
+    if (prefix === ALL) return total;
+    const { store } = this.#context.machine;
+    const keysUnder = (key: Key): number => store.count(key, prefixEnd(key) ?? OPEN_END);
+    const folder = `${prefix}/` as Key;
+    const keys = keysUnder(prefix);
+    const name = fromKey(keys > 0 && keys === keysUnder(folder) ? folder : prefix);
+    const id = idOf({ kind: UsageKind.keysWithPrefix, name });
+    return rows.find((row) => idOf(row) === id) ?? null;
+  }
+
+  /** Never rejects: the member works without the count. */
+  async #countAll(isNews: boolean): Promise<void> {
+    const { machine, logger } = this.#context;
+    const recordBytes = machine.buffer.totals(Bucket.keys).bytes;
+    let workMs = 0;
+    let beganMs = performance.now();
+    const pause = async (): Promise<void> => {
+      const sliceMs = performance.now() - beganMs;
+      workMs += sliceMs;
+      await systemScheduler.sleep(this.#isWanted ? 0 : sliceMs * SLEEP_FACTOR);
+      beganMs = performance.now();
+    };
+    this.#isCounting = true;
+    try {
+      const file = await this.load();
+      const count = await this.count(PERIODIC, [{ from: ALL, end: null }], pause);
+      const isSample = file.add(count);
+      this.#isUnsaved = true;
+      if ((isSample || isNews) && !this.#isStopped) this.#save();
+    } catch (error) {
+      const reason = QuorateError.from(error).message;
+      if (!this.#isStopped && machine === this.#context.machine)
+        logger.warn({ reason }, "cannot count what fills the store");
+    } finally {
+      this.#counted = { atMs: performance.now(), workMs, recordBytes };
+      this.#isCounting = this.#isWanted = false;
+    }
+  }
+
+  #save(): void {
+    const { dataDir, logger } = this.#context;
+    if (dataDir.space.isFull) return;
+    this.#isUnsaved = false;
+    this.#saving = this.#saving
+      .then(async () => this.#file?.save())
+      .catch((error: unknown) =>
+        logger.warn({ reason: String(error) }, "cannot save what fills the store"),
+      );
+  }
+}

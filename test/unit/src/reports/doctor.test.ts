@@ -1,0 +1,440 @@
+/** The rules of `doctor`, on evidence that real faults produce only rarely or slowly. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { findingsText } from "../../../../node/cli/ctl/doctor.ts";
+import {
+  diskVitals,
+  memberEvent,
+  memberVitals,
+  processVitals,
+  trafficVitals,
+} from "../../../../src/api/gen/events.ts";
+import { type DiskFigures, judgeDisk } from "../../../../src/reports/doctor/disk.ts";
+import type {
+  Evidence,
+  MemberEvidence,
+  Readings,
+  Status,
+} from "../../../../src/reports/doctor/evidence.ts";
+import { byCallersClock } from "../../../../src/reports/doctor/gather.ts";
+import { judge } from "../../../../src/reports/doctor/judge.ts";
+import { readingsOf } from "../../../../src/reports/doctor/metrics.ts";
+import type { ShownEvent, ShownVitals } from "../../../../src/reports/events-report.ts";
+import { named } from "../../../support/doctor.ts";
+
+const HOUR_MS = 3_600_000;
+const NOW = 1_800_000_000_000;
+/** When the faults of these tests begin. */
+const THEN = NOW - 10 * HOUR_MS;
+const NAMES = ["a", "b", "c"];
+
+function vitalsOf(member: string): ShownVitals {
+  const parts = { disk: diskVitals({}), process: processVitals({}), traffic: trafficVitals({}) };
+  const times = { askedUnixMs: NOW, answeredUnixMs: NOW, oldestUnixMs: 0 };
+  const own = memberVitals({ unixMs: NOW, electionMs: 1_000 });
+  return { ...own, ...parts, ...times, member, memberId: member, peers: [] };
+}
+
+function healthy(name: string, readings: Partial<Readings> = {}): MemberEvidence {
+  const sizes = { storeBytes: 10, usedBytes: 10, quotaBytes: 100 };
+  const status = {
+    version: "",
+    hasLeader: true,
+    isLeader: name === "a",
+    appliedIndex: 5,
+    ...sizes,
+  };
+  const clock = { aheadMs: 0, errorMs: 1 };
+  const usual = { clock, links: [], certificates: [], isDiskFull: false, totals: null };
+  const parts = { status, readings: { ...usual, ...readings }, vitals: vitalsOf(name) };
+  return { name, isLearner: false, silence: null, ...parts };
+}
+
+function evidence(events: readonly ShownEvent[], more: Partial<Evidence> = {}): Evidence {
+  const members = NAMES.map((name) => healthy(name));
+  const times = { unixMs: NOW, sinceUnixMs: NOW - 24 * HOUR_MS };
+  return { ...times, members, alarms: [], hashes: null, events, ...more };
+}
+
+/** `what` is the kind and the cause. `second` counts from `THEN`. */
+function event(
+  member: string,
+  second: number,
+  what: string,
+  fields: Partial<ShownEvent> = {},
+): ShownEvent {
+  const [kind = "", cause = ""] = what.split(" ");
+  const names = { peer: "", peerId: "", formerLeader: "", formerLeaderId: "", leaseId: "" };
+  const own = memberEvent({ kind, cause, unixMs: THEN + second * 1000 });
+  return { ...own, ...names, member, memberId: member, severity: "info", text: "", ...fields };
+}
+
+const wait = (ms: number) => ({ count: 1, worstMs: ms, totalMs: ms, durationMs: ms });
+const election = (second: number, cause = "leaderSilent"): ShownEvent =>
+  event("b", second, `election ${cause}`, {
+    peer: "b",
+    formerLeader: "a",
+    term: second,
+    totalMs: 40,
+  });
+const cut = (member: string, peer: string, second: number, seconds: number, cause = "silent") =>
+  event(member, second, `peerUnreachable ${cause}`, { peer, durationMs: seconds * 1000 });
+const found = (events: readonly ShownEvent[], more: Partial<Evidence> = {}): string[] =>
+  named(judge(evidence(events, more)));
+
+it("the quota is compared with what a member counts toward it, or else with its files", () => {
+  const withUsed = (quotaUsedBytes: number): string[] => {
+    const members = NAMES.map((name) => healthy(name)).map((member) => ({
+      ...member,
+      status: member.status && { ...member.status, storeBytes: 95 },
+      vitals: { ...vitalsOf(member.name), disk: diskVitals({ quotaUsedBytes }) },
+    }));
+    return found([], { members }).filter((finding) => finding.includes("quota"));
+  };
+  assert.deepEqual([60, 85, 0].map(withUsed), [[], ["warning quota a"], ["warning quota a"]]);
+});
+
+describe("a member that serves no data", () => {
+  function foundWith(more: Partial<Status>): string[] {
+    const member = healthy("c");
+    assert.ok(member.status !== null);
+    const status = { ...member.status, ...more };
+    return found([], { members: [healthy("a"), healthy("b"), { ...member, status }] });
+  }
+
+  it("is a problem while it is suspended", () => {
+    assert.deepEqual(foundWith({ sidelined: "suspended" }), ["problem behind c"]);
+  });
+
+  it("is the only finding if it is kept out, however long its own history is", () => {
+    const status = { sidelined: "keptOut", hasLeader: false, appliedIndex: 1e6 } as const;
+    assert.deepEqual(foundWith(status), ["problem differs c"]);
+  });
+});
+
+describe("an election", () => {
+  it("is one finding with its cause, the failed calls of all members, and the leases", () => {
+    const [finding, ok] = judge(
+      evidence([
+        event("a", 0, "slowDisk wal", wait(1_900)),
+        election(2),
+        event("a", 2, "election deposed", { peer: "b", formerLeader: "a", term: 2 }),
+        event("b", 2, "failedCalls leaderChanged", { count: 200 }),
+        event("c", 7, "failedCalls timeout", { count: 12 }),
+        event("c", 2, "failedCalls permissionDenied", { count: 500 }),
+        event("b", 4, "leaseEnded leaderLost", { lastSeenUnixMs: THEN - 1_000 }),
+        event("b", 4, "leaseEnded clientSilent"),
+      ]),
+    ).findings;
+    assert.deepEqual(
+      [finding?.severity, finding?.unixMs, finding?.cause, finding?.effect, ok?.severity],
+      [
+        "problem",
+        THEN,
+        "a waited for the disk of its WAL for 1.9 s.",
+        "b took over from a after 40 ms without a leader. Meanwhile, 212 calls failed and 1 lease ended.",
+        "ok",
+      ],
+    );
+    assert.doesNotMatch(ok?.cause ?? "disks", /disks/);
+  });
+
+  it("is not blamed on a follower, on another time, or on a wait that is too short", () => {
+    const unexplained = ["warning election a"];
+    assert.deepEqual(found([event("a", 0, "stall starved", wait(250)), election(1)]), unexplained);
+    assert.deepEqual(found([event("c", 0, "stall paused", wait(900)), election(1)]), unexplained);
+    assert.deepEqual(found([event("a", 0, "stall paused", wait(900)), election(60)]), unexplained);
+    assert.deepEqual(found([event("a", 0, "stall paused", wait(900)), election(1)]), [
+      "problem paused a",
+    ]);
+  });
+
+  it("is no finding in a rolling restart, however long a member is away", () => {
+    const restart = event("a", 300, "start clean", { lastSeenUnixMs: THEN });
+    const calls = event("c", 0, "failedCalls leaderChanged", { count: 3 });
+    const absent = ["b", "c"].map((name) => cut(name, "a", 0, 301, "gone"));
+    assert.deepEqual(found([election(0, "transfer"), calls, ...absent, restart]), []);
+  });
+
+  it("after a reboot is a crash, and no partition, although the machine was silent first", () => {
+    const start = event("a", 100, "start unclean", { lastSeenUnixMs: THEN - HOUR_MS });
+    const absent = ["b", "c"].flatMap((name) => [
+      cut(name, "a", 0, 90),
+      cut(name, "a", 90, 11, "gone"),
+    ]);
+    const diagnosis = judge(evidence([election(2), ...absent, start]));
+    assert.deepEqual(named(diagnosis), ["problem crashed a"]);
+    assert.equal(diagnosis.findings[0]?.unixMs, THEN);
+  });
+});
+
+describe("the network", () => {
+  const withTrips = (tripMs: (pair: string) => number): Partial<Evidence> => ({
+    members: NAMES.map((name) => {
+      const links = NAMES.filter((peer) => peer !== name).map((peer) => {
+        const roundTripMs = tripMs([name, peer].toSorted().join(""));
+        return { peer, isConnected: true, stateMs: HOUR_MS, roundTripMs };
+      });
+      return healthy(name, { links });
+    }),
+  });
+
+  it("is blamed on the member that all slow links share, or on the link", () => {
+    assert.deepEqual(
+      found(
+        [],
+        withTrips((pair) => (pair.includes("b") ? 38 : 1)),
+      ),
+      ["warning slowNetwork b"],
+    );
+    assert.deepEqual(
+      found(
+        [],
+        withTrips((pair) => (pair === "ac" ? 38 : 1)),
+      ),
+      ["warning slowNetwork -"],
+    );
+  });
+
+  it("may be slow everywhere, as between distant sites, up to a limit", () => {
+    assert.deepEqual(
+      found(
+        [],
+        withTrips(() => 60),
+      ),
+      [],
+    );
+    assert.deepEqual(
+      found(
+        [],
+        withTrips(() => 200),
+      ),
+      ["warning slowNetwork -"],
+    );
+  });
+
+  it("is not to blame for what a throttled observer sees", () => {
+    const slow = { count: 30, totalMs: 9_000, durationMs: 30_000 };
+    const seen = ["a", "c"].map((peer) => event("b", 0, "slowPeer", { peer, ...slow }));
+    const throttled = event("b", 0, "cpuThrottled", { ...slow, percent: 90 });
+    assert.deepEqual(found(seen), ["warning slowNetwork b"]);
+    assert.deepEqual(found([throttled, ...seen]), ["warning throttled b"]);
+  });
+
+  it("is not to blame for a member that was down for hours", () => {
+    const pieces = Array.from({ length: 30 }, (_, at) => cut("b", "c", at * 600, 600, "gone"));
+    const start = event("c", 18_000, "start unclean", { lastSeenUnixMs: THEN - 60_000 });
+    assert.deepEqual(found([...pieces, start]), ["warning crashed c"]);
+  });
+
+  it("is not to blame for the restart of an older release, which records none", () => {
+    const members = [
+      healthy("a"),
+      ...["b", "c"].map((name) => ({ ...healthy(name), vitals: null })),
+    ];
+    assert.deepEqual(found([cut("a", "c", 0, 18, "gone")], { members }), ["warning down c"]);
+  });
+
+  it("is to blame for a long cut, although a member paused briefly within it", () => {
+    const cuts = [cut("a", "c", 0, 300), cut("b", "c", 0, 300), cut("c", "a", 0, 300)];
+    const paused = event("c", 100, "stall paused", wait(2_000));
+    assert.deepEqual(found([...cuts, paused]), ["warning partition c", "warning paused c"]);
+  });
+
+  it("between the caller and a member does not make that member down", () => {
+    const lost = {
+      ...healthy("c"),
+      silence: "timeout",
+      status: null,
+      readings: null,
+      vitals: null,
+    };
+    const seeing = (isConnected: boolean): Partial<Evidence> => {
+      const links = [{ peer: "c", isConnected, stateMs: 9_000, roundTripMs: 1 }];
+      return { members: [healthy("a", { links }), healthy("b", { links }), lost] };
+    };
+    assert.deepEqual(found([], seeing(true)), ["warning unreachable c"]);
+    assert.deepEqual(found([], seeing(false)), ["problem down c"]);
+  });
+});
+
+describe("load", () => {
+  const heavy = event("a", 0, "heavyCaller", { count: 1_000, percent: 97, durationMs: 60_000 });
+  const slow = (phase: string, count: number) => event("a", 5, `slowCalls ${phase}`, { count });
+
+  it("is a finding only if it makes many calls slow", () => {
+    assert.deepEqual(
+      found([heavy, slow("read", 30), event("a", 1, "stall starved", wait(400))]),
+      [],
+    );
+    assert.deepEqual(found([heavy, slow("log", 500)]), []);
+    assert.deepEqual(found([heavy, slow("read", 500)]), ["warning heavyCaller a"]);
+  });
+
+  it("is not blamed for the slow calls of a throttled member", () => {
+    const throttled = event("a", 0, "cpuThrottled", { percent: 90, ...wait(60_000) });
+    assert.deepEqual(found([heavy, throttled, slow("read", 500)]), ["warning throttled a"]);
+  });
+
+  it("leaves failed calls and ended leases without a cause as findings of their own", () => {
+    const failed = (count: number) => event("b", 0, "failedCalls tooManyRequests", { count });
+    assert.deepEqual(found([failed(3)]), []);
+    assert.deepEqual(found([failed(300)]), ["warning failedCalls b"]);
+    assert.deepEqual(found([event("a", 0, "leaseEnded serverSlow")]), ["problem leasesEnded -"]);
+  });
+});
+
+describe("clocks", () => {
+  const ahead = (...offsets: number[]): Partial<Evidence> => ({
+    members: NAMES.map((name, at) =>
+      healthy(name, { clock: { aheadMs: offsets[at] ?? 0, errorMs: 5 } }),
+    ),
+  });
+
+  it("are judged by the majority, which may also overrule the caller", () => {
+    assert.deepEqual(found([], ahead(0, 900, 0)), []);
+    assert.deepEqual(found([], ahead(0, -5_000, 0)), ["warning clock b"]);
+    assert.deepEqual(found([], ahead(5_000, 5_000, 5_000)), ["warning clock -"]);
+  });
+
+  it("are undone in the events, back to before a jump", () => {
+    const events = [
+      event("a", 0, "stall", { sequence: 1 }),
+      event("a", 70, "clockJump forward", { sequence: 2, worstMs: 60_000 }),
+      event("a", 80, "stall", { sequence: 3 }),
+    ];
+    const corrected = byCallersClock(events, [{ ...vitalsOf("a"), unixMs: NOW + 60_000 }]);
+    assert.deepEqual(
+      corrected.map(({ unixMs }) => unixMs - THEN),
+      [0, 10_000, 20_000],
+    );
+  });
+});
+
+describe("findings", () => {
+  const pauses = (count: number, everySeconds: number): ShownEvent[] =>
+    Array.from({ length: count }, (_, at) =>
+      event("c", at * everySeconds, "stall paused", wait(2_000)),
+    );
+
+  it("merge repetitions, are bounded, and leave out what ended before --since", () => {
+    const { findings } = judge(evidence(pauses(4, 60)));
+    assert.match(findings[0]?.cause ?? "", /There were 4 such episodes in 3 min\.$/);
+    const many = judge(evidence(pauses(8, 3_600)));
+    assert.deepEqual(
+      [named(many).length, many.gaps],
+      [5, ["3 more findings of the kind paused about c."]],
+    );
+    assert.deepEqual(found(pauses(1, 0), { sinceUnixMs: THEN + 3_000 }), []);
+  });
+
+  it("name the member whose hash differs only if a majority agrees", () => {
+    const hashed = (...hashes: number[]): Partial<Evidence> => ({
+      hashes: { revision: 9, members: hashes.map((hash, at) => ({ name: NAMES[at] ?? "", hash })) },
+    });
+    assert.deepEqual(found([], hashed(1, 2, 1)), ["problem differs b"]);
+    assert.deepEqual(found([], hashed(1, 2)), ["problem differs -"]);
+  });
+
+  it("do not take the freeze of a switch for damage, and do not advise disarming it", () => {
+    const diagnosis = judge(evidence([], { alarms: [{ type: "freeze", member: null }] }));
+    assert.deepEqual(named(diagnosis), ["problem frozen -"]);
+    assert.match(diagnosis.findings[0]?.remedy ?? "", /Do not disarm/);
+  });
+
+  it("tell a rebuilt member, and a kill for memory", () => {
+    const full = event("a", 0, "memoryPressure limit", {
+      bytes: 99,
+      limitBytes: 100,
+      durationMs: 9_000,
+    });
+    const start = event("a", 20, "start unclean", { lastSeenUnixMs: THEN + 9_000 });
+    assert.match(judge(evidence([full, start])).findings[0]?.cause ?? "", /ran out of memory/);
+    assert.deepEqual(
+      found([event("c", 0, "dataReplaced damaged"), event("b", 0, "dataReplaced behind")]),
+      ["problem damaged c"],
+    );
+  });
+
+  it("fit a narrow terminal, and have a date unless they are of today", () => {
+    const { findings } = judge(evidence(pauses(1, 0)));
+    const text = findingsText(findings, THEN, 50);
+    assert.match(text, /^WARNING {2}\d\d:\d\d:\d\d: c was paused/);
+    assert.ok(text.split("\n").every(({ length }) => length <= 50));
+    assert.match(
+      findingsText(findings, THEN + 48 * HOUR_MS, null),
+      /^WARNING {2}2027-01-1\d \d\d:/,
+    );
+  });
+});
+
+describe("etcd's metrics", () => {
+  it("give a slow disk, slow and lost links, and frequent elections", () => {
+    const buckets = (name: string, labels: string, counts: readonly number[]): string[] =>
+      ["0.064", "0.128", "0.256", "+Inf"].map(
+        (le, at) => `${name}_bucket{${labels}le="${le}"} ${counts[at]}`,
+      );
+    const text = [
+      'etcd_server_id{server_id="1"} 1',
+      'etcd_network_active_peers{Local="1",Remote="2"} 1',
+      'etcd_network_active_peers{Local="1",Remote="3"} 0',
+      "etcd_server_leader_changes_seen_total 7",
+      `process_start_time_seconds ${(THEN / 1000).toExponential()}`,
+      ...buckets("etcd_disk_wal_fsync_duration_seconds", "", [900, 950, 1000, 1000]),
+      ...buckets("etcd_network_peer_round_trip_time_seconds", 'To="2",', [0, 50, 50, 50]),
+    ].join("\n");
+    const names = new Map(NAMES.map((name, at) => [`${at + 1}`, name]));
+    const readings = readingsOf({ text, clock: null, notAfterUnixMs: null }, names);
+    const members = NAMES.map((name) => ({
+      ...healthy(name, name === "a" ? readings : {}),
+      vitals: null,
+    }));
+    assert.deepEqual(found([], { members }).toSorted(), [
+      "warning election -",
+      "warning partition -",
+      "warning slowDisk a",
+      "warning slowNetwork -",
+    ]);
+  });
+});
+
+describe("a disk before the installation", () => {
+  const times = { writes: 500, medianMs: 1, percentile99Ms: 2, worstMs: 300 };
+  const good = { storage: "other", freeBytes: 1e11, bytesPerSecond: 1e8, ...times } as const;
+  const of = (figures: Partial<DiskFigures>): string[] =>
+    named({ findings: judgeDisk({ ...good, ...figures }) });
+
+  it("is judged by its 99th percentile, its rate, its space, and its kind", () => {
+    assert.deepEqual(of({}), []);
+    assert.deepEqual(of({ percentile99Ms: 11 }), ["warning slowDisk -"]);
+    assert.deepEqual(of({ percentile99Ms: 101 }), ["problem slowDisk -"]);
+    assert.deepEqual(of({ bytesPerSecond: 1e6 }), ["warning slowDisk -"]);
+    assert.deepEqual(of({ freeBytes: 1e9 }), ["warning diskFull -"]);
+    assert.deepEqual(of({ storage: "memory" }), ["problem volatileDisk -"]);
+  });
+});
+
+describe("a failed lookup", () => {
+  const causeOf = (events: readonly ShownEvent[], more: Partial<Evidence> = {}): string =>
+    judge(evidence(events, more)).findings[0]?.cause ?? "";
+
+  it("is named as the cause of a cut, unless it was a small part of it", () => {
+    const both = ["b", "c"].map((peer) => cut("a", peer, 0, 60, "dnsFailing"));
+    assert.match(causeOf(both), /^a could not reach b and c for .*: DNS did not answer/);
+    assert.match(causeOf([cut("a", "b", 0, 60, "unknownName")]), /DNS did not know/);
+    assert.match(causeOf([cut("a", "b", 0, 60), cut("a", "b", 60, 3, "unknownName")]), /was cut/);
+  });
+
+  it("is named if the command cannot reach the member either", () => {
+    const silent = {
+      ...healthy("c"),
+      silence: "timeout",
+      status: null,
+      readings: null,
+      vitals: null,
+    };
+    const members = [healthy("a"), healthy("b"), silent];
+    const seen = { ...cut("a", "c", 0, 36_000, "dnsFailing"), isOngoing: true };
+    assert.match(causeOf([seen], { members }), /^c could not be reached: DNS did not answer/);
+  });
+});
