@@ -209,7 +209,7 @@ async function startServing(
   const served = { ...parts, options, stalls, watchdog, slow, health, diagnostics };
   const { clients, plain, http, observer } = buildListeners(served, async (calls, server) => {
     // Loaded at the first scrape, to keep the start short.
-    const { buildMetrics } = await import("./collectors/build.ts");
+    const { buildMetrics } = await import("./metrics/build.ts");
     return buildMetrics({ member, calls, clients: server, received, tls, slow });
   });
   member.recorder.attach({

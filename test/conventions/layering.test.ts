@@ -142,7 +142,7 @@ const MEMBER: Program = {
     "cli/offline/",
     "cli/ctl/",
     "cli/",
-    "collectors/",
+    "metrics/",
   ],
   common: ["src/", "node:*"],
   only: {
@@ -156,7 +156,7 @@ const MEMBER: Program = {
     esbuild: ["console/bundle-page.ts"],
     acorn: [],
     "acorn-walk": [],
-    "prom-client": ["collectors/", "http/"],
+    "prom-client": ["metrics/", "http/"],
     ws: ["http/gateway/"],
     yaml: ["config/"],
     "d3-hierarchy": ["console/page/"],

@@ -1,5 +1,5 @@
 /** docs/reference/metrics.md: every metric of a member. */
-import { buildMetrics, type MetricsParts } from "../../collectors/build.ts";
+import { buildMetrics, type MetricsParts } from "../../metrics/build.ts";
 import type { Family } from "../../../src/process/metrics.ts";
 import { code, GENERATED, page, prose, table } from "./markdown.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Counter, Gauge, Histogram as ClientHistogram, Registry } from "prom-client";
 
-import { MemberRegistry } from "../../../../node/collectors/scrapes.ts";
+import { MemberRegistry } from "../../../../node/metrics/scrapes.ts";
 import { CallStats } from "../../../../node/stats/grpc-calls.ts";
 import {
   expose,
@@ -12,7 +12,7 @@ import {
   exposeLabeled,
 } from "../../../../src/process/metrics.ts";
 import { exponentialBounds, Histogram } from "../../../../node/stats/histogram.ts";
-import { exposeProcess } from "../../../../node/collectors/process.ts";
+import { exposeProcess } from "../../../../node/metrics/process.ts";
 import { ApplyStats } from "../../../../node/stats/apply-stats.ts";
 import { HealthStats } from "../../../../node/stats/health-stats.ts";
 import { RequestStats } from "../../../../node/stats/request-stats.ts";
