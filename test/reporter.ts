@@ -40,7 +40,9 @@ async function* report(source: AsyncIterable<TestEvent>): AsyncGenerator<string,
         break;
       }
       case "test:pass":
-        count(tally, event.data, true);
+        if (event.data.skip === undefined) count(tally, event.data, true);
+        // node:test's own sum leaves out a suite that is skipped as a whole.
+        else yield `skipped: ${event.data.name}: ${event.data.skip}\n`;
         break;
       case "test:fail":
         yield* count(tally, event.data, false);

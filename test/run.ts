@@ -2,9 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { join, relative, resolve } from "node:path";
 import { ROOT, readTree } from "./conventions/scan.ts";
+import { QUICK_FOLDERS } from "./runner/jobs.ts";
 import { testsFor } from "./selection.ts";
 
-const QUICK = "test/{conventions,unit,property}/**/*.test.ts";
+const QUICK = `test/{${QUICK_FOLDERS.join(",")}}/**/*.test.ts`;
 /** Options whose value may be the next argument. Any other value needs `=`. */
 const TAKES_VALUE = /^--test-(name-pattern|skip-pattern|concurrency|timeout|reporter|shard)$/;
 

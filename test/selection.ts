@@ -40,19 +40,28 @@ function mirrorOf(test: string): string {
   return test.replace("test/property/", "src/").replace(MIRRORED, "");
 }
 
-function isIn(file: string, path: string): boolean {
+export function isIn(file: string, path: string): boolean {
   return file === path || file.startsWith(`${path}/`);
 }
 
-/** For each file that loads something in `path`, the length of the shortest chain of imports. */
-function distancesTo(path: string, files: readonly SourceFile[]): Map<string, number> {
+type Graph = ReadonlyMap<string, readonly { readonly importer: string }[]>;
+/** The runner asks about every file of a change. */
+const graphs = new WeakMap<readonly SourceFile[], Graph>();
+
+function graphOf(files: readonly SourceFile[]): Graph {
   const imports = files.flatMap((file) =>
     importsOf(file.text.replaceAll(/^import type [^;]*;/gm, "")).map((specifier) => ({
       importer: file.path,
       imported: resolveImport(file.path, specifier),
     })),
   );
-  const importsByTarget = Map.groupBy(imports, ({ imported }) => imported);
+  return Map.groupBy(imports, ({ imported }) => imported);
+}
+
+/** For each file that loads something in `path`, the length of the shortest chain of imports. */
+function distancesTo(path: string, files: readonly SourceFile[]): Map<string, number> {
+  const importsByTarget = graphs.get(files) ?? graphOf(files);
+  graphs.set(files, importsByTarget);
   const distances = new Map(
     files.filter((file) => isIn(file.path, path)).map((file) => [file.path, 0]),
   );

@@ -11,6 +11,7 @@ VERSITYGW_VERSION=${VERSITYGW_VERSION:-v1.8.0}
 FAKE_GCS_VERSION=${FAKE_GCS_VERSION:-v1.56.1}
 AZURITE_VERSION=${AZURITE_VERSION:-3.37.0}
 COREDNS_VERSION=${COREDNS_VERSION:-1.15.0}
+ACTIONLINT_VERSION=${ACTIONLINT_VERSION:-v1.7.12}
 NODE_VERSION=${NODE_VERSION:-24.21.0}
 Q8S_CACHE=${Q8S_CACHE:-$HOME/.cache/q8s}
 Q8S_STATE=${Q8S_STATE:-/var/tmp/q8s}
@@ -42,6 +43,8 @@ start() {
   (
     # Closes the caller's open files. Otherwise the program would keep its locks.
     for fd in /proc/self/fd/*; do fd=${fd##*/}; [ "$fd" -le 2 ] || eval "exec $fd>&-"; done
+    # The cluster outlives the runner's job that starts a part of it, and that job's temporary directory.
+    unset TEST_JOB TMPDIR
     GOGC=$RARE_GC exec nsenter --net=/run/netns/"$ns" "$@"
   ) >"$Q8S_STATE/log/$name.log" 2>&1 </dev/null &
   echo $! >"$Q8S_STATE/pid/$name"

@@ -1,6 +1,6 @@
 /**
- * provisioner.ts SERVER TOKEN FOLDER: the storage provisioner `q8s/local`. It binds a claim to a directory in FOLDER once its pod is
- * placed on a node, lets claims grow, and deletes the directory of a released volume.
+ * provisioner.ts SERVER TOKEN FOLDER: the storage provisioner `q8s/local`. It binds a claim to a directory in FOLDER once its pod
+ * is placed on a node, lets claims grow, and deletes the directory of a released volume.
  */
 import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

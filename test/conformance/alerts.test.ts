@@ -1,3 +1,4 @@
+// @needs prometheus
 /** promtool checks each alert for members: it fires for the cluster that has the problem, and for no other one. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

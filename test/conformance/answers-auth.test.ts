@@ -6,8 +6,8 @@ import { AuthRequests, type Caller, USERS } from "./support/auth-requests.ts";
 import { KvRequests, Progress } from "./support/kv-requests.ts";
 import { type CallOptions, TwinClient } from "./support/twin-client.ts";
 import { withTwins } from "./support/twins.ts";
+import { SEED as seed } from "../support/seed.ts";
 
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 const REQUESTS = Number(process.env["REQUESTS"] ?? 1_500);
 /** Number of requests after which all users log in again, because passwords change and users come and go. */
 const LOGIN_EVERY = 40;

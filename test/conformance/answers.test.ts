@@ -5,8 +5,8 @@ import { Prng } from "../../src/base/prng.ts";
 import { KvRequests, Progress } from "./support/kv-requests.ts";
 import { TwinClient } from "./support/twin-client.ts";
 import { withTwins } from "./support/twins.ts";
+import { SEED as seed } from "../support/seed.ts";
 
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 const REQUESTS = Number(process.env["REQUESTS"] ?? 2_000);
 
 /** Faster writes, because durability does not change a response. */

@@ -13,6 +13,7 @@ import { QUICK } from "../process/support.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { run, Running, until } from "../support/tools.ts";
+import { SEED } from "../support/seed.ts";
 
 const MAIN = fileURLToPath(new URL("../../operator/main.ts", import.meta.url));
 const LOAD_MS = Number(process.env["LOAD_MINUTES"] ?? 1) * 60_000;
@@ -31,7 +32,7 @@ interface Write {
 
 describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
   it("has the state of each second", async (context) => {
-    const seed = Number(process.env["SEED"] ?? Date.now() % 1e6);
+    const seed = SEED;
     const random = new Prng(seed);
     const cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
     const store = join(cluster.folder, "store");

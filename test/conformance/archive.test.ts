@@ -1,3 +1,4 @@
+// @needs s3
 /**
  * An archive in a real S3 server, while members, archiver and server are killed under load. MOMENTS=50 RESTORED=50 restores each
  * of fifty revisions.
@@ -14,6 +15,7 @@ import { awaitLeader, QUICK } from "../process/support.ts";
 import { Archive, currentMoment, type Moment } from "./support/archive.ts";
 import { S3Server } from "./support/s3.ts";
 import { s3Arguments } from "./support/transfer.ts";
+import { SEED } from "../support/seed.ts";
 
 /** Revisions at which the cluster is hashed, and of which some are restored. */
 const MOMENTS = Number(process.env["MOMENTS"] ?? 20);
@@ -79,7 +81,7 @@ describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () 
   }
 
   it("has every revision, whoever was killed", async () => {
-    const random = new Prng(Number(process.env["SEED"] ?? Date.now() % 1e6));
+    const random = new Prng(SEED);
     let isOver = false;
     const writing = Array.from({ length: WRITERS }, (_, seed) => write(seed, () => isOver));
     startArchiver();

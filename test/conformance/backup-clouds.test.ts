@@ -1,3 +1,4 @@
+// @needs azure, gcs
 /** Jobs and archives with the stores of Google and Azure, and their logins. `store-contract.test.ts` tests the stores. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

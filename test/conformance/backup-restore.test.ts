@@ -1,3 +1,4 @@
+// @needs s3
 /** Restores, run as in the operator's Jobs: a stored backup becomes a cluster again, or is rejected. */
 import assert from "node:assert/strict";
 import {

@@ -1,3 +1,4 @@
+// @needs s3
 /** What only the S3 store has, against a real server. `store-contract.test.ts` tests what all stores promise. */
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";

@@ -1,3 +1,4 @@
+// @needs s3
 /** Backups, run as in the operator's Jobs: real members with TLS, a real S3 server, and a process for each transfer. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";

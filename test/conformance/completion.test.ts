@@ -1,3 +1,4 @@
+// @needs control-plane, shells
 /** Tab in real shells completes `quorate`, and kubectl completes `kubectl quorate`. */
 import assert from "node:assert/strict";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";

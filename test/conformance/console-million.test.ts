@@ -1,3 +1,4 @@
+// @needs browser, quiet
 /** With a million keys, the console's pages count exactly and stay small. */
 import assert from "node:assert/strict";
 import { it } from "node:test";

@@ -1,3 +1,4 @@
+// @needs browser
 /** The console's pages in Chromium, on real members. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @needs prometheus
 /** promtool evaluates the dashboard's queries for one of several clusters, on Kubernetes and elsewhere. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @needs quiet, root
 /** `quorate ctl doctor` names the member and the cause of real faults. Needs root, for namespaces and a control group. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

@@ -1,3 +1,4 @@
+// @needs python
 /** OpenStack's client etcd3gw parses each HTTP chunk of a watch by itself, and stops without a word if that fails. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";

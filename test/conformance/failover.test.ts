@@ -1,3 +1,4 @@
+// @needs quiet
 /** The leader is killed repeatedly under load: no acknowledged write is lost, and no election timeout has to pass. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

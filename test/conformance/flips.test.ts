@@ -12,9 +12,9 @@ import { Cluster, type Member } from "../support/cluster.ts";
 import { flip, isStillDamaged, type Kind, KINDS, type Place, pickPlace } from "./support/damage.ts";
 import { until } from "../support/tools.ts";
 import { Writer } from "./support/writer.ts";
+import { SEED } from "../support/seed.ts";
 
 const FLIPS = Number(process.env["FLIPS"] ?? 24);
-const SEED = Number(process.env["SEED"] ?? Date.now() % 1_000_000);
 const KEYS = 1_200;
 const FLAGS: readonly string[] = [
   "--corruption-repair",

@@ -1,3 +1,4 @@
+// @needs control-plane
 /** A kube-apiserver moves from an etcd to a Quorate that has followed it. Its clients notice no more than a short pause. */
 import assert from "node:assert/strict";
 import { request } from "node:https";

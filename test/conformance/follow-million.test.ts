@@ -1,3 +1,4 @@
+// @needs quiet
 /**
  * A million keys move from a running etcd to three members of Quorate, while clients write. Prints how long they were refused.
  */

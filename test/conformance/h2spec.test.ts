@@ -1,3 +1,4 @@
+// @needs h2spec
 /**
  * h2spec's generic, http2 and hpack suites against the engine. Install it with
  *   GOBIN=$HOME/.cache/q8s/bin go install github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible

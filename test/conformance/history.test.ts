@@ -1,3 +1,4 @@
+// @needs control-plane
 /** `quorate ctl history` behind a real kube-apiserver, and against etcd. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @needs control-plane
 /** The slower ways to install quorate on Node 20: from a git URL, globally, and without install scripts. */
 import assert from "node:assert/strict";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+// @needs control-plane
 /** The two packages from `npm pack`, installed by npm in applications on Node 20. */
 import assert from "node:assert/strict";
 import {

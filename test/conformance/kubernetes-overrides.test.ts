@@ -1,3 +1,4 @@
+// @needs control-plane
 /** A real kube-apiserver on three clusters, with the sample's flags and the certificates of docs/kubernetes-applications.md. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";

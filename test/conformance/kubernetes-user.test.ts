@@ -1,3 +1,4 @@
+// @needs control-plane
 /** A real kube-apiserver, with the flags and the permissions that docs/kubernetes-applications.md gives it. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

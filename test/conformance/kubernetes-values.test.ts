@@ -1,3 +1,4 @@
+// @needs control-plane
 /** The values that kube-apiserver stores are decoded to what it serves, and `kubectl apply` takes them back. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

@@ -1,3 +1,4 @@
+// @needs control-plane
 /**
  * A real kube-apiserver keeps its state in three Quorate members, and each is killed while Deployments are created and deleted.
  */

@@ -1,3 +1,4 @@
+// @needs shells
 /**
  * Types the commands of README.md and of the pages in docs/, as a new user would: in a copy of the checkout, on terminals, page
  * after page in the order of README's table. The pages about Kubernetes have a test of their own.

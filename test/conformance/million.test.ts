@@ -1,3 +1,4 @@
+// @needs quiet
 /** A million keys can be loaded, a member with them restarts quickly after SIGKILL, and reading them all does not delay puts. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @needs prometheus
 /** A Prometheus that scrapes real members has data for the dashboard, and raises no alert. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

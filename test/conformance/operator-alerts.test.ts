@@ -1,3 +1,4 @@
+// @needs helm, prometheus
 /**
  * promtool checks which alerts are raised on a Kubernetes with several clusters: those of the chart, and those that the operator
  * creates for each cluster. The series have the labels that the PodMonitors give them.

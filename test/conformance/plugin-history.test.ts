@@ -1,3 +1,4 @@
+// @needs s3
 /** `kubectl quorate history` finds an encrypted archive in a real S3 server, by the objects in a stub of the API server. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

@@ -1,3 +1,4 @@
+// @needs python
 /** Python's clients, etcd3gw over JSON and etcd3 over gRPC, get the same results from Quorate as from etcd. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @needs azure, gcs, s3
 /** What every store in a bucket promises, against the real servers behind a proxy that makes them misbehave. */
 import assert from "node:assert/strict";
 import { randomBytes, randomUUID } from "node:crypto";

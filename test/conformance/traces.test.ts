@@ -1,3 +1,4 @@
+// @needs control-plane, otlp
 /** Spans as the OpenTelemetry Collector's receiver gets them, and profiles as `go tool pprof` reads them. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

@@ -1,3 +1,4 @@
+// @needs judge
 /**
  * Clusters of the operator, while their pods, volumes and nodes and the operator itself are lost at random. Clients use all
  * members at once, and the checks of the simulation and etcd's own model judge what they were told. CHAOS_MINUTES=30 makes it
@@ -15,6 +16,7 @@ import { ClusterUnderTest } from "./support/cluster.ts";
 import { NO_NODES } from "./support/nodes.ts";
 import { installOperator } from "./support/operator.ts";
 import { PodEndpoints } from "./support/pod-endpoints.ts";
+import { SEED } from "../support/seed.ts";
 
 const MINUTES = Number(process.env["CHAOS_MINUTES"] ?? 1);
 const ROUND_MINUTES = 5;
@@ -27,7 +29,7 @@ describe("clusters of three, under random faults", { skip: NO_NODES }, () => {
 
   for (let round = 0; round < ROUNDS; round++)
     it(`give right answers, and are whole again afterwards (${round + 1} of ${ROUNDS})`, async (context) => {
-      const seed = Number(process.env["SEED"] ?? Date.now() % 1e6) + round;
+      const seed = SEED + round;
       context.diagnostic(`SEED=${seed}`);
       const random = new Prng(seed);
       const cluster = await ClusterUnderTest.create(`e2e-chaos-${round}`, {

@@ -1,3 +1,4 @@
+// @needs prometheus
 /** A kube-apiserver keeps its state in a QuorateCluster, and the members restart while Deployments are created and deleted. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";

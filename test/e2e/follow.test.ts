@@ -1,3 +1,4 @@
+// @needs prometheus
 /** Clusters that follow another one: a move from an etcd, read replicas, and a standby in another namespace, as another place. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @threads
 /** Connections up to the limit, and ten times as many. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

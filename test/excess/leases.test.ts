@@ -1,3 +1,4 @@
+// @threads
 /** Leases, and keys on one lease. Only memory limits them. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @threads
 /** Names and labels that clients choose. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

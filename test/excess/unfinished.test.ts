@@ -1,3 +1,4 @@
+// @threads
 /** Requests that clients begin and do not finish, and replies that they do not read. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @always
 /**
  * Each deliberate bug still finds the text that it replaces. This takes a second, so `npm run test:full` runs it too; the other
  * files of this folder are slow.

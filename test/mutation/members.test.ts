@@ -1,16 +1,17 @@
+// @parts 12
 /** Checks the checks of the simulation: random seeds must find each deliberate bug. */
 import assert from "node:assert/strict";
-import { availableParallelism } from "node:os";
 import { describe, it } from "node:test";
 import { simulate } from "../simulation/service/command.ts";
 import { MUTANTS } from "../simulation/service/mutants.ts";
+import { partOf } from "../support/parts.ts";
 
 /** Every change of the sources changes what a seed does. This many find even the rarest bug, which needs some hundreds. */
 const SEEDS_MAX = 2_000;
 
-// A thread is slow until its code is optimized, so each bug gets one, and several are looked for at once.
-describe("the checks of whole members", { concurrency: availableParallelism() }, () => {
-  for (const [name, { claim }] of Object.entries(MUTANTS)) {
+// A thread is slow until its code is optimized, so each bug gets only one.
+describe("the checks of whole members", () => {
+  for (const [name, { claim }] of partOf(Object.entries(MUTANTS))) {
     it(`find that ${name}`, async () => {
       const { code, stdout } = await simulate(
         `--seeds=${SEEDS_MAX}`,

@@ -1,3 +1,4 @@
+// @parts 6
 /**
  * Checks the checks of the sweep: each deliberate bug, in a copy of the sources, must be found within the given number of
  * histories.
@@ -11,12 +12,14 @@ import { pathToFileURL } from "node:url";
 import { ROOT } from "../conventions/scan.ts";
 import { MUTANTS, type Mutant } from "./operator-mutants.ts";
 import { type Swept, sweep as sweepOf } from "../operator-model/sweep.ts";
+import { partOf } from "../support/parts.ts";
 
 /** Histories to try for each bug. Most need one, a few need a hundred. */
 const COUNT = 400;
 const LIMITS = { budgetMs: 600_000, strokes: 8 };
 
 describe("the sweep finds", () => {
+  const mutants = partOf(MUTANTS);
   let imports = 0;
   const root = mkdtempSync(join(tmpdir(), "quorate-mutants-"));
   before(() => {
@@ -28,13 +31,13 @@ describe("the sweep finds", () => {
   after(() => rmSync(root, { recursive: true, force: true }));
 
   it("nothing in the first history of each bug without the bug", async () => {
-    const only = MUTANTS.map(({ first: seed, theme }) => ({ seed, theme }));
+    const only = mutants.map(({ first: seed, theme }) => ({ seed, theme }));
     const { complaints, verdicts } = await sweepOf({ ...LIMITS, first: 0, count: 0, only });
     assert.deepEqual(complaints, []);
-    assert.equal(verdicts.length, MUTANTS.length);
+    assert.equal(verdicts.length, mutants.length);
   });
 
-  for (const mutant of MUTANTS) {
+  for (const mutant of mutants) {
     it(mutant.claim, async (test) => {
       const { verdicts } = await mutated(mutant);
       const found = verdicts.at(-1);

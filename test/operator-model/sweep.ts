@@ -32,7 +32,7 @@ export async function sweep(order: SweepOrder, threads = 1): Promise<Swept> {
   const complaints = verdicts.flatMap(({ seed, theme, breaches, story }) =>
     breaches.length === 0
       ? []
-      : [`SWEEP_SEED=${seed} (${theme})\n${breaches.join("\n")}\n${story.join("\n")}`],
+      : [`SEED=${seed} SWEEP_COUNT=1 (${theme})\n${breaches.join("\n")}\n${story.join("\n")}`],
   );
   return { verdicts, complaints, summary: summaryOf(verdicts) };
 }

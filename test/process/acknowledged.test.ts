@@ -1,3 +1,4 @@
+// @always
 /**
  * What one member has acknowledged holds at every other member at once. The disk of one member takes 20 ms for each write, so
  * that it applies entries later than the others.

@@ -1,3 +1,4 @@
+// @always
 /** An archiver beside members that stall or are frozen, with a wrong clock, with damaged files, and beside another cluster. */
 import assert from "node:assert/strict";
 import { readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";

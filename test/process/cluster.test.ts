@@ -1,3 +1,4 @@
+// @always
 /** Three members as processes: killed one after the other, stopped with SIGTERM, and far behind the leader. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";

@@ -1,3 +1,5 @@
+// @needs root
+// @always
 /** Members with a full disk: of the write-ahead log alone, or of log and store together. */
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync, rmSync, statSync } from "node:fs";

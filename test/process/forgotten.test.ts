@@ -1,3 +1,4 @@
+// @always
 /** A member whose disk lacks what it once knew undoes no write, and takes no other member down. */
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";

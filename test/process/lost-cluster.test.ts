@@ -1,3 +1,4 @@
+// @always
 /**
  * A cluster is lost under load, and its standby is promoted: what is missing is younger than the promotion says. LOSSES=50 does
  * it so often, each time with a new standby.

@@ -1,3 +1,4 @@
+// @always
 /** Of the clusters that share a history, one takes writes, and the clients of the others find that out. */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";

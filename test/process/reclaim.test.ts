@@ -1,3 +1,4 @@
+// @needs root
 /** The store's files shrink when the history does, and only its records count toward the quota. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { it } from "node:test";

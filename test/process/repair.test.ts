@@ -1,3 +1,4 @@
+// @always
 /** A member with a damaged store or log is rebuilt from its peers, and keeps its id. */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";

@@ -1,3 +1,4 @@
+// @always
 /** A restore that is killed: no member starts from what it left, and running it again completes it. */
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";

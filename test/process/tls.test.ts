@@ -1,3 +1,4 @@
+// @threads
 /** Members with mutual TLS, and the replacement of all certificates while they serve. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -3,12 +3,14 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
+import { assertDeclared } from "../runner/needs.ts";
 import { killTree } from "./process-tree.ts";
 
 export const CACHE: string = process.env["Q8S_CACHE"] ?? join(homedir(), ".cache", "q8s");
 
 /** The path of a tool that was built, or else of one on PATH. */
 export function tool(name: string): string {
+  assertDeclared(name);
   const folders = [join(CACHE, "bin"), ...(process.env["PATH"] ?? "").split(delimiter)];
   const found = folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
   if (found === undefined) throw new Error(`${name} is missing: run test/cluster/build`);

@@ -1,3 +1,4 @@
+// @needs control-plane
 /** Backups with a real API server: it accepts what the operator writes, and Pod Security admits the pods of its Jobs. */
 import assert from "node:assert/strict";
 import { Registry } from "prom-client";

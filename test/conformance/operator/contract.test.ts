@@ -1,3 +1,4 @@
+// @needs control-plane
 /** Runs the contract of `KubeApi` against a real kube-apiserver. The fake API server must satisfy the same contract. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+// @needs control-plane
 /** The custom resources on a real API server: what it accepts and rejects, and its error messages. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

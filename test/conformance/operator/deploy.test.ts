@@ -1,3 +1,4 @@
+// @needs control-plane
 /**
  * `npm run deploy` and `undeploy` with kubectl and a real API server, and stand-ins for the programs that build and load images.
  * No pod runs here: test/e2e/install.test.ts goes the whole way.

@@ -1,3 +1,4 @@
+// @needs control-plane
 /**
  * Runs the commands in the manual's pages about Kubernetes against a real API server. It has no nodes, so no command waits for a
  * pod.

@@ -1,3 +1,4 @@
+// @needs control-plane
 /** The operator with rights in one namespace only: the namespace can be deleted, with all that the operator holds there. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";

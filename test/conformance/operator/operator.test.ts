@@ -1,3 +1,4 @@
+// @needs control-plane
 /** The installed operator's process with a real kube-apiserver: leader election between several, and accepted Events. */
 import assert from "node:assert/strict";
 import { once } from "node:events";

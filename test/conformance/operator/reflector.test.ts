@@ -1,3 +1,4 @@
+// @needs control-plane
 /** A reflector with a real kube-apiserver, while the API server's store is killed. */
 import assert from "node:assert/strict";
 import { join } from "node:path";

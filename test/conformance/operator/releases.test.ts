@@ -1,3 +1,4 @@
+// @needs control-plane, helm
 /** The chart on a real API server: upgrades from earlier versions, and several releases side by side. No pod ever runs. */
 import assert from "node:assert/strict";
 import { join } from "node:path";

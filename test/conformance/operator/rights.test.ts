@@ -1,3 +1,4 @@
+// @needs control-plane
 /**
  * The operator from manifests/install.yaml, with only the permissions in that file. There are no nodes, so its pods never run.
  */

@@ -1,3 +1,4 @@
+// @needs control-plane, helm
 /**
  * Admission policies as many companies have them, before a real kube-apiserver: they admit what the operator creates for the
  * sample for strict policies, and the chart with its test. Kubernetes' controllers do not run, so the test creates their pods.

@@ -1,3 +1,4 @@
+// @always
 /** The client under load, while proxies break or silence its connections at random moments. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { ascendingOrder } from "../../../src/base/ascending-order.ts";
+import "../../support/seed.ts";
 
 describe("ascendingOrder", () => {
   it("is the order of a stable sort", () => {

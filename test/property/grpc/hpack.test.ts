@@ -6,6 +6,7 @@ import { codes, decodeHuffman, lengthOf } from "../../../src/grpc/huffman.ts";
 import { FrameReader } from "../../../src/grpc/receive/frame-reader.ts";
 import { MessageReader } from "../../../src/grpc/receive/message-reader.ts";
 import { ConnectionError, writeFrameHeader } from "../../../src/grpc/frame.ts";
+import "../../support/seed.ts";
 
 const bytes = fc.uint8Array({ maxLength: 200 });
 const latin1 = bytes.map((some) => Buffer.from(some).toString("latin1"));

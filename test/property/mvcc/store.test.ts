@@ -25,9 +25,9 @@ import {
 import { type Entry, Model, showEntry, within } from "./model.ts";
 import { MemoryBackend } from "../../support/memory-backend.ts";
 import { runs } from "../../support/runs.ts";
+import { SEED as seed } from "../../support/seed.ts";
 
 const RUNS = runs(150);
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
 type Step =
   | { readonly kind: "write"; readonly ops: readonly Op[] }

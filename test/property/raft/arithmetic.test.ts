@@ -6,6 +6,7 @@ import { votersChanged } from "../../../src/raft/membership.ts";
 import { majority, majorityReached, voteResult } from "../../../src/raft/quorum.ts";
 import type { MemberId, Membership } from "../../../src/raft/types.ts";
 import { id, index } from "../../unit/src/raft/member.ts";
+import "../../support/seed.ts";
 
 describe("majorityReached", () => {
   it("is the greatest value that a majority has reached", () => {

@@ -1,3 +1,4 @@
+// @always
 /**
  * Random steps, lost and repeated messages, crashes and membership changes never violate an invariant of Raft. One seed
  * determines a run; the first line of a failure contains the command that repeats it.
@@ -11,6 +12,7 @@ import type { Message } from "../../../src/raft/message.ts";
 import type { Entry, MembershipChange } from "../../../src/raft/types.ts";
 import { runs } from "../../support/runs.ts";
 import { Member, entryText, id, index, term } from "../../unit/src/raft/member.ts";
+import { SEED } from "../../support/seed.ts";
 
 setVerifying(true);
 
@@ -241,7 +243,7 @@ class Cluster {
 }
 
 const RUNS = Number(process.env["CHAOS_RUNS"] ?? runs(600));
-const FIRST = Number(process.env["CHAOS_SEED"] ?? 1);
+const FIRST = SEED;
 const STEPS = 2500;
 
 describe("Raft under any order of events", () => {
@@ -253,7 +255,7 @@ describe("Raft under any order of events", () => {
         cluster.converge();
       } catch (cause) {
         const message = cause instanceof Error ? cause.message : String(cause);
-        throw new Error(`CHAOS_SEED=${seed} CHAOS_RUNS=1: ${message}`, { cause });
+        throw new Error(`SEED=${seed} CHAOS_RUNS=1: ${message}`, { cause });
       }
     }
   });

@@ -7,6 +7,7 @@ import type { Ready } from "../../../src/raft/ready.ts";
 import { EntryKind, makeEntry } from "../../../src/raft/types.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import { MemoryLog, index, term } from "../../unit/src/raft/member.ts";
+import "../../support/seed.ts";
 
 setVerifying(true);
 

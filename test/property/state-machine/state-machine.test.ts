@@ -16,6 +16,7 @@ import { entryData, MachineFixture, showRecord } from "../../unit/src/state-mach
 import { anyCommand } from "./commands.ts";
 import { NaiveMachine, type Shown } from "./naive-machine.ts";
 import { runs } from "../../support/runs.ts";
+import { SEED } from "../../support/seed.ts";
 
 type Step =
   | { readonly kind: "command"; readonly command: CommandKind; readonly waits: boolean }
@@ -234,7 +235,7 @@ describe("StateMachine", () => {
       ),
       {
         numRuns: Number(process.env["RUNS"] ?? runs(300)),
-        seed: Number(process.env["SEED"] ?? 20260),
+        seed: SEED,
       },
     );
   });
@@ -273,7 +274,7 @@ describe("StateMachine", () => {
       }),
       {
         numRuns: Number(process.env["RUNS"] ?? runs(150)),
-        seed: Number(process.env["SEED"] ?? 20261),
+        seed: SEED,
       },
     );
   });

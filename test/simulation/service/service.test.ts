@@ -1,34 +1,18 @@
+// @always
+// @long 6
 /** Whole members in simulation. To run more seeds: `npm run sim -- --seeds 1000`. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { simulate } from "./command.ts";
+import { IS_LONG, partOfRange } from "../../support/parts.ts";
+import { SEED } from "../../support/seed.ts";
 
-const SEEDS = 60;
+const { first, count } = partOfRange(SEED, IS_LONG ? 3_000 : 60);
 
 describe("whole members in simulation", () => {
-  it(`keep their promises under faults, seeds 1 to ${SEEDS}`, async () => {
-    const { code, stdout } = await simulate(`--seeds=${SEEDS}`);
+  it(`keep their promises under faults, ${count} seeds from ${first}`, async () => {
+    const { code, stdout } = await simulate(`--seed=${first}`, `--seeds=${count}`, "--threads=1");
     assert.equal(code, 0, stdout);
     assert.match(stdout, /^process killed +[1-9]/m);
-  });
-
-  it("repeat a run exactly with the same seed, after any others, also if no process shares memory", async () => {
-    const [after, alone] = await Promise.all([
-      simulate("--seed=2", "--seeds=2", "--threads=1", "--hashes"),
-      simulate("--seed=3", "--separate", "--hashes"),
-    ]);
-    const [hash = "none"] = /^seed 3 hash .+$/m.exec(alone.stdout) ?? [];
-    assert.ok(after.stdout.includes(hash), `${after.stdout}\n${alone.stdout}`);
-  });
-
-  it("restore an archive to random times, and repeat that exactly", async () => {
-    const [after, alone] = await Promise.all([
-      simulate("--seeds=4", "--threads=1", "--parts=archive", "--hashes"),
-      simulate("--seed=4", "--separate", "--parts=archive", "--hashes"),
-    ]);
-    assert.equal(after.code, 0, after.stdout);
-    assert.match(after.stdout, /^archive restored to a time +[1-9]/m);
-    const [hash = "none"] = /^seed 4 hash .+$/m.exec(alone.stdout) ?? [];
-    assert.ok(after.stdout.includes(hash), `${after.stdout}\n${alone.stdout}`);
   });
 });

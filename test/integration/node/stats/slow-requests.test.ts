@@ -23,6 +23,7 @@ import { toKey } from "../../../../src/base/bytes.ts";
 import { Status, type ServerCall } from "../../../../src/grpc/service.ts";
 import { plainQuery } from "../../../../src/mvcc/range.ts";
 import { entryData, text } from "../../../unit/src/state-machine/fixture.ts";
+import "../../../support/seed.ts";
 
 function sum(phases: Phases): number {
   return Object.values(phases).reduce((total, ms) => total + ms, 0);

@@ -1,3 +1,4 @@
+// @threads
 /** Which clients and peers a member accepts, by their certificates. */
 import assert from "node:assert/strict";
 import dns from "node:dns/promises";

@@ -1,3 +1,4 @@
+// @threads
 /** Certificates: read at the start, checked, and reloaded. */
 import assert from "node:assert/strict";
 import { createHash, generateKeyPairSync, X509Certificate } from "node:crypto";

@@ -1,3 +1,4 @@
+// @threads
 /** Certificates from common recipes, at each end of each kind of connection. `test/conformance` gives the same ones to etcd. */
 import assert from "node:assert/strict";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";

@@ -1,3 +1,4 @@
+// @threads
 /** Certificates that a trusted CA may issue, and that few clients have. None may end the member. */
 import assert from "node:assert/strict";
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from "node:crypto";

@@ -8,6 +8,7 @@ import {
   backupNameOf,
   planSchedule,
 } from "../../../../operator/backup/schedule-plan.ts";
+import { SEED } from "../../../support/seed.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -94,7 +95,7 @@ describe("planSchedule", () => {
   });
 
   it("creates each backup of a year once and in order, although it is reconciled at random times", () => {
-    const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+    const seed = SEED;
     const prng = new Prng(seed);
     const schedule = new Schedule("30 2 * * *", "Europe/Berlin");
     const createdAt = at("2026-01-01T00:00:00Z");

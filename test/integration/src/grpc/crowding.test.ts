@@ -1,3 +1,4 @@
+// @threads
 /** Connections that are not in use stay open, unless they take the room of others. */
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -1,3 +1,4 @@
+// @threads
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate, setTimeout } from "node:timers/promises";

@@ -1,3 +1,4 @@
+// @threads
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "node:test";
 import {

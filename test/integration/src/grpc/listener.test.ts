@@ -1,3 +1,4 @@
+// @threads
 import assert from "node:assert/strict";
 import { request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";

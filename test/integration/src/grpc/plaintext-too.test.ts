@@ -1,3 +1,4 @@
+// @threads
 /** Listeners that accept TLS and plaintext on one port, and distinguish them by the first byte. */
 import assert from "node:assert/strict";
 import { channel } from "node:diagnostics_channel";
@@ -189,11 +190,8 @@ describe("a TLS listener that also accepts plaintext", () => {
   });
 
   // With network threads the sockets are theirs.
-  const skip = process.env["QUORATE_NETWORK_THREADS"] !== undefined;
-  it(
-    "reads plaintext HTTP/2 into the shared buffer, like a listener without TLS",
-    { skip },
-    async () => {
+  if (process.env["QUORATE_NETWORK_THREADS"] === undefined)
+    it("reads plaintext HTTP/2 into the shared buffer, like a listener without TLS", async () => {
       const accepted: Socket[] = [];
       const onSocket = (message: unknown): void => {
         accepted.push((message as { socket: Socket }).socket);
@@ -212,8 +210,7 @@ describe("a TLS listener that also accepts plaintext", () => {
       } finally {
         channel("net.server.socket").unsubscribe(onSocket);
       }
-    },
-  );
+    });
 
   it("closes a connection that sends nothing, one byte, or half a preface, after the handshake timeout", async () => {
     const it = await start({ handshakeTimeoutMs: DEADLINE_MS });

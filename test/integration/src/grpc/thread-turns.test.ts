@@ -1,3 +1,4 @@
+// @threads
 /** Connections of one network thread share its way to the event loop. */
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -9,10 +9,10 @@ import type { CheckpointHeader } from "../../../../src/mvcc/checkpoint.ts";
 import type { Scheduler } from "../../../../src/mvcc/scheduler.ts";
 import type { CheckpointSource } from "../../../../src/mvcc/load-checkpoint.ts";
 import { bytes, Fixture, k, query, showOutcome } from "../../../unit/src/mvcc/fixture.ts";
+import { SEED as seed } from "../../../support/seed.ts";
 
 const RUNS = 30;
 const KEYS = 700;
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
 /** Its clock advances with every call, so that each slice ends at once. */
 function restlessScheduler(): Scheduler {

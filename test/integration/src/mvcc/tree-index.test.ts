@@ -5,8 +5,7 @@ import type { Key } from "../../../../src/base/bytes.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { TreeIndex } from "../../../../src/mvcc/tree-index.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
-
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+import { SEED as seed } from "../../../support/seed.ts";
 
 function keyNumber(at: number): Key {
   return `key${at.toString().padStart(6, "0")}` as Key;

@@ -5,6 +5,7 @@ import fc from "fast-check";
 
 import type { Key } from "../../../../src/base/bytes.ts";
 import { IntervalTree } from "../../../../src/mvcc/watch/interval-tree.ts";
+import "../../../support/seed.ts";
 
 const key = fc.constantFrom("a", "b", "c", "d", "e", "f", "g");
 const interval = fc.record({ from: key, end: fc.option(key, { nil: null }), remove: fc.boolean() });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { parseQuantity, quantityOf, roundedQuantity } from "../../../../operator/api/quantity.ts";
+import "../../../support/seed.ts";
 
 describe("parseQuantity", () => {
   const table: readonly (readonly [string | number, number])[] = [

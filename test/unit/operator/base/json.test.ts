@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { canonicalJson, isSameJson } from "../../../../operator/base/json.ts";
+import "../../../support/seed.ts";
 
 /** A simple reference implementation. */
 function slowly(value: unknown): string {

@@ -31,6 +31,7 @@ import { ClaimStore } from "../../../../src/backup/claim.ts";
 import { verifyUpload } from "../../../../src/backup/transfer/backup.ts";
 import { runTransfer } from "../../../../src/backup/transfer/transfer.ts";
 import { retryIfDamaged } from "../../../../src/backup/transfer/verify.ts";
+import "../../../support/seed.ts";
 
 function member(name: string, changes: Partial<Candidate> = {}): Candidate {
   const base = { endpoint: `https://${name}:2379`, name, version: "1.2.3", revision: 100 };

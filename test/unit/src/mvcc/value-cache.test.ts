@@ -3,8 +3,7 @@ import { describe, it } from "node:test";
 import type { Key } from "../../../../src/base/bytes.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { type CachedRecord, ValueCache } from "../../../../src/mvcc/value-cache.ts";
-
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+import { SEED as seed } from "../../../support/seed.ts";
 
 /** A cache, and a map with the records that it may contain. */
 class World {

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import { parseMoment } from "../../../../src/reports/moment.ts";
 import { fromPrintable, printable } from "../../../../src/reports/report.ts";
+import "../../../support/seed.ts";
 
 describe("printable", () => {
   it("keeps text, and escapes what could control a terminal or reorder a line", () => {

@@ -6,6 +6,7 @@ import { type Key, toKey } from "../../../../src/base/bytes.ts";
 import { parseResourceKey, resourcePrefix } from "../../../../src/reports/resource-key.ts";
 import { isRowOf, rowPrefix, Tally } from "../../../../src/reports/usage-tally.ts";
 import { reportOf, tallyFor, type UsageQuery } from "../../../../src/reports/usage.ts";
+import "../../../support/seed.ts";
 
 const OBJECTS = {
   "/registry/cert-manager.io/certificates/prod/web": 500,

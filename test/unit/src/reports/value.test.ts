@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { parse, stringify } from "yaml";
 import type { ShownValue } from "../../../../src/reports/shown-value.ts";
 import { TEXT_BYTES_MAX, applicable, showValue } from "../../../../src/reports/value.ts";
+import "../../../support/seed.ts";
 
 const KEY = Buffer.from("/some/key");
 const UNSAFE = /(?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;

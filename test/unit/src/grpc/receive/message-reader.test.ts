@@ -6,8 +6,7 @@ import {
   MessageReader,
   type MessageSink,
 } from "../../../../../src/grpc/receive/message-reader.ts";
-
-const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+import { SEED as seed } from "../../../../support/seed.ts";
 
 /** Copies the messages, and counts the memory that the reader uses. */
 class Sink implements MessageSink {

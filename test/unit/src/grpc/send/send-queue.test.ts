@@ -3,6 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { MESSAGE_PREFIX_BYTES } from "../../../../../src/grpc/frame.ts";
 import { SendQueue } from "../../../../../src/grpc/send/send-queue.ts";
+import "../../../../support/seed.ts";
 
 function framed(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(MESSAGE_PREFIX_BYTES);

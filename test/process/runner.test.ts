@@ -1,0 +1,120 @@
+/** The runner itself, in a repository that has only a few small tests. */
+import assert from "node:assert/strict";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { it } from "node:test";
+import { ROOT } from "../conventions/scan.ts";
+import { run, succeed, until } from "../support/tools.ts";
+
+const COPIED = [
+  "runner",
+  "reporter.ts",
+  "time-limit.ts",
+  "selection.ts",
+  "conventions/scan.ts",
+  "support",
+];
+const IMPORTS = `import { describe, it } from "node:test"; import { spawn } from "node:child_process"; import fs from "node:fs";`;
+
+function repositoryWith(context, tests) {
+  const root = mkdtempSync(join(tmpdir(), "runner-"));
+  context.after(() => rmSync(root, { recursive: true, force: true }));
+  for (const path of COPIED)
+    cpSync(join(ROOT, "test", path), join(root, "test", path), { recursive: true });
+  const write = (path, text) => {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text);
+  };
+  write(
+    "package.json",
+    JSON.stringify({ type: "module", scripts: { build: "true", test: "true", check: "true" } }),
+  );
+  write("test/support/seed.ts", "");
+  for (const [name, text] of Object.entries(tests))
+    write(`test/new/${name}.test.ts`, `${IMPORTS}\n${text}`);
+  // With that variable, `node --test` would take itself for a test file.
+  const main = [
+    "env",
+    "-u",
+    "NODE_TEST_CONTEXT",
+    "-u",
+    "SEED",
+    process.execPath,
+    "test/runner/main.ts",
+  ];
+  return {
+    git: (...words) =>
+      succeed(["git", "-c", "user.name=test", "-c", "user.email=test@example.com", ...words], {
+        cwd: root,
+      }),
+    read: (path) => readFileSync(join(root, path), "utf8"),
+    runner: (...words) =>
+      run([...main, ...words], { cwd: root, env: { TMPDIR: root }, timeoutMs: 120_000 }),
+  };
+}
+
+it("a skipped test or suite is counted, and fails a run of everything", async (context) => {
+  const { runner } = repositoryWith(context, {
+    one: `it("a", (t) => t.skip("no disk"));`,
+    suite: `describe("b", { skip: "no disk" }, () => it("c", () => {}));`,
+  });
+  const named = await runner("test/new");
+  assert.equal(named.code, 0, named.stdout + named.stderr);
+  assert.match(named.stdout, /^skipped tests: 2$/m);
+  const all = await runner("all");
+  assert.equal(all.code, 1);
+  assert.match(all.stdout, /^0 passed, 2 failed$/m);
+});
+
+it("a file fails if it leaves a process running, which is then killed", async (context) => {
+  const { runner, read } = repositoryWith(context, {
+    leaks: `it("a", () => {
+      const child = spawn("sleep", ["200"], { stdio: "ignore", detached: true });
+      child.unref();
+      fs.writeFileSync("pid", String(child.pid));
+    });`,
+  });
+  const { code, stdout } = await runner("test/new");
+  assert.equal(code, 1);
+  assert.match(stdout, /left a process running: sleep 200/);
+  await until("the process has ended", 10_000, async () =>
+    /^\s*(Z|$)/.test((await run(["ps", "-o", "stat=", "-p", read("pid")])).stdout),
+  );
+});
+
+it("a file fails if it uses a program that it has not declared", async (context) => {
+  const { runner } = repositoryWith(context, {
+    a: `import { tool } from "../support/tools.ts"; it("a", () => tool("promtool"));`,
+  });
+  assert.match((await runner("test/new")).stdout, /uses promtool: add prometheus/);
+});
+
+it("a file that needs a quiet machine starts when the others have ended", async (context) => {
+  const { runner, read } = repositoryWith(context, {
+    a: `// @needs quiet\nfs.appendFileSync("order", "quiet ");`,
+    b: `setTimeout(() => fs.appendFileSync("order", "other "), 1000);`,
+  });
+  await runner("test/new");
+  assert.equal(read("order"), "other quiet ");
+});
+
+it("the commit selects the share and the seed, and a seed that has failed runs again later", async (context) => {
+  const { runner, git } = repositoryWith(context, {
+    seeded: `// @always\nimport "../support/seed.ts"; it("a", () => { throw new Error("with " + process.env.SEED); });`,
+  });
+  await git("init");
+  await git("commit", "--allow-empty", "--message=first");
+  const first = await runner();
+  const [, seed] =
+    /^== share 2 of 6, SEED=(\d+)/.exec(first.stdout) ?? assert.fail(first.stdout + first.stderr);
+  assert.equal(first.code, 1);
+  assert.ok(first.stdout.includes(`with ${seed}`));
+
+  await git("commit", "--allow-empty", "--message=second");
+  const second = await runner();
+  assert.match(second.stdout, /^== share 3 of 6/);
+  assert.match(second.stdout, /^jobs left out: 1 not selected/m);
+  assert.ok(!second.stdout.includes(seed));
+  assert.ok((await runner("all", "1")).stdout.includes(`with ${seed}`));
+});

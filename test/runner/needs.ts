@@ -1,0 +1,56 @@
+/** What a test file can ask for with `// @needs`. */
+import { spawnSync } from "node:child_process";
+
+/** The groups of `test/cluster/build`, in the order in which they are built, with the programs that tests may then use. */
+export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
+  etcd: ["etcd", "etcdctl", "etcdutl", "benchmark"],
+  "control-plane": ["kube-apiserver", "kube-controller-manager", "kubectl"],
+  helm: ["helm"],
+  nodes: [],
+  s3: ["versitygw"],
+  prometheus: ["prometheus", "promtool"],
+  judge: ["judge"],
+  kubeload: ["kubeload"],
+  python: ["python-clients"],
+  gcs: ["fake-gcs-server"],
+  azure: ["azurite-blob"],
+  h2spec: ["h2spec"],
+  otlp: ["otlp-receiver"],
+  actionlint: ["actionlint"],
+  shells: ["zsh", "fish"],
+  browser: ["chromium"],
+};
+
+const HAS_ROOT = '[ "$(id -u)" = 0 ] && unshare --net --mount true';
+/** The other needs, each with a shell command that succeeds if this machine meets it. */
+const PROBES: Readonly<Record<string, string>> = {
+  /** Mounts and network namespaces. */
+  root: HAS_ROOT,
+  /** The three-node cluster of test/cluster, which one file uses at a time. */
+  kubernetes: `${HAS_ROOT} && command -v apt-get && [ -w /sys/fs/cgroup ]`,
+  /** No other test runs at the same time. */
+  quiet: "true",
+};
+
+export const NEEDS: readonly string[] = [...Object.keys(PROBES), ...Object.keys(PROGRAMS)];
+
+/** What every file in a folder needs. */
+export const FOLDER_NEEDS: Readonly<Record<string, readonly string[]>> = {
+  conformance: ["etcd"],
+  e2e: ["kubernetes", "etcd", "control-plane", "helm", "nodes"],
+  excess: ["quiet"],
+};
+
+export function unmetNeeds(): string[] {
+  return Object.entries(PROBES)
+    .filter(([, probe]) => spawnSync("sh", ["-c", probe]).status !== 0)
+    .map(([need]) => need);
+}
+
+/** Without this check, a missing declaration would show only on a machine with an empty cache. */
+export function assertDeclared(program: string): void {
+  const declared = process.env["TEST_NEEDS"]?.split(",");
+  const group = Object.keys(PROGRAMS).find((name) => PROGRAMS[name]?.includes(program));
+  if (declared !== undefined && group !== undefined && !declared.includes(group))
+    throw new Error(`the test file uses ${program}: add ${group} to its line "// @needs"`);
+}

@@ -1,0 +1,103 @@
+/** Runs jobs side by side, each as soon as what it needs is there. */
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { ROOT } from "../conventions/scan.ts";
+import { type Command, execute } from "./execute.ts";
+import { PROGRAMS } from "./needs.ts";
+import type { PlannedJob } from "./plan.ts";
+import type { Summary } from "./summary.ts";
+
+/** One job more than there are processors, since members often wait for each other. */
+const SLOTS = availableParallelism() + 1;
+const SETUP_SECONDS = 3000;
+const E2E = "test/e2e/here";
+
+function commandOf({ name, path, env, needs, seconds }: PlannedJob): Command {
+  const limit = Math.max(900, 4 * seconds);
+  const options = [
+    "--test-reporter=./test/reporter.ts",
+    "--test-global-setup=./test/time-limit.ts",
+  ];
+  const prefix = needs.includes("kubernetes") ? [E2E, "--run"] : [];
+  return {
+    name,
+    words: [...prefix, process.execPath, "--test", ...options, path],
+    env: {
+      NODE_COMPILE_CACHE: join(ROOT, "node_modules/.cache/node"),
+      TEST_FULL: "1",
+      TEST_NEEDS: needs.join(","),
+      TEST_FILE_SECONDS: String(limit),
+      ...env,
+    },
+    // The file's own limit comes first, because it names the test that hangs.
+    limitSeconds: limit + 60,
+  };
+}
+
+export class Schedule {
+  readonly #summary: Summary;
+  readonly #signal: AbortSignal;
+  /** Longest first, so that no long job runs alone at the end. */
+  readonly #jobs: readonly PlannedJob[];
+  /** The groups of programs that are still to be built. */
+  readonly #building = new Map<string, Promise<void>>();
+
+  /** Starts to build the programs, one group after the other, since several use apt. */
+  constructor(jobs: readonly PlannedJob[], summary: Summary, signal: AbortSignal) {
+    this.#summary = summary;
+    this.#signal = signal;
+    this.#jobs = jobs.toSorted((a, b) => b.seconds - a.seconds);
+    let last = Promise.resolve();
+    for (const group of Object.keys(PROGRAMS)) {
+      if (!jobs.some(({ needs }) => needs.includes(group))) continue;
+      last = last.then(async () => {
+        await this.step("test/cluster/build", group);
+        this.#building.delete(group);
+      });
+      this.#building.set(group, last);
+    }
+  }
+
+  /** Runs a command that is not a job. Resolves with whether it passed. */
+  step(...words: readonly string[]): Promise<boolean> {
+    return this.#run({ name: words.join(" "), words, limitSeconds: SETUP_SECONDS });
+  }
+
+  /** The `checks` use every processor, so only the jobs on Kubernetes, which mostly wait, run beside them. */
+  async runJobs(checks: readonly string[]): Promise<void> {
+    const lanes = Object.groupBy(
+      this.#jobs,
+      ({ needs }) => ["kubernetes", "quiet"].find((need) => needs.includes(need)) ?? "others",
+    );
+    const { kubernetes = [], quiet = [], others = [] } = lanes;
+    const onKubernetes = this.#onKubernetes(kubernetes);
+    for (const check of checks) await this.step(...check.split(" "));
+    await Promise.all(Array.from({ length: SLOTS }, () => this.#work(others)));
+    await Promise.all([onKubernetes, ...this.#building.values()]);
+    await this.#work(quiet);
+  }
+
+  async #run(command: Command): Promise<boolean> {
+    if (this.#signal.aborted) return false;
+    return this.#summary.add(await execute(command, this.#signal));
+  }
+
+  /** Takes jobs from the queue until it is empty. */
+  async #work(queue: PlannedJob[]): Promise<void> {
+    while (queue.length > 0) {
+      const at = queue.findIndex(({ needs }) => !needs.some((need) => this.#building.has(need)));
+      const [job] = at < 0 ? [] : queue.splice(at, 1);
+      await (job === undefined ? Promise.race(this.#building.values()) : this.#run(commandOf(job)));
+    }
+  }
+
+  async #onKubernetes(jobs: PlannedJob[]): Promise<void> {
+    if (jobs.length === 0) return;
+    for (const need of jobs.flatMap(({ needs }) => needs)) await this.#building.get(need);
+    if (this.#signal.aborted) return;
+    if (await this.step(E2E, "--up", ...jobs.map(({ path }) => path))) await this.#work(jobs);
+    // This runs after an interruption too.
+    const down = "test/cluster/down";
+    this.#summary.add(await execute({ name: down, words: [down], limitSeconds: 300 }));
+  }
+}

@@ -1,0 +1,14 @@
+/** For a file with `// @parts N` or `// @long N`, which the runner starts once for each part. */
+const [part = 1, parts = 1] = (process.env["TEST_PART"] ?? "1/1").split("/").map(Number);
+
+export const IS_LONG: boolean = process.env["TEST_LONG"] !== undefined;
+
+export function partOf<T>(items: readonly T[]): T[] {
+  return items.filter((_, at) => at % parts === part - 1);
+}
+
+/** This part of `total` consecutive numbers. */
+export function partOfRange(first: number, total: number): { first: number; count: number } {
+  const count = Math.ceil(total / parts);
+  return { first: first + (part - 1) * count, count };
+}
