@@ -1,0 +1,44 @@
+# Publishes the image under the name of the repository's owner, and the other files as a release of this repository.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions:
+  contents: read
+jobs:
+  version:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+      - name: Check that the tag names the version
+        run: |
+          version=v$(jq -r .version package.json)
+          [ "$GITHUB_REF_NAME" = "$version" ] || { echo "the tag is $GITHUB_REF_NAME, but package.json has $version" >&2; exit 1; }
+  test:
+    needs: version
+    uses: ./.github/workflows/nightly.yaml
+  publish:
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      # Image names must be in lowercase.
+      - run: npm run release -- --registry="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"
+      - name: Publish
+        shell: bash
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker load --input release/quorate-*-image.tar | sed -n 's/^Loaded image: //p' | xargs -n 1 docker push
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md release/*
