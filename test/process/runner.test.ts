@@ -31,7 +31,7 @@ function repositoryWith(context, tests) {
     JSON.stringify({ type: "module", scripts: { build: "true", test: "true", check: "true" } }),
   );
   write("test/support/seed.ts", "");
-  for (const [name, text] of Object.entries(tests))
+  for (const [name, text] of Object.entries<string>(tests))
     write(`test/new/${name}.test.ts`, `${IMPORTS}\n${text}`);
   // With that variable, `node --test` would take itself for a test file.
   const main = [
