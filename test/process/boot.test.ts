@@ -38,7 +38,7 @@ describe("a member that starts after a canceled restore", () => {
   it("deletes what that has built, and keeps the data from before an earlier restore", async () => {
     await BootCluster.with(1, async (cluster) => {
       const { dataDir } = cluster.member(0);
-      for (const suffix of ["restore-b", "restore-c.deleted", "before-a"])
+      for (const suffix of ["restore-b", "restore-c", "restore-c.deleted", "before-a"])
         mkdirSync(join(`${dataDir}.${suffix}`, "data"), { recursive: true });
       await cluster.bootstrap();
       const isClean = (): boolean => !readdirSync(dirname(dataDir)).join().includes(".restore-");

@@ -13,8 +13,8 @@
  * "done" afterwards. In between are two renames; which of them happened shows in the files.
  */
 import { mkdir, open, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
-import { workDirPrefix } from "../../api/restore-dir.ts";
+import { dirname, join } from "node:path";
+import { deleteWorkDirs, workDirPrefix } from "../../process/restore-dir.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { ObjectStore } from "../store.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
@@ -153,7 +153,7 @@ async function build(options: RestoreOptions): Promise<RestoreResult> {
   const { snapshot, dataDir, signal, log } = options;
   const began = options.now();
   const work = workDirOf(options);
-  await dropLeftovers(dataDir);
+  await deleteWorkDirs(dataDir);
   await mkdir(work, { mode: 0o700 });
   const from = await fetchSource(options, work);
   log(`building the member ${options.member.name}`);
@@ -202,15 +202,6 @@ async function fetchSource(options: RestoreOptions, work: string): Promise<Sourc
   const bytes = await downloadSnapshot(store, key, info.expected, file, signal);
   log(`fetched ${bytes} bytes`);
   return { file, flags: [], folder, bytes };
-}
-
-/** Deletes the work directories of all earlier attempts. Previous data that were moved aside stay. */
-async function dropLeftovers(dataDir: string): Promise<void> {
-  const parent = dirname(dataDir);
-  for (const name of await entriesOf(parent)) {
-    if (name.startsWith(workDirPrefix(basename(dataDir))))
-      await rm(join(parent, name), { recursive: true, force: true });
-  }
 }
 
 async function checkSpace(dataDir: string, sizeBytes: number | null): Promise<void> {

@@ -1,0 +1,24 @@
+/** Where a restore builds the data that will replace a data directory. */
+import { readdir, rename, rm } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+
+/** The path of a work directory, up to the restore's nonce. */
+export function workDirPrefix(dataDir: string): string {
+  return `${dataDir}.restore-`;
+}
+
+/** Deletes the work directories of all restores, and resolves with their paths. Previous data that were moved aside stay. */
+export async function deleteWorkDirs(dataDir: string): Promise<string[]> {
+  const prefix = workDirPrefix(resolve(dataDir));
+  const paths = (await readdir(dirname(prefix)))
+    .filter((name) => name.startsWith(basename(prefix)))
+    .map((name) => join(dirname(prefix), name));
+  // The remains of an interrupted deletion go first, because they would block the rename.
+  for (const path of paths.toSorted((a, b) => b.length - a.length)) {
+    // A Job that is still running must not find a part of the data.
+    const deleted = path.replace(/(\.deleted)?$/, ".deleted");
+    await rename(path, deleted);
+    await rm(deleted, { recursive: true, force: true, maxRetries: 3 });
+  }
+  return paths;
+}
