@@ -2,7 +2,7 @@
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
-import { eventsRequest } from "../../src/api/gen/events.ts";
+import { eventsRequest, type DiskVitals } from "../../src/api/gen/events.ts";
 import { Events, Follow, Usage } from "../../src/api/gen/methods.ts";
 import { UsageGrouping, usageRequest } from "../../src/api/gen/usage.ts";
 import { AlarmType, Client, ClientError } from "../../src/client/client.ts";
@@ -163,11 +163,20 @@ export class MemberAdmin implements Admin {
   }
 
   async freeBytes(member: string): Promise<number | null> {
+    const disk = await this.#disk(member);
+    return disk === null || disk.totalBytes === 0 ? null : disk.freeBytes;
+  }
+
+  async quotaUsedBytes(member: string): Promise<number | null> {
+    return (await this.#disk(member))?.quotaUsedBytes || null;
+  }
+
+  async #disk(member: string): Promise<DiskVitals | null> {
     const [request, endpoint] = [eventsRequest({ vitalsOnly: true }), this.#endpoint(member)];
     const { vitals } = await this.#call((client) =>
       client.call(Events.list, request, "local", { endpoint }),
     );
-    return vitals?.disk == null || vitals.disk.totalBytes === 0 ? null : vitals.disk.freeBytes;
+    return vitals?.disk ?? null;
   }
 
   async linearizableRead(member: string): Promise<number> {

@@ -26,6 +26,8 @@ export interface MemberState {
   readonly dbSize: number;
   readonly dbSizeInUse: number;
   readonly dbSizeQuota: number;
+  /** What counts toward the quota. Read only if `dbSize`, which is never less, is near the quota. */
+  readonly quotaUsedBytes?: number;
   readonly errors: readonly string[];
 }
 
@@ -132,6 +134,8 @@ export interface Admin {
   linearizableRead(member: string): Promise<number>;
   /** Free space on the member's volume; null if its file system does not tell. */
   freeBytes(member: string): Promise<number | null>;
+  /** Null for a member of a release in which the quota limits `dbSize`. */
+  quotaUsedBytes(member: string): Promise<number | null>;
   hashKv(member: string, revision: number): Promise<HistoryHash>;
   alarms(): Promise<readonly RaisedAlarm[]>;
   /** Rejects if the alarm freezes the cluster. */

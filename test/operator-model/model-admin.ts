@@ -64,6 +64,14 @@ class ModelAdmin implements Admin {
     });
   }
 
+  quotaUsedBytes(member: string): Promise<number | null> {
+    return this.#call(`quotaUsedBytes ${member}`, () => {
+      const { overheadPercent, sizes, percentBytes } = this.#world;
+      if (overheadPercent === null) return null;
+      return (sizes.get(idOf(this.#self(member).disk)) ?? 1) * percentBytes;
+    });
+  }
+
   freeBytes(member: string): Promise<number | null> {
     return this.#call(`freeBytes ${member}`, () => this.#world.freeBytes);
   }
@@ -159,7 +167,7 @@ class ModelAdmin implements Admin {
         raftIndex: self.disk.index,
         appliedIndex: self.disk.index,
         revision: self.disk.index,
-        dbSize,
+        dbSize: dbSize + (this.#world.overheadPercent ?? 0) * this.#world.percentBytes,
         // Above 100 percent all of the database is in use; otherwise almost nothing is.
         dbSizeInUse: percent > 100 ? dbSize : this.#world.percentBytes,
         dbSizeQuota: process?.quotaBytes ?? 0,

@@ -97,6 +97,8 @@ export class World {
   readonly sizes: Map<string, number> = new Map();
   /** One percent of that quota in bytes; 0 before the first member has started. */
   percentBytes = 0;
+  /** What files take beyond `sizes`, in the same unit. Null if members are of a release whose quota limits the files. */
+  overheadPercent: number | null = null;
   /** The memory that the keys take. A member with a lower limit is killed. */
   memoryBytes = 0;
   /** Free space on each member's volume; null if members do not tell. */

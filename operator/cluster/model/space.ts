@@ -6,6 +6,10 @@ export const SPACE_LOW = 0.8;
 /** The member's default quota, for members that report none. */
 const DEFAULT_QUOTA = 2 * 2 ** 30;
 
-export function shareOf({ dbSizeQuota }: MemberState, bytes: number): number {
+/** By default, the share of the quota that the member itself counts as used. */
+export function shareOf(
+  { dbSize, dbSizeQuota, quotaUsedBytes }: MemberState,
+  bytes: number = quotaUsedBytes ?? dbSize,
+): number {
   return bytes / (dbSizeQuota > 0 ? dbSizeQuota : DEFAULT_QUOTA);
 }

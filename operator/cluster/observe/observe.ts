@@ -1,6 +1,12 @@
 /** Reads everything that a reconcile needs, from the API server and from the members. */
 import { type BootFile, isSidelined } from "../../../src/api/boot.ts";
-import type { Admin, AdminPool, HistoryHash, MemberAddress } from "../../members/port.ts";
+import type {
+  Admin,
+  AdminPool,
+  HistoryHash,
+  MemberAddress,
+  MemberState,
+} from "../../members/port.ts";
 import {
   CERTIFICATE,
   CONFIG_MAP,
@@ -359,9 +365,17 @@ async function askMembers(
 
 /** The term and the indexes of a wrong disk say nothing about the cluster, and would make healthy members seem behind. */
 async function askState(admin: Admin, name: string): Promise<ObservedMember["state"]> {
-  const state = await attempt(admin.status(name));
+  const state = await attempt(askStatus(admin, name));
   const problem = valueOf(state)?.errors.find(isSidelined);
   return problem === undefined ? state : unknown(problem);
+}
+
+async function askStatus(admin: Admin, name: string): Promise<MemberState> {
+  const state = await admin.status(name);
+  if (shareOf(state) < SPACE_LOW) return state;
+  // Earlier releases may not have this call.
+  const quotaUsedBytes = await admin.quotaUsedBytes(name).catch(() => null);
+  return quotaUsedBytes === null ? state : { ...state, quotaUsedBytes };
 }
 
 /** Null if the cluster has nothing to do with another one. */
@@ -384,8 +398,7 @@ function findLargestPrefix(
 ): ObservedState["largestPrefix"] {
   const isFull = valueOf(alarms)?.some(({ alarm }) => alarm === "NOSPACE") === true;
   const low = [...members].find(
-    ([, { state }]) =>
-      state.known && (isFull || shareOf(state.value, state.value.dbSize) >= SPACE_LOW),
+    ([, { state }]) => state.known && (isFull || shareOf(state.value) >= SPACE_LOW),
   );
   return low === undefined ? null : admin.largestPrefix(low[0]);
 }

@@ -125,13 +125,13 @@ function nextToDefragment(
   return { kind: "member", slot };
 }
 
-/** Share of the quota that the fullest member uses, by default measured in the size of its file. */
+/** Share of the quota that the fullest member uses. */
 export function quotaShare(
   { slots }: ClusterView,
-  bytesOf: (state: MemberState) => number = ({ dbSize }) => dbSize,
+  bytesOf?: (state: MemberState) => number,
 ): number {
   const shares = slots.flatMap(({ state }) =>
-    state === null ? [] : [shareOf(state, bytesOf(state))],
+    state === null ? [] : [shareOf(state, bytesOf?.(state))],
   );
   return Math.max(0, ...shares);
 }

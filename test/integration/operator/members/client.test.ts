@@ -149,12 +149,19 @@ describe("the client for members", () => {
     }
   });
 
-  it("tells the free space on a member's volume", async () => {
+  it("tells the free space on a member's volume, and what counts toward its quota", async () => {
     await BootCluster.with(1, async (cluster) => {
       await cluster.bootstrap();
       const admins = new MemberAdminPool();
       try {
-        const free = (await admins.connect("kv", accessTo(cluster, 0)).freeBytes("m0")) ?? 0;
+        const admin = admins.connect("kv", accessTo(cluster, 0));
+        const before = (await admin.status("m0")).dbSizeInUse;
+        const used = (await admin.quotaUsedBytes("m0")) ?? -1;
+        assert.ok(
+          used >= before && used <= (await admin.status("m0")).dbSizeInUse,
+          `${used} bytes`,
+        );
+        const free = (await admin.freeBytes("m0")) ?? 0;
         const { blocks, bsize } = statfsSync(cluster.member(0).dataDir);
         assert.ok(free > 2 ** 20 && free < blocks * bsize, `${free} bytes`);
       } finally {

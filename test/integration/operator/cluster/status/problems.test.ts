@@ -227,6 +227,17 @@ describe("the events", () => {
     });
   });
 
+  it("ignore space in the files that does not count toward the quota", async () => {
+    await settled(100, async (sandbox) => {
+      sandbox.world.overheadPercent = 90;
+      await sandbox.time.run(MINUTE);
+      const before = sandbox.condition("SpaceLow");
+      fill(sandbox, 98);
+      await sandbox.time.run(2 * MINUTE);
+      assert.deepEqual([before, [...sandbox.world.alarms]], ["False", []]);
+    });
+  });
+
   it("tell of a lack of space that the operator has repaired", async () => {
     await settled(99, async (sandbox) => {
       fill(sandbox, 98);
