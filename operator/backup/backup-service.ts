@@ -95,6 +95,8 @@ export class BackupService implements BackupPort {
     const seen = await readJob(this.#kube, job);
     if (seen === null) return { kind: "absent" };
     const outcome = jobOutcome(seen.job, seen.pods, now);
+    if (outcome.kind === "failed" && /unknown (command|flag|option)/i.test(outcome.message))
+      return { kind: "unsupported" };
     if (outcome.kind !== "running") return { kind: "ended" };
     const isComplete = (await this.#kube.get(SECRET, job)) !== null;
     return isComplete ? runningJob(seen, outcome.note, now) : { kind: "absent" };

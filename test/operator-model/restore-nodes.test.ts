@@ -2,8 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { RestoreSource } from "../../operator/api/gen/types.ts";
+import { CLAIM_LABEL } from "../../operator/backup/names.ts";
 import type { Job } from "../../operator/backup/objects.ts";
+import { digestOf } from "../../operator/base/digest.ts";
 import { journalText } from "../../operator/cluster/model/stored-journal.ts";
+import { affinityTo } from "../../operator/cluster/objects/job-template.ts";
 import { KubeError } from "../../operator/kube/api.ts";
 import {
   CONFIG_MAP,
@@ -48,6 +51,22 @@ function begin(sandbox: Sandbox, from = SNAPSHOT, node: string | null = SPARE_NO
   const lineage = lineageOf(sandbox);
   lineage.propose({ kind: "write", id: LATER }, sandbox.world.running(lineage));
   sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
+}
+
+function holdClaim({ api, restores }: Sandbox, nodeName: string, labels = {}): void {
+  restores.attachedTo = nodeName;
+  const volumes = [{ name: "files", persistentVolumeClaim: { claimName: "shelf" } }];
+  const metadata = { ...at("holder"), labels };
+  const pod = { apiVersion: "v1", kind: "Pod", metadata, spec: { nodeName, volumes } };
+  api.store.create(POD, pod, "person");
+  api.setStatus(POD, at("holder"), { phase: "Running" });
+}
+
+/** Restores from a claim that the archiver uses on this node. The first member's zone also has the spare node. */
+function beginBesideArchiver(sandbox: Sandbox, node: string): void {
+  sandbox.volumes.nodesOf = (claim) => (claim === "data-kv-0" ? ["node-kv-0", SPARE_NODE] : []);
+  holdClaim(sandbox, node, { [CLAIM_LABEL]: digestOf("shelf") });
+  begin(sandbox, ARCHIVE, null);
 }
 
 async function jobFor({ api, time }: Sandbox, purpose: string): Promise<Job> {
@@ -130,18 +149,34 @@ describe("a restore from a claim", () => {
 
   it("completes if another pod keeps the claim attached to another node", async () => {
     await settled(14, async (sandbox) => {
-      const { api, restores } = sandbox;
-      restores.attachedTo = "node-kv-2";
-      const volumes = [{ name: "files", persistentVolumeClaim: { claimName: "shelf" } }];
-      const spec = { nodeName: restores.attachedTo, volumes };
-      const pod = { apiVersion: "v1", kind: "Pod", metadata: at("uploader"), spec };
-      api.store.create(POD, pod, "person");
-      api.setStatus(POD, at("uploader"), { phase: "Running" });
+      holdClaim(sandbox, "node-kv-2");
       begin(sandbox, SNAPSHOT, null);
       await ended(sandbox, "Done");
       await assertWhole(sandbox, IN_BACKUP);
     });
   });
+
+  it("needs no network if the first member's volume can move to the archiver's node", async () => {
+    await settled(21, async (sandbox) => {
+      sandbox.restores.isIsolated = true;
+      beginBesideArchiver(sandbox, SPARE_NODE);
+      await ended(sandbox, "Done");
+    });
+  });
+
+  const onlyFirstNode = { podTemplate: { spec: { affinity: affinityTo("node-kv-0") } } };
+  for (const [where, node, spec] of [
+    ["in another zone", "node-kv-2", {}],
+    ["where no member may run", SPARE_NODE, onlyFirstNode],
+  ] as const)
+    it(`starts its relay before the members stop if the archiver is ${where}`, async () => {
+      const act = async (sandbox: Sandbox): Promise<void> => {
+        beginBesideArchiver(sandbox, node);
+        await jobFor(sandbox, "relay");
+        assert.equal(sandbox.journal?.size, 3);
+      };
+      await settled(22, act, spec);
+    });
 
   it("creates a new cluster on other nodes", async () => {
     await started(
@@ -235,10 +270,46 @@ describe("a restore without the operator's image", () => {
     const act = async (sandbox: Sandbox): Promise<void> => {
       sandbox.restores.images.set(OPERATOR, "private").set(MEMBERS, "released");
       begin(sandbox);
-      await sandbox.time.run(9 * MINUTE);
       assert.match(await ended(sandbox, "Failed"), /relays the backup.*No member was stopped/);
     };
     await settled(18, act, older);
+  });
+
+  it("completes on the archiver's node if the first member's volume can move there", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(OPERATOR, "private").set(MEMBERS, "released");
+      beginBesideArchiver(sandbox, SPARE_NODE);
+      await ended(sandbox, "Done");
+      await assertWhole(sandbox, IN_BACKUP);
+    };
+    await settled(23, act, older);
+  });
+
+  it("starts the members again if it needs that relay only after they have stopped", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(OPERATOR, "private").set(MEMBERS, "released");
+      begin(sandbox, SNAPSHOT, null);
+      keepActive(sandbox.api, await jobFor(sandbox, "restore"));
+      assert.match(await ended(sandbox, "Failed"), /relays the backup.*old data$/);
+      await assertWhole(sandbox, LATER);
+    };
+    await settled(24, act, older);
+  });
+
+  it("reports that a new cluster lacks that relay, and continues once the image can be pulled", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      sandbox.restores.images.set(OPERATOR, "private").set(MEMBERS, "released");
+      shelve(sandbox, SPARE_NODE);
+      await sandbox.time.until(
+        "it stalls",
+        15 * MINUTE,
+        () => sandbox.condition("Stalled") === "True",
+      );
+      assert.match(JSON.stringify(sandbox.cluster.status), /relays the backup.*quorate:1\.4\.2/);
+      sandbox.restores.images.delete(OPERATOR);
+      await assertWhole(sandbox, IN_BACKUP);
+    };
+    await started(25, act, { ...older, bootstrap: { restoreFrom: SNAPSHOT } });
   });
 
   it("creates a new cluster", async () => {

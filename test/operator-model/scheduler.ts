@@ -1,8 +1,8 @@
-/** Where the scheduler may put a pod, by its own node affinity and that of its volumes. */
+/** Where the scheduler may put a pod, by its own affinity and that of its volumes. */
 import type { PodSpec } from "../../operator/backup/objects.ts";
-import type { Claim } from "../../operator/cluster/model/kube-types.ts";
+import type { Claim, Pod } from "../../operator/cluster/model/kube-types.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
-import { PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM } from "../../operator/kube/resources.ts";
+import { PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
 import type { FakeApi } from "./fake-api/fake-api.ts";
 
 const HOST = "kubernetes.io/hostname";
@@ -23,6 +23,11 @@ interface NodeSelector {
 interface Affinity {
   readonly nodeAffinity?: {
     readonly requiredDuringSchedulingIgnoredDuringExecution?: NodeSelector;
+  };
+  readonly podAffinity?: {
+    readonly requiredDuringSchedulingIgnoredDuringExecution?: readonly {
+      readonly labelSelector: { readonly matchLabels: Readonly<Record<string, string>> };
+    }[];
   };
 }
 
@@ -58,10 +63,25 @@ export function feasibleNodes(
     const volume = store.get(PERSISTENT_VOLUME, { namespace: null, name }) as Volume | null;
     return volume?.spec.nodeAffinity?.required;
   });
-  const own = (pod["affinity"] as Affinity | undefined)?.nodeAffinity;
+  const { nodeAffinity: own, podAffinity } = (pod["affinity"] ?? {}) as Affinity;
   const selectors = [own?.requiredDuringSchedulingIgnoredDuringExecution, ...ofVolumes];
-  return nodes.filter((node) =>
-    selectors.every((each) => each === undefined || selects(each, node)),
+  return nodes.filter(
+    (node) =>
+      selectors.every((each) => each === undefined || selects(each, node)) &&
+      allows(podAffinity, store.all(POD) as Pod[], node),
+  );
+}
+
+/** A Job's pod matches its own terms, so the first one may run anywhere. */
+function allows(affinity: Affinity["podAffinity"], pods: readonly Pod[], node: string): boolean {
+  return (affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []).every(
+    ({ labelSelector }) => {
+      const labels = Object.entries(labelSelector.matchLabels);
+      const nodes = pods
+        .filter(({ metadata }) => labels.every(([key, value]) => metadata.labels?.[key] === value))
+        .flatMap(({ spec }) => spec?.nodeName ?? []);
+      return nodes.length === 0 || nodes.includes(node);
+    },
   );
 }
 

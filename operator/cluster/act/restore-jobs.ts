@@ -6,13 +6,18 @@ import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { PERSISTENT_VOLUME_CLAIM, VOLUME_SNAPSHOT } from "../../kube/resources.ts";
 import { DATA_DIR, MEMBER_DIR } from "../objects/layout.ts";
-import { jobTemplateOf, nodeJobTemplateOf, volumeJobTemplateOf } from "../objects/job-template.ts";
+import {
+  jobTemplateOf,
+  nodeJobTemplateOf,
+  onlyNode,
+  volumeJobTemplateOf,
+} from "../objects/job-template.ts";
 import { ownerOf } from "../objects/owned.ts";
 import { restoreImagesOf } from "../objects/restore-images.ts";
 import { buildClaim } from "../objects/stateful-set.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { type Journal, templateSource, type Operation } from "../model/journal.ts";
-import type { Claim } from "../model/kube-types.ts";
+import type { Claim, NodeTerm } from "../model/kube-types.ts";
 import {
   COPY_ANNOTATION,
   checkJobName,
@@ -31,6 +36,7 @@ import type {
   VolumeCopy,
 } from "../model/backup-port.ts";
 import { peerUrlOf } from "../model/cluster-view.ts";
+import { readReach } from "../observe/volumes.ts";
 import { incarnationOf } from "../plan/restore-job.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
@@ -42,9 +48,10 @@ export const RESTORE_HANDLERS = {
     claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal) };
     return kube.create(PERSISTENT_VOLUME_CLAIM, copy === null ? claim : copied(claim, size, copy));
   }),
-  checkJob: restoring(({ restores, observed }, { origin, node }, journal, operation) =>
-    restores.check(checkRequestOf(observed, journal, operation, origin, node)),
-  ),
+  checkJob: restoring(async (actor, { origin, node }, journal, operation) => {
+    const reach = node === undefined ? null : await firstVolumeReach(actor, node);
+    await actor.restores.check(checkRequestOf(actor.observed, journal, operation, origin, reach));
+  }),
   restoreJob: restoring(({ restores, observed }, { origin }, journal, operation) =>
     restores.start(restoreRequestOf(observed, journal, operation, origin)),
   ),
@@ -99,19 +106,29 @@ function copied(claim: Claim, size: string | number, { name, bytes }: VolumeCopy
   };
 }
 
+/** If the volume cannot be read, only the member's present node is known to mount it. */
+async function firstVolumeReach(
+  { kube, observed }: Actor,
+  node: string,
+): Promise<readonly NodeTerm[]> {
+  const volume = observed.claims.get(claimName(observed.cluster.metadata.name, 0))?.spec
+    ?.volumeName;
+  return (volume === undefined ? null : await readReach(kube, volume)) ?? onlyNode(node);
+}
+
 function checkRequestOf(
   observed: ObservedState,
   journal: Journal,
   operation: Operation<"Restore">,
   origin: SnapshotLocation,
-  node: string | undefined,
+  reach: readonly NodeTerm[] | null,
 ): CheckRequest {
   const job = checkJobName(observed.cluster.metadata.name, operation.nonce);
   const { podTemplate } = templateSource(journal).spec;
   const { cluster } = observed;
   const template =
-    node !== undefined
-      ? nodeJobTemplateOf(cluster, podTemplate, node)
+    reach !== null
+      ? nodeJobTemplateOf(cluster, podTemplate, reach)
       : jobTemplateOf(cluster, podTemplate);
   return {
     ...jobBaseOf(observed, journal, job, template),

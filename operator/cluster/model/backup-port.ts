@@ -157,7 +157,12 @@ export interface RunningJob {
   readonly blockedImages?: readonly string[];
 }
 
-export type RelayProgress = { readonly kind: "absent" } | { readonly kind: "ended" } | RunningJob;
+export type RelayProgress =
+  | { readonly kind: "absent" }
+  | { readonly kind: "ended" }
+  /** Its program rejects the command, as that of an earlier release does. */
+  | { readonly kind: "unsupported" }
+  | RunningJob;
 
 /** Computed from the journal, so that the same Job can be created again. */
 export interface RestoreRequest extends RestoreTarget, Omit<SnapshotSource, "origin"> {

@@ -51,6 +51,21 @@ export interface Pod extends KubeObject {
   };
 }
 
+type NodeRequirement = {
+  readonly key: string;
+  readonly operator: string;
+  readonly values?: readonly string[];
+};
+
+export type NodeTerm = {
+  readonly matchExpressions?: readonly NodeRequirement[];
+  readonly matchFields?: readonly NodeRequirement[];
+};
+
+export interface NodeSelector {
+  readonly nodeSelectorTerms?: readonly NodeTerm[];
+}
+
 export interface Claim extends KubeObject {
   spec?: {
     accessModes?: readonly string[];

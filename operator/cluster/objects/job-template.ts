@@ -1,6 +1,13 @@
 /** How the Jobs of a cluster are shaped: like its members where they run, and by `spec.jobTemplate`. Pure. */
 import type { JobTemplateSpec, PodTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { JsonObject } from "../../api/schema/node.ts";
+import type { NodeSelector, NodeTerm } from "../model/kube-types.ts";
+
+interface Affinity {
+  readonly nodeAffinity?: {
+    readonly requiredDuringSchedulingIgnoredDuringExecution?: NodeSelector;
+  };
+}
 
 /** Fields of a pod's spec that say where it may run. */
 const PLACEMENT = [
@@ -51,22 +58,44 @@ export function volumeJobTemplateOf(
   return templateOf(cluster, { ...Object.fromEntries(free), ...placementOf(podTemplate) });
 }
 
-/** For a Job that proves that a volume can be mounted on the node of a member. */
+/**
+ * For a Job that proves that a claim can be mounted beside a member's volume. `reach` selects the nodes that can mount that
+ * volume, and is empty if all can.
+ */
 export function nodeJobTemplateOf(
   cluster: QuorateCluster,
   podTemplate: PodTemplateSpec | undefined,
-  node: string,
+  reach: readonly NodeTerm[],
 ): JobTemplateSpec {
   const template = volumeJobTemplateOf(cluster, podTemplate);
-  return { ...template, spec: { ...template.spec, affinity: affinityTo(node) } };
+  const { nodeAffinity } = (template.spec?.["affinity"] ?? {}) as Affinity;
+  const own = nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
+  return { ...template, spec: { ...template.spec, affinity: affinityOf(intersect(own, reach)) } };
+}
+
+/** A node must match one of the terms, and all requirements in that term. */
+function intersect(a: readonly NodeTerm[], b: readonly NodeTerm[]): readonly NodeTerm[] {
+  if (a.length === 0 || b.length === 0) return [...a, ...b];
+  return a.flatMap((one) =>
+    b.map((other) => ({
+      matchExpressions: [one, other].flatMap((term) => term.matchExpressions ?? []),
+      matchFields: [one, other].flatMap((term) => term.matchFields ?? []),
+    })),
+  );
+}
+
+export function onlyNode(node: string): readonly NodeTerm[] {
+  return [{ matchFields: [{ key: "metadata.name", operator: "In", values: [node] }] }];
 }
 
 export function affinityTo(node: string): JsonObject {
-  const term = { matchFields: [{ key: "metadata.name", operator: "In", values: [node] }] };
-  const nodeAffinity = {
-    requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [term] },
-  };
-  return { nodeAffinity };
+  return affinityOf(onlyNode(node));
+}
+
+function affinityOf(nodeSelectorTerms: readonly NodeTerm[]): JsonObject {
+  return nodeSelectorTerms.length === 0
+    ? {}
+    : { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } };
 }
 
 function templateOf({ spec: cluster }: QuorateCluster, spec: JsonObject): JobTemplateSpec {

@@ -1,27 +1,13 @@
-/** Finds out whether the node of a volume still exists, and which changes of volumes Kubernetes refuses. */
+/** Finds out which nodes can mount a volume, whether they still exist, and which changes of volumes Kubernetes refuses. */
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import { NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeObject } from "../../kube/api.ts";
-import type { Claim, Pod, StatefulSet } from "../model/kube-types.ts";
+import type { Claim, NodeSelector, NodeTerm, Pod, StatefulSet } from "../model/kube-types.ts";
 import { type ClaimChange, changeKey, claimChanges, claimPatch } from "../model/volumes.ts";
 import { specOf } from "../model/observed-state.ts";
 
-interface Expression {
-  readonly key: string;
-  readonly operator: string;
-  readonly values?: readonly string[];
-}
-
 interface Volume extends KubeObject {
-  readonly spec?: {
-    readonly nodeAffinity?: {
-      readonly required?: {
-        readonly nodeSelectorTerms?: readonly {
-          readonly matchExpressions?: readonly Expression[];
-        }[];
-      };
-    };
-  };
+  readonly spec?: { readonly nodeAffinity?: { readonly required?: NodeSelector } };
 }
 
 const HOST = "kubernetes.io/hostname";
@@ -49,9 +35,22 @@ export async function strandedClaims(
   return found;
 }
 
+/** Selects the nodes that can mount the volume. Empty if all can, and null if the volume is missing or may not be read. */
+export async function readReach(
+  kube: KubeApi,
+  volume: string,
+): Promise<readonly NodeTerm[] | null> {
+  try {
+    const object = await kube.get<Volume>(PERSISTENT_VOLUME, { namespace: null, name: volume });
+    return object === null ? null : (object.spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []);
+  } catch (thrown) {
+    if (thrown instanceof KubeError && thrown.code === "forbidden") return null;
+    throw thrown;
+  }
+}
+
 async function isStranded(kube: KubeApi, volume: string): Promise<boolean> {
-  const object = await kube.get<Volume>(PERSISTENT_VOLUME, { namespace: null, name: volume });
-  const terms = object?.spec?.nodeAffinity?.required?.nodeSelectorTerms ?? [];
+  const terms = (await readReach(kube, volume)) ?? [];
   const hosts = terms.map(({ matchExpressions }) =>
     matchExpressions?.find(({ key, operator }) => key === HOST && operator === "In"),
   );

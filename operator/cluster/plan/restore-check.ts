@@ -81,7 +81,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
   }
 }
 
-/** A check that mounts a claim runs on the first member's node, because the restore has to mount it there. */
+/** A check that mounts a claim runs where the first member's volume can be mounted, because the restore needs both. */
 function planCheckJob(
   view: ClusterView,
   operation: Operation<"Restore">,

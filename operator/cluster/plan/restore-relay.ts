@@ -2,15 +2,18 @@
  * A claim with backups may be in another zone, or on another node, than the first member's volume. The scheduler knows that best,
  * so a Job first tries to mount the claim. If it cannot, the restore reads the claim through a relay.
  */
-import { type Action, wait } from "../model/action.ts";
+import { type Action, stalled, wait } from "../model/action.ts";
 import type { RunningJob, SnapshotLocation } from "../model/backup-port.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
-import type { Operation } from "../model/journal.ts";
+import { type Operation, isBeforeStop } from "../model/journal.ts";
 import { relayJobName } from "../model/names.ts";
-import { proceed } from "../model/step.ts";
+import { proceed, stepMs } from "../model/step.ts";
+import { restoreImagesOf } from "../objects/restore-images.ts";
+import { startAgain } from "./restore-cancel.ts";
 
 /** A pod is also unschedulable for a moment while its new claim is being bound. */
 const PLACEMENT_MS = 10_000;
+const RETRY_MS = 300_000;
 
 /** Replaces a Job that cannot mount the backups where it has to run. Null for any other Job. */
 export function planDetour(
@@ -32,15 +35,29 @@ export function planRelay(
   origin: SnapshotLocation,
 ): Action | null {
   const { relay, cluster } = view.observed;
-  const { nonce, step, lacksOperatorImage = false } = operation;
   if (relay === undefined || "followed" in origin) return null;
   if (relay.kind === "absent") return { kind: "relayJob", place: origin.place };
-  // The members' program may have no relay. The status then says again what is wrong with the operator's image.
-  if (relay.kind === "ended" && lacksOperatorImage)
-    return proceed(view, operation, { step, lacksOperatorImage: false });
+  if (relay.kind === "unsupported") return planWithoutRelay(view, operation);
   if (relay.kind === "ended")
-    return { kind: "deleteHeldJob", job: relayJobName(cluster.metadata.name, nonce) };
+    return { kind: "deleteHeldJob", job: relayJobName(cluster.metadata.name, operation.nonce) };
   if (relay.idleMs === undefined) return null;
   const note = relay.note === "" ? "" : `: ${relay.note}`;
   return wait("AwaitJob", `the Job that relays the backup is not running yet${note}`);
+}
+
+/**
+ * Ends a restore that can still be canceled: each new attempt would restart the time limit for stopped members. Any other one
+ * starts over from time to time, since the operator's image or a suitable node may have become available.
+ */
+function planWithoutRelay(view: ClusterView, operation: Operation<"Restore">): Action {
+  const { observed, journal } = view;
+  const { step, stage } = operation;
+  const { image } = restoreImagesOf(observed, journal);
+  const refusal = `the Job that relays the backup to another node needs the image ${observed.defaults.image}, because ${image} is too old`;
+  if (isBeforeStop(journal, operation))
+    return proceed(view, operation, { step, verdict: { refusal } });
+  if (stage === "Build") return startAgain(view, operation, refusal);
+  return stepMs(view, operation) < RETRY_MS
+    ? stalled("AwaitJob", `${refusal}. It is tried again every five minutes`)
+    : proceed(view, operation, { step, isRelayed: false, lacksOperatorImage: false });
 }

@@ -1,7 +1,7 @@
 /** What the model assumes of the scheduler. `test/e2e/restore.test.ts` gives the same cases to a real one. */
 import type { QuorateCluster } from "../../../operator/api/gen/types.ts";
 import type { PodSpec } from "../../../operator/backup/objects.ts";
-import { nodeJobTemplateOf } from "../../../operator/cluster/objects/job-template.ts";
+import { nodeJobTemplateOf, onlyNode } from "../../../operator/cluster/objects/job-template.ts";
 import type { KubeObject, Resource } from "../../../operator/kube/api.ts";
 import { PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM } from "../../../operator/kube/resources.ts";
 import { volumeOn } from "../scheduler.ts";
@@ -57,7 +57,7 @@ export function objectsOf(
   const pod = {
     ...(pinnedTo === undefined
       ? {}
-      : nodeJobTemplateOf(cluster, undefined, nodes[pinnedTo] ?? "").spec),
+      : nodeJobTemplateOf(cluster, undefined, onlyNode(nodes[pinnedTo] ?? "")).spec),
     containers: [{ name: "main", image: "localhost/none:1", imagePullPolicy: "Never", args: [] }],
     volumes: volumes.map((_, at) => ({
       name: `v${at}`,
