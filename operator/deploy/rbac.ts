@@ -153,7 +153,7 @@ export const NAMESPACED_RULES: readonly Permission[] = [
 /** Permissions on cluster-scoped objects. Without them the operator waits for the user where it would need the information. */
 export const CLUSTER_RULES: readonly Permission[] = [
   rule(NODE, ["get", "list"], "Finds out whether the node of a member still exists, and its zone."),
-  rule(PERSISTENT_VOLUME, ["get"], "Finds out whether a volume is bound to a node that is gone."),
+  rule(PERSISTENT_VOLUME, ["get"], "Finds the nodes of a volume, for repairs and restores."),
 ];
 
 /** Permissions in the operator's own namespace. */
