@@ -1,14 +1,9 @@
 /** Transfers leadership before the leader stops or is removed, so that the cluster does not wait for an election. */
-import type { MemberContext } from "./member-context.ts";
 import type { MemberId } from "../../src/raft/types.ts";
-
-type TransferContext = Pick<
-  MemberContext,
-  "identity" | "logger" | "isLearner" | "leader" | "raftStatus" | "transferLeadership"
->;
+import type { Replica } from "./replica.ts";
 
 /** If this member leads, transfers leadership to the recently active voter that has most of the log. */
-export async function transferLeadershipAway(context: TransferContext): Promise<void> {
+export async function transferLeadershipAway(context: Replica): Promise<void> {
   const status = context.raftStatus();
   if (status.role !== "leader") return;
   const voters = status.progress.filter(
@@ -21,7 +16,7 @@ export async function transferLeadershipAway(context: TransferContext): Promise<
 }
 
 /** If the member `id` leads, transfers leadership away from it. Its removal goes on even if that fails. */
-export async function transferBeforeRemoval(context: TransferContext, id: MemberId): Promise<void> {
+export async function transferBeforeRemoval(context: Replica, id: MemberId): Promise<void> {
   const self = context.identity.memberId;
   if (context.leader() !== id) return;
   if (id === self) await transferLeadershipAway(context);

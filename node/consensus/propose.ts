@@ -27,7 +27,7 @@ import type { ReadFailure, ReadWaiter } from "./linearizable-reads.ts";
 import type { Timeline } from "../stats/log-timeline.ts";
 import { writePhases, type Phases, type Trace } from "../stats/request-trace.ts";
 import { describeCommand } from "./describe-request.ts";
-import type { MemberContext } from "./member-context.ts";
+import type { Replica } from "./replica.ts";
 
 export const PROPOSAL_ERRORS: Readonly<Record<ProposalFailure, ApiError>> = {
   tooMany: API_ERRORS.tooManyRequests,
@@ -63,16 +63,14 @@ export function failWith(call: ServerCall, thrown: unknown): void {
  * The error of a member that is no voter. A removed member still has clients until it stops, so it returns an error after which
  * they try another member.
  */
-export function nonVoterError({ machine, identity }: MemberContext): ApiError {
+export function nonVoterError({ machine, identity }: Replica): ApiError {
   return machine.members.isRemoved(identity.memberId)
     ? API_ERRORS.noLeader
     : API_ERRORS.notSupportedForLearner;
 }
 
 /** A member with the alarm CORRUPT serves no reads. */
-export function corruptError(
-  context: Pick<MemberContext, "machine" | "identity">,
-): ApiError | null {
+export function corruptError(context: Pick<Replica, "machine" | "identity">): ApiError | null {
   return context.machine.alarms.isCorrupt(context.identity.memberId) ? API_ERRORS.corrupt : null;
 }
 
@@ -81,7 +79,7 @@ export function corruptError(
  * `isFresh` is true if the read has waited for the followed cluster.
  */
 export function takeoverError(
-  { machine }: Pick<MemberContext, "machine">,
+  { machine }: Pick<Replica, "machine">,
   isFresh: boolean,
 ): ApiError | null {
   if (machine.alarms.isFrozen) return FOLLOW_ERRORS.frozen;
@@ -89,26 +87,26 @@ export function takeoverError(
 }
 
 /** Writes the reply of an applied entry. Errors do not come here. */
-export type Answer = (context: MemberContext, call: UnaryCall, reply: Reply) => void;
+export type Answer<Context> = (context: Context, call: UnaryCall, reply: Reply) => void;
 
 /** A client's write that waits for its entry. */
-export class ProposalCall implements Proposal, Trace {
+export class ProposalCall<Context> implements Proposal, Trace {
   readonly sequence: number;
   readonly kind: EntryKind;
   readonly data: Uint8Array;
   sentAtMs = -1;
   index = 0;
   readonly mayWait = true;
-  readonly #context: MemberContext;
+  readonly #context: Context;
   readonly #call: UnaryCall;
-  readonly #answer: Answer;
+  readonly #answer: Answer<Context>;
 
   constructor(
-    context: MemberContext,
+    context: Context,
     call: UnaryCall,
     sequence: number,
     entry: { readonly kind: EntryKind; readonly data: Uint8Array },
-    answer: Answer,
+    answer: Answer<Context>,
   ) {
     this.#context = context;
     this.#call = call;
@@ -145,12 +143,12 @@ export class ProposalCall implements Proposal, Trace {
  * Proposes the encoded request `body`, and ends the call once it is applied. The permissions of `user` are
  * checked then; null if authentication was off when the request arrived.
  */
-export function proposeCall(
-  context: MemberContext,
+export function proposeCall<Context extends Replica>(
+  context: Context,
   call: UnaryCall,
   field: CommandField,
   body: Uint8Array,
-  answer: Answer,
+  answer: Answer<Context>,
   user: Origin | null,
 ): void {
   const { following } = context.machine;
@@ -170,12 +168,12 @@ export function proposeCall(
   );
 }
 
-function propose(
-  context: MemberContext,
+function propose<Context extends Replica>(
+  context: Context,
   call: UnaryCall,
   field: CommandField,
   body: Uint8Array,
-  answer: Answer,
+  answer: Answer<Context>,
   user: Origin | null,
 ): void {
   const sequence = context.requestIds.next();
@@ -201,7 +199,7 @@ function isKnownToDecode(field: CommandField): boolean {
   return field === put || field === deleteRange || field === txn;
 }
 
-type Proposer = Pick<MemberContext, "requestIds" | "loop"> & {
+type Proposer = Pick<Replica, "requestIds" | "loop"> & {
   readonly stats: Pick<MemberStats, "requests">;
 };
 
@@ -253,7 +251,7 @@ export function proposeInternal(
 }
 
 /** Resolves once everything that is committed now has been applied here. */
-export function linearize(context: Pick<MemberContext, "loop">): Promise<void> {
+export function linearize(context: Pick<Replica, "loop">): Promise<void> {
   return new Promise((resolve, reject) => {
     const waiter: ReadWaiter = {
       onReadable: () => resolve(),

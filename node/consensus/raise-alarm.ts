@@ -1,11 +1,11 @@
 import { AlarmAction, alarmRequest, encodeAlarmRequest } from "../../src/api/gen/maintenance.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import type { MemberContext } from "./member-context.ts";
 import { proposeInternal } from "./propose.ts";
+import type { Replica } from "./replica.ts";
 
 /** Raises an alarm through the log, so that all members reject writes from the same entry on. */
 export async function raiseAlarm(
-  context: MemberContext,
+  context: Replica,
   alarm: number,
   memberId: bigint = context.identity.memberId,
 ): Promise<void> {

@@ -14,16 +14,16 @@ import {
 import { type Client, LogGoneError } from "../../src/client/client.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { standbyReaderName } from "../consensus/log-readers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
 import { openOther } from "./connection.ts";
+import type { StandbyContext } from "./context.ts";
 import { preconditionError, proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
 
 const CREATE_AGAIN =
   "save a snapshot if you need these data, and then create this cluster again from a snapshot of the other one";
 
-export async function beginFollowing(context: MemberContext): Promise<void> {
+export async function beginFollowing(context: StandbyContext): Promise<void> {
   await linearize(context);
   const { alarms, following } = context.machine;
   if (following.isActive) throw toError(FOLLOW_ERRORS.alreadyFollowing);
@@ -61,7 +61,7 @@ export async function beginFollowing(context: MemberContext): Promise<void> {
 
 /** Why this cluster cannot go on where the other one has taken over; null if it can. */
 function differenceFrom(
-  { identity, machine }: Pick<MemberContext, "identity" | "machine">,
+  { identity, machine }: Pick<StandbyContext, "identity" | "machine">,
   taken: StoredFollow,
 ): string | null {
   const own = identity.clusterId.toString(16);
@@ -84,7 +84,7 @@ function differenceFrom(
 }
 
 async function assertReadable(
-  { identity }: Pick<MemberContext, "identity">,
+  { identity }: Pick<StandbyContext, "identity">,
   client: Client,
   { clusterId, index, term }: StoredFollow,
 ): Promise<void> {

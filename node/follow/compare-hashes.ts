@@ -2,8 +2,8 @@
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
 import type { Client } from "../../src/client/client.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { proposeInternal } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 /** Without a limit, a member of the source that hangs would end all comparisons. */
 const HASH_MS_MAX = 600_000;
@@ -26,7 +26,7 @@ export function differentRevisions(
 }
 
 export async function compareHashes(
-  context: MemberContext,
+  context: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<Comparison> {
@@ -57,7 +57,7 @@ export async function compareHashes(
 }
 
 /** An etcd's events do not tell its compactions. Those of a Quorate are in its log, and arrive with it. */
-async function compactLike(context: MemberContext, revision: number): Promise<void> {
+async function compactLike(context: Replica, revision: number): Promise<void> {
   if (!context.machine.following.followsEtcd) return;
   const body = Buffer.from(encodeCompactionRequest({ revision, physical: false }));
   await proposeInternal(context, CommandField.compaction, body);

@@ -5,8 +5,8 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { Client } from "../../src/client/client.ts";
 import { openWithPasswordFile } from "../../src/client/passwords.ts";
 import type { FollowConfig } from "../config/follow.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { withMachineAuthorities } from "../tls/machine-authorities.ts";
 import { compareHashes, type Comparison, differentRevisions } from "./compare-hashes.ts";
 import { clearAbandonedFreeze, findFreeze } from "./freeze.ts";
@@ -26,7 +26,7 @@ const LOOK_FOR_FREEZES_EVERY_MS = 10_000;
 const COMPARE_AGAIN_MS = { equal: 600_000, different: 60_000, unfit: 10_000 } as const;
 
 export interface ConnectionOptions {
-  readonly context: MemberContext;
+  readonly context: Replica;
   readonly staleness: Staleness;
   /** The source sends what comes next. */
   readonly onReading: () => void;
@@ -187,11 +187,7 @@ export class Connection {
   }
 }
 
-async function identify(
-  context: MemberContext,
-  client: Client,
-  signal: AbortSignal,
-): Promise<void> {
+async function identify(context: Replica, client: Client, signal: AbortSignal): Promise<void> {
   const { header } = await client.maintenance.status({ signal });
   const found = header?.clusterId ?? 0n;
   const { clusterId } = context.machine.following.record;

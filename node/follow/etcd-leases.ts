@@ -6,7 +6,7 @@ import type { StoredLease } from "../../src/api/gen/command.ts";
 import { Lease } from "../../src/api/gen/methods.ts";
 import type { Client, MemberCallOptions, WatchEvent } from "../../src/client/client.ts";
 import { NO_LEASE } from "../../src/lease/lessor.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 export interface LeaseDifference {
   /** Leases that this cluster does not have yet. */
@@ -21,12 +21,12 @@ const QUESTIONS_MAX = 64;
 const ENDED_TTL = 60;
 
 export class EtcdLeases {
-  readonly #context: Pick<MemberContext, "machine">;
+  readonly #context: Pick<Replica, "machine">;
   readonly #client: Client;
   /** Leases that are proposed, and may not be applied yet. */
   readonly #coming = new Set<bigint>();
 
-  constructor(context: Pick<MemberContext, "machine">, client: Client) {
+  constructor(context: Pick<Replica, "machine">, client: Client) {
     this.#context = context;
     this.#client = client;
   }

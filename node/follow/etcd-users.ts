@@ -12,19 +12,19 @@ import {
 } from "../../src/api/gen/command.ts";
 import { type Client, ClientError } from "../../src/client/client.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { sourceOf } from "../etcd-database/file-bytes.ts";
 import { EtcdFile } from "../etcd-database/import.ts";
 import { EtcdBucket } from "../etcd-database/layout.ts";
 import type { FollowedCommand } from "./source.ts";
 
 export class EtcdUsers {
-  readonly #context: MemberContext;
+  readonly #context: Replica;
   readonly #client: Client;
   /** False once the etcd has turned out to be too old. */
   #canAsk = true;
 
-  constructor(context: MemberContext, client: Client) {
+  constructor(context: Replica, client: Client) {
     this.#context = context;
     this.#client = client;
   }

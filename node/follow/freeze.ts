@@ -10,7 +10,7 @@ import { AlarmAction, AlarmType, alarmRequest } from "../../src/api/gen/maintena
 import { Maintenance } from "../../src/api/gen/methods.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
 import type { Client } from "../../src/client/client.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { proposeChange } from "./propose-change.ts";
 
 export async function freezeSource(client: Client, id: bigint, signal: AbortSignal): Promise<void> {
@@ -34,7 +34,7 @@ async function setAlarm(
 
 /** Completes what an earlier leader has left: its switch is given up, and the source takes writes again. */
 export async function clearAbandonedFreeze(
-  context: MemberContext,
+  context: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<void> {
@@ -53,7 +53,7 @@ export async function clearAbandonedFreeze(
  * Clears an alarm of a switch that was given up: the request of an earlier leader may arrive late.
  */
 export async function findFreeze(
-  context: MemberContext,
+  context: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<bigint | null> {

@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../src/api/gen/methods.ts";
 import type { Client } from "../../src/client/client.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { openOther } from "./connection.ts";
+import type { StandbyContext } from "./context.ts";
 
 const LOOK_EVERY_MS = 250;
 const RETRY_MS = 1_000;
@@ -18,7 +18,7 @@ const QUESTIONS_MAX = 64;
 
 /** Resolves once none of the etcd's leases is left here, or the signal is aborted. Never rejects. */
 export async function keepInheritedLeases(
-  context: MemberContext,
+  context: StandbyContext,
   signal: AbortSignal,
 ): Promise<void> {
   for (let waitMs = RETRY_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, 8 * RETRY_MS)) {
@@ -33,7 +33,7 @@ export async function keepInheritedLeases(
   }
 }
 
-async function keep(context: MemberContext, client: Client, signal: AbortSignal): Promise<void> {
+async function keep(context: StandbyContext, client: Client, signal: AbortSignal): Promise<void> {
   const { header, leases } = await client.call(Lease.leaseLeases, {}, "read", { signal });
   if (header?.clusterId !== context.machine.following.record.clusterId) return;
   /** When to look at each lease next. */
@@ -49,7 +49,7 @@ async function keep(context: MemberContext, client: Client, signal: AbortSignal)
 }
 
 /** Returns the leases that are about to expire here. Postpones the others, and forgets those that have ended. */
-function takeDue({ machine }: MemberContext, dueAtMs: Map<bigint, number>): readonly bigint[] {
+function takeDue({ machine }: StandbyContext, dueAtMs: Map<bigint, number>): readonly bigint[] {
   const now = performance.now();
   const due: bigint[] = [];
   for (const [id, atMs] of dueAtMs) {
@@ -63,7 +63,7 @@ function takeDue({ machine }: MemberContext, dueAtMs: Map<bigint, number>): read
 }
 
 async function maybeRenew(
-  context: MemberContext,
+  context: StandbyContext,
   client: Client,
   id: bigint,
   signal: AbortSignal,

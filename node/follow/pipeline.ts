@@ -5,8 +5,8 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { EntryKind } from "../../src/raft/types.ts";
 import { encodeCommand, INTERNAL_ORIGIN } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { PROPOSAL_ERRORS } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
 import type { FollowedCommand, FollowedLog } from "./source.ts";
 
 /** Limits of what is proposed and not yet applied. */
@@ -15,14 +15,14 @@ const BYTES_MAX = 8 * 1024 * 1024;
 
 export class Pipeline implements FollowedLog {
   readonly onReading: () => void;
-  readonly #context: Pick<MemberContext, "loop" | "requestIds">;
+  readonly #context: Pick<Replica, "loop" | "requestIds">;
   #commands = 0;
   #bytes = 0;
   #failure: QuorateError | null = null;
   #change: Deferred<void> | null = null;
   readonly #failed: Deferred<never> = deferred();
 
-  constructor(context: Pick<MemberContext, "loop" | "requestIds">, onReading: () => void) {
+  constructor(context: Pick<Replica, "loop" | "requestIds">, onReading: () => void) {
     this.#context = context;
     this.onReading = onReading;
     this.#failed.promise.catch(() => {});

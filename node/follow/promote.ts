@@ -9,9 +9,9 @@ import type { FollowPromoteResponse } from "../../src/api/gen/follow.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { Connection } from "./connection.ts";
+import type { StandbyContext } from "./context.ts";
 import { findFreeze } from "./freeze.ts";
 import { proposeChange } from "./propose-change.ts";
 
@@ -29,7 +29,7 @@ const REPLACED =
 
 /** `wasReplaced`: another cluster had frozen the source when this one last heard of it. */
 export async function promote(
-  context: MemberContext,
+  context: StandbyContext,
   connection: Connection | null,
   wasReplaced: boolean,
 ): Promise<Pick<FollowPromoteResponse, "revision" | "raisedRevision" | "warnings">> {
@@ -56,7 +56,7 @@ export async function promote(
 }
 
 /** While the source answers, it decides which of its standbys takes over. */
-async function assertNoRival(context: MemberContext, { client }: Connection): Promise<void> {
+async function assertNoRival(context: StandbyContext, { client }: Connection): Promise<void> {
   const limit = AbortSignal.timeout(ANSWER_MS_MAX);
   const rival = await findFreeze(context, client, limit).catch(() => null);
   if (rival === null) return;

@@ -2,12 +2,12 @@ import { encodeFollowChange, followChange, type FollowChange } from "../../src/a
 import { toError } from "../../src/api/api-errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { proposeInternal } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 /** Changes how this cluster follows the other one. Rejects if the change is rejected. */
 export async function proposeChange(
-  context: MemberContext,
+  context: Replica,
   change: Partial<FollowChange>,
 ): Promise<void> {
   const body = Buffer.from(encodeFollowChange(followChange(change)));

@@ -15,7 +15,7 @@ import { type Event, event, EventType } from "../../src/api/gen/mvcc.ts";
 import { type Client, CompactedError, type WatchEvent } from "../../src/client/client.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { EtcdLeases } from "./etcd-leases.ts";
 import { EtcdUsers } from "./etcd-users.ts";
 import { repeat, runTogether } from "./run-together.ts";
@@ -34,13 +34,13 @@ const REVISION_BYTES_MAX = 128 * 1024 * 1024;
 const DROPS_DELETIONS = /^3\.[0-5]\./;
 
 export class EtcdSource implements Source {
-  readonly #context: MemberContext;
+  readonly #context: Replica;
   readonly #client: Client;
   readonly #leases: EtcdLeases;
   readonly #users: EtcdUsers;
   #revision = 0;
 
-  constructor(context: MemberContext, client: Client) {
+  constructor(context: Replica, client: Client) {
     this.#context = context;
     this.#client = client;
     this.#leases = new EtcdLeases(context, client);

@@ -12,7 +12,7 @@ import { type Client, ClientError, type LogReader, LogGoneError } from "../../sr
 import { isOtherHistory } from "../../src/client/other-history.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { standbyReaderName } from "../consensus/log-readers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { repeat, runTogether, unlessAborted } from "./run-together.ts";
 import {
   type FollowedCommand,
@@ -25,13 +25,13 @@ import {
 const ACKNOWLEDGE_EVERY_MS = 1_000;
 
 export class QuorateSource implements Source {
-  readonly #context: MemberContext;
+  readonly #context: Replica;
   readonly #client: Client;
   /** Resolves once the log is read. */
   readonly #reader: Deferred<LogReader> = deferred();
   #revision = 0;
 
-  constructor(context: MemberContext, client: Client) {
+  constructor(context: Replica, client: Client) {
     this.#context = context;
     this.#client = client;
     this.#reader.promise.catch(() => {}); // `read` rejects, too

@@ -15,9 +15,9 @@ import {
   type FollowSwitchResponse,
 } from "../../src/api/gen/follow.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import type { Comparison } from "./compare-hashes.ts";
 import type { Connection } from "./connection.ts";
+import type { StandbyContext } from "./context.ts";
 import { SourceGoneError } from "./source.ts";
 import { Staleness } from "./staleness.ts";
 
@@ -34,7 +34,7 @@ const STATUS_MS_MAX = 500;
 
 /** Only the leader's can answer. The responses have no header. */
 export class SourceReader {
-  readonly #context: MemberContext;
+  readonly #context: StandbyContext;
   /** Ends the work; null while there is none for this member. */
   #ending: AbortController | null = null;
   /** Resolves once the work that was ended last has stopped. */
@@ -53,7 +53,7 @@ export class SourceReader {
   #sourceRevision = 0;
   failures = 0;
 
-  constructor(context: MemberContext) {
+  constructor(context: StandbyContext) {
     this.#context = context;
   }
 

@@ -13,9 +13,9 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { ClientError } from "../../src/client/error.ts";
 import { isStreamRetryable } from "../../src/client/retry.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
+import type { StandbyContext } from "./context.ts";
 import { isRival, isSuccessor } from "./role.ts";
 
 const ASK_EVERY_MS = 5_000;
@@ -36,11 +36,11 @@ interface Doubt {
 export class SuccessorWatch {
   /** Null if there is none, and on members that do not lead. */
   doubt: Doubt | null = null;
-  readonly #context: MemberContext;
+  readonly #context: StandbyContext;
   /** Ends the work; null while there is none for this member. */
   #ending: AbortController | null = null;
 
-  constructor(context: MemberContext) {
+  constructor(context: StandbyContext) {
     this.#context = context;
   }
 

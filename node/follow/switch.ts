@@ -11,8 +11,8 @@ import { describeRivalFreeze, freezeId } from "../../src/api/freeze-alarm.ts";
 import { FollowAction, FollowSource, FollowState } from "../../src/api/gen/command.ts";
 import { followSwitchResponse, type FollowSwitchResponse } from "../../src/api/gen/follow.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { linearize } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { differentRevisions } from "./compare-hashes.ts";
 import type { Connection } from "./connection.ts";
 import { findFreeze, freezeSource, thawSource } from "./freeze.ts";
@@ -38,7 +38,7 @@ const ETCD_GOES_ON =
   "A frozen etcd still answers reads and watches with its old data, and renews leases. Those leases are kept alive here while this cluster reaches it. Stop the etcd as soon as its clients have moved.";
 
 export async function switchOver(
-  context: MemberContext,
+  context: Replica,
   connection: Connection,
   equal: { readonly unixMs: number } | null,
   maxFreezeMs: number,
@@ -69,7 +69,7 @@ export async function switchOver(
 }
 
 async function takeOver(
-  context: MemberContext,
+  context: Replica,
   connection: Connection,
   { id, hashes }: { readonly id: bigint; readonly hashes: boolean },
   limit: AbortSignal,
@@ -93,7 +93,7 @@ async function takeOver(
 
 /** If two switches find each other, the one with the lower id waits for the other to be given up, so that not both fail. */
 async function awaitOnlyFreeze(
-  context: MemberContext,
+  context: Replica,
   { client }: Connection,
   id: bigint,
   limit: AbortSignal,
@@ -113,7 +113,7 @@ async function awaitOnlyFreeze(
  * would end then, but its events go on.
  */
 async function assertSourceIsOrigin(
-  { machine }: MemberContext,
+  { machine }: Replica,
   { client }: Connection,
   limit: AbortSignal,
 ): Promise<void> {
@@ -128,7 +128,7 @@ function differ({ reason }: { readonly reason: string }): QuorateError {
 
 /** Resolves if the switch has happened nevertheless, and rejects with `reason` if it has not. */
 async function giveUp(
-  context: MemberContext,
+  context: Replica,
   { client }: Connection,
   id: bigint,
   reason: string,
@@ -154,7 +154,7 @@ async function giveUp(
 }
 
 /** Rejects if this member cannot reach a quorum. */
-async function hasHappened(context: MemberContext, id: bigint): Promise<boolean> {
+async function hasHappened(context: Replica, id: bigint): Promise<boolean> {
   await linearize(context);
   const { isActive, record } = context.machine.following;
   return !isActive && record.freezeId === id;

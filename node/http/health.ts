@@ -6,7 +6,10 @@ import { plainQuery } from "../../src/mvcc/range.ts";
 import { toKey } from "../../src/base/bytes.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Freshness } from "../follow/freshness.ts";
+import type { Admission } from "../integrity/admission.ts";
+import type { RestartGate } from "../rpc/restart-gate.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 const JSON_TYPE = { "content-type": "application/json" };
@@ -17,7 +20,13 @@ export interface StuckWork {
   readonly reason: string | null;
 }
 
-type Check = (context: MemberContext, stuck: StuckWork) => Promise<void>;
+export interface HealthContext extends Replica {
+  readonly admission: Admission;
+  readonly freshness: Freshness;
+  readonly restartGate: RestartGate;
+}
+
+type Check = (context: HealthContext, stuck: StuckWork) => Promise<void>;
 
 const CHECKS: Readonly<Record<string, Check>> = {
   data_corruption: async (context) => {
@@ -52,7 +61,7 @@ const READYZ: readonly string[] = [
 
 /** GET /health checks alarms, except for excluded ones, the leader, and a read. */
 export async function health(
-  context: MemberContext,
+  context: HealthContext,
   query: URLSearchParams,
 ): Promise<HttpResponse> {
   const reason = await unhealthyReason(context, query);
@@ -64,7 +73,7 @@ export async function health(
   };
 }
 
-async function unhealthyReason(context: MemberContext, query: URLSearchParams): Promise<string> {
+async function unhealthyReason(context: HealthContext, query: URLSearchParams): Promise<string> {
   const excluded = new Set(query.getAll("exclude"));
   const names = [
     ["NOSPACE", AlarmType.nospace],
@@ -86,14 +95,14 @@ async function unhealthyReason(context: MemberContext, query: URLSearchParams): 
 }
 
 /** Those of etcd. Read replicas have one more. */
-function readyzOf({ config, machine }: MemberContext): readonly string[] {
+function readyzOf({ config, machine }: HealthContext): readonly string[] {
   const isBounded = Number.isFinite(config.follow.maxStalenessMs) && machine.following.isActive;
   return isBounded ? [...READYZ, "staleness"] : READYZ;
 }
 
 /** GET /livez and /readyz, with `?verbose` and `?exclude=NAME`. `only` is the check that the path names; null for all. */
 export async function probes(
-  context: MemberContext,
+  context: HealthContext,
   stuck: StuckWork,
   name: "livez" | "readyz",
   only: string | null,
@@ -132,7 +141,7 @@ export async function probes(
  * GET /ready tells whether clients may use this member. It asks no other member, so that a short loss of the quorum does not make
  * all members unready at once.
  */
-export async function ready(context: MemberContext): Promise<HttpResponse> {
+export async function ready(context: HealthContext): Promise<HttpResponse> {
   const reason = await unreadyReason(context);
   return {
     status: reason === null ? 200 : 503,
@@ -141,7 +150,7 @@ export async function ready(context: MemberContext): Promise<HttpResponse> {
   };
 }
 
-async function unreadyReason(context: MemberContext): Promise<string | null> {
+async function unreadyReason(context: HealthContext): Promise<string | null> {
   if (context.admission.problem !== null) return context.admission.problem;
   if (context.leader() === NO_MEMBER) return "there is no leader";
   if (!context.restartGate.isOpen) return "this member is catching up after its start";
@@ -158,7 +167,7 @@ async function unreadyReason(context: MemberContext): Promise<string | null> {
 }
 
 /** Reads from this member's store, which fails if it is damaged or closed. */
-async function readHere(context: MemberContext): Promise<void> {
+async function readHere(context: HealthContext): Promise<void> {
   await context.machine.store.range(plainQuery(toKey(Buffer.from("health")), null));
 }
 

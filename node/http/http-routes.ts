@@ -14,8 +14,7 @@ import { isGatewayPath, splitTarget, type Access } from "./gateway/access.ts";
 import type { Gateway } from "./gateway/gateway.ts";
 import { textSizeMax } from "./gateway/request-message.ts";
 import { acceptWebSocket, rejectUpgrade } from "./gateway/websocket.ts";
-import { health, probes, ready, type StuckWork } from "./health.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import { health, probes, ready, type StuckWork, type HealthContext } from "./health.ts";
 import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
 import { isRoute, notFound } from "./route-table.ts";
 
@@ -28,7 +27,7 @@ const READ_ONLY: HttpResponse = {
 };
 
 export function buildHttp(
-  context: MemberContext,
+  context: HealthContext,
   status: BootStatus,
   stuck: StuckWork,
   access: Access,
@@ -81,7 +80,7 @@ export function buildHttpStreams(
 }
 
 async function answer(
-  context: MemberContext,
+  context: HealthContext,
   status: BootStatus,
   stuck: StuckWork,
   registry: () => Promise<Registry>,
@@ -112,7 +111,7 @@ async function answer(
   }
 }
 
-function version(context: MemberContext): HttpResponse {
+function version(context: HealthContext): HttpResponse {
   const body = JSON.stringify({
     etcdserver: ETCD_VERSION,
     etcdcluster: clusterVersionOf(context.machine),

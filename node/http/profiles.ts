@@ -1,7 +1,7 @@
 /** etcd's routes for `go tool pprof`, with --enable-pprof. */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../../src/grpc/service.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { CallContext } from "../rpc/context.ts";
 import { identify } from "../rpc/principal.ts";
 import { type ProfileKind, Profiler } from "../runtime/profiler.ts";
 import { type Access, splitTarget } from "./gateway/access.ts";
@@ -15,15 +15,15 @@ const TEXT = { "content-type": "text/plain; charset=utf-8", "x-go-pprof": "1" };
 const INDEX = `${CPU.path}?seconds=${SECONDS_DEFAULT}\n${HEAP.path}\n`;
 
 export class Profiles {
-  readonly #context: MemberContext;
+  readonly #context: CallContext;
   readonly #profiler: Profiler;
   #isBusy = false;
 
-  static async start(context: MemberContext): Promise<Profiles> {
+  static async start(context: CallContext): Promise<Profiles> {
     return new Profiles(context, await Profiler.start());
   }
 
-  private constructor(context: MemberContext, profiler: Profiler) {
+  private constructor(context: CallContext, profiler: Profiler) {
     this.#context = context;
     this.#profiler = profiler;
   }

@@ -7,7 +7,9 @@ import { QuorateError } from "../../src/base/errors.ts";
 import type { HistoryHash } from "../../src/mvcc/hash.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { PeerCalls } from "../peer/calls.ts";
+import type { Admission } from "./admission.ts";
 import { compareHashes, type MemberHash, type Verdict } from "./verdict.ts";
 
 /** A peer hashes its whole store in steps, which takes time. */
@@ -26,13 +28,18 @@ interface Answer {
   readonly response: HashKVResponse;
 }
 
+export interface HashCheckContext extends Replica {
+  readonly admission: Admission;
+  readonly peers: PeerCalls;
+}
+
 export class HashCheck {
-  readonly #context: MemberContext;
+  readonly #context: HashCheckContext;
   /** The newest compaction for which all members had equal hashes. */
   #checkedRevision = -1;
   completed = 0;
 
-  constructor(context: MemberContext) {
+  constructor(context: HashCheckContext) {
     this.#context = context;
   }
 

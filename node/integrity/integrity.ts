@@ -8,13 +8,14 @@ import type { MemberId } from "../../src/raft/types.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { RETRY_MAX_MS } from "../peer/dialer.ts";
+import type { Links } from "../peer/links.ts";
 import { canRebuild, restartToRebuild } from "./damage.ts";
-import { type Difference, HashCheck } from "./hash-check.ts";
+import { type Difference, HashCheck, type HashCheckContext } from "./hash-check.ts";
 import { Scrub, type ScrubContext } from "./scrub.ts";
 
-export interface IntegrityContext extends MemberContext, ScrubContext {
+export interface IntegrityContext extends HashCheckContext, ScrubContext {
+  readonly links: Links;
   readonly logger: MemberLogger;
 }
 

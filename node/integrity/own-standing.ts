@@ -4,15 +4,17 @@ import { SUSPENDED } from "../../src/api/boot.ts";
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
 import { type Index, NO_MEMBER } from "../../src/raft/types.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Wal } from "../../src/wal/wal.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Links } from "../peer/links.ts";
 import { randomId } from "../runtime/random.ts";
 import { buildHistory, completeHistory, type History } from "./history.ts";
 import type { Recalled, Recollection } from "./recollection.ts";
 
-export type StandingContext = Pick<
-  MemberContext,
-  "config" | "identity" | "links" | "logger" | "loop" | "raftStatus" | "wal"
->;
+export interface StandingContext extends Replica {
+  readonly links: Links;
+  readonly wal: Wal;
+}
 
 export class OwnStanding {
   readonly #context: StandingContext;

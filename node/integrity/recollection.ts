@@ -2,7 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Sighting } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { DataDir } from "../storage/data-dir.ts";
 import { type Runs, saveSeen, type Seen, skipRuns } from "../storage/runs.ts";
 import { hasForgotten } from "./forgotten.ts";
 import type { History } from "./history.ts";
@@ -23,10 +24,9 @@ export interface Recalled {
   readonly isBlank: boolean;
 }
 
-export type RecollectionContext = Pick<
-  MemberContext,
-  "dataDir" | "identity" | "logger" | "machine"
->;
+export interface RecollectionContext extends Replica {
+  readonly dataDir: DataDir;
+}
 
 export class Recollection {
   readonly #context: RecollectionContext;

@@ -1,26 +1,33 @@
 /** Measures the free space of the disk at each heartbeat. A leader that cannot write any more lets another member lead. */
+import type { Wal } from "../../src/wal/wal.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { DataDir } from "../storage/data-dir.ts";
 
 /** In election timeouts. Long, because the other members may have no space either. */
 const TRANSFER_PAUSE_ELECTIONS = 3;
 
+export interface DiskContext extends Replica {
+  readonly dataDir: DataDir;
+  readonly wal: Wal;
+}
+
 /** What is left on the disk of the log or of the store is kept for deletes and compactions. */
-export function lacksDiskSpace({ dataDir, wal }: Pick<MemberContext, "dataDir" | "wal">): boolean {
+export function lacksDiskSpace({ dataDir, wal }: DiskContext): boolean {
   return wal.full || dataDir.space.isFull;
 }
 
 /** The log or the store waits for disk space. A restart would not help. */
-export function isOutOfSpace({ dataDir, wal }: Pick<MemberContext, "dataDir" | "wal">): boolean {
+export function isOutOfSpace({ dataDir, wal }: DiskContext): boolean {
   return dataDir.space.isExhausted || wal.isStalled;
 }
 
 export class DiskWatch {
-  readonly #context: MemberContext;
+  readonly #context: DiskContext;
   #wasFull = false;
   #leadsStuckSinceMs = 0;
 
-  constructor(context: MemberContext) {
+  constructor(context: DiskContext) {
     this.#context = context;
   }
 

@@ -25,8 +25,10 @@ import type { Member as StoredMember } from "../../src/state-machine/members.ts"
 import { isDiskFull } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
 import { SpaceQuota } from "./space-quota.ts";
-import { Freshness } from "../rpc/freshness.ts";
+import { catchUp } from "../rpc/fresh-reads.ts";
 import { RestartGate } from "../rpc/restart-gate.ts";
+import { askLeader } from "../rpc/run-on-leader.ts";
+import { Freshness } from "../follow/freshness.ts";
 import { SourceReader } from "../follow/source-reader.ts";
 import { SuccessorWatch } from "../follow/successor-watch.ts";
 import { LeaseManager } from "../consensus/lease-manager.ts";
@@ -55,6 +57,7 @@ import { PeriodicTasks } from "./periodic-tasks.ts";
 import { EventRecord } from "../recorder/event-record.ts";
 import { Recorder } from "../recorder/recorder.ts";
 import type { Opened } from "../boot/open-member.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 /** A leadership transfer counts as failed after this many election timeouts, as in etcd. */
 const TRANSFER_ELECTIONS = 2;
@@ -73,7 +76,7 @@ export interface MemberOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-export class Member {
+export class Member implements Replica {
   readonly config: Config;
   readonly identity: Identity;
   readonly logger: MemberLogger;
@@ -85,7 +88,9 @@ export class Member {
   readonly holders: LeaseHolders;
   readonly sourceReader: SourceReader = new SourceReader(this);
   readonly successor: SuccessorWatch = new SuccessorWatch(this);
-  readonly freshness: Freshness = new Freshness(this);
+  readonly freshness: Freshness = new Freshness(this, async () => {
+    await askLeader(this, catchUp, {});
+  });
   readonly restartGate: RestartGate;
   readonly authenticator: Authenticator;
   readonly peers: PeerCalls;
@@ -184,7 +189,6 @@ export class Member {
     this.#connect(this.#machine);
   }
 
-  /** Replaced when a snapshot is installed, so read it at each use. */
   get machine(): StateMachine {
     return this.#machine;
   }
@@ -275,7 +279,6 @@ export class Member {
     return this.#spaceQuota.errorFor(bytes);
   }
 
-  /** Resolves true once `target` leads, false if that does not happen in time. */
   async transferLeadership(target: MemberId): Promise<boolean> {
     this.loop.transfer(target);
     const deadline = performance.now() + TRANSFER_ELECTIONS * this.config.electionMs;

@@ -2,18 +2,39 @@
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
+import type { Authenticator } from "../auth/authenticator.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
-import { DiskWatch } from "./disk-watch.ts";
+import { DiskWatch, type DiskContext } from "./disk-watch.ts";
 import type { ClusterVersion } from "../consensus/cluster-version.ts";
+import type { LeaseManager } from "../consensus/lease-manager.ts";
 import type { SelfRemoval } from "./self-removal.ts";
 import type { LogRetention } from "./log-retention.ts";
-import { TimeKeeper } from "./time-keeper.ts";
+import { TimeKeeper, type TimeKeeperContext } from "./time-keeper.ts";
 import { proposeInternal } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Freshness } from "../follow/freshness.ts";
 import type { Integrity } from "../integrity/integrity.ts";
+import type { Links } from "../peer/links.ts";
+import type { LeaseHolders } from "../recorder/lease-holders.ts";
+import type { Recorder } from "../recorder/recorder.ts";
+import type { Usage } from "../recorder/usage.ts";
+import type { StoreSpace } from "../storage/store-size.ts";
+import type { FormatKeeper } from "./store-format.ts";
 
-type TaskContext = MemberContext & { readonly integrity: Integrity };
+interface TaskContext extends DiskContext, TimeKeeperContext {
+  readonly authenticator: Authenticator;
+  readonly freshness: Freshness;
+  readonly holders: LeaseHolders;
+  readonly integrity: Integrity;
+  readonly leases: LeaseManager;
+  readonly links: Links;
+  readonly recorder: Recorder;
+  readonly space: StoreSpace;
+  readonly storeFormat: FormatKeeper;
+  readonly usage: Usage;
+  readonly watch: WatchStore;
+}
 
 const SECOND_MS = 1_000;
 

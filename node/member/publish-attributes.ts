@@ -3,15 +3,15 @@ import { encodeMemberAttributes } from "../../src/api/gen/command.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { proposeInternal } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
 
 const RETRY_MS = 1_000;
 
 export class AttributesPublisher {
-  readonly #context: MemberContext;
+  readonly #context: Replica;
   #published = false;
 
-  constructor(context: MemberContext) {
+  constructor(context: Replica) {
     this.#context = context;
   }
 

@@ -1,15 +1,20 @@
 /** Rejects writes that would exceed the space quota, and all writes while the disk is full. */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { raiseAlarm } from "../consensus/raise-alarm.ts";
-import { lacksDiskSpace } from "./disk-watch.ts";
+import type { StoreSpace } from "../storage/store-size.ts";
+import { lacksDiskSpace, type DiskContext } from "./disk-watch.ts";
+
+interface QuotaContext extends DiskContext {
+  readonly space: StoreSpace;
+  dbSize(): number;
+}
 
 export class SpaceQuota {
-  readonly #context: MemberContext;
+  readonly #context: QuotaContext;
   #raisingAlarm = false;
 
-  constructor(context: MemberContext) {
+  constructor(context: QuotaContext) {
     this.#context = context;
   }
 

@@ -2,8 +2,7 @@
  * Finds work of this member that is stuck, for /livez. It looks only at work that needs no other member and no disk space, so
  * that a restart can help. Work that is slow still advances, and does not count.
  */
-import type { MemberContext } from "../consensus/member-context.ts";
-import { isOutOfSpace } from "./disk-watch.ts";
+import { isOutOfSpace, type DiskContext } from "./disk-watch.ts";
 
 /** In election timeouts, which users raise for slow machines: a minute by default. */
 const STUCK_ELECTIONS = 60;
@@ -18,12 +17,12 @@ interface Work {
 }
 
 export class Stalls {
-  readonly #context: MemberContext;
+  readonly #context: DiskContext;
   readonly #works: readonly Work[];
   #logWaits = 0;
   #isAwaitingLog = false;
 
-  constructor(context: MemberContext) {
+  constructor(context: DiskContext) {
     this.#context = context;
     const withSpace = (position: Work["position"]) => (): number | null =>
       isOutOfSpace(context) ? null : position();

@@ -4,11 +4,11 @@
  */
 import { Bucket } from "../../src/backend/buckets.ts";
 import { conversionGrowth } from "../../src/backend/values/tidy.ts";
-import type { Logger } from "../../src/base/ports.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Config } from "../config/config.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
-import type { StoreFormat } from "../storage/data-dir.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Links } from "../peer/links.ts";
+import type { StoreFormat, DataDir } from "../storage/data-dir.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 
 /** The first version of the peer protocol whose members read format 2. */
@@ -33,10 +33,13 @@ export function planStoreFormat(facts: FormatFacts): StoreFormat {
   return facts.settledMs >= SETTLE_MS ? 2 : facts.current;
 }
 
-export type FormatContext = Pick<
-  MemberContext,
-  "config" | "dataDir" | "identity" | "links" | "machine" | "leader"
-> & { readonly logger: Logger };
+export interface FormatContext extends Pick<
+  Replica,
+  "config" | "identity" | "logger" | "machine" | "leader"
+> {
+  readonly dataDir: DataDir;
+  readonly links: Links;
+}
 
 export class FormatKeeper {
   readonly #context: FormatContext;

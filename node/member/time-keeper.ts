@@ -4,7 +4,9 @@
  */
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { LogReaders } from "../consensus/log-readers.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { LogTimes } from "../storage/log-times.ts";
 
 /** A moment by both clocks. One may stand still while the machine is suspended, and the other may be set. */
 interface Moment {
@@ -12,13 +14,18 @@ interface Moment {
   readonly unixMs: number;
 }
 
+export interface TimeKeeperContext extends Replica {
+  readonly logReaders: LogReaders;
+  readonly logTimes: LogTimes;
+}
+
 export class TimeKeeper {
-  readonly #context: MemberContext;
+  readonly #context: TimeKeeperContext;
   /** When the last confirmed read index was asked for: later entries were committed after that. Null before the first. */
   #confirmed: Moment | null = null;
   #isAsking = false;
 
-  constructor(context: MemberContext) {
+  constructor(context: TimeKeeperContext) {
     this.#context = context;
   }
 

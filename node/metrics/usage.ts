@@ -6,13 +6,13 @@ import { printable } from "../../src/reports/report.ts";
 import { REGISTRY } from "../../src/reports/resource-key.ts";
 import { bytesOf, isRowOf, restOf } from "../../src/reports/usage-tally.ts";
 import { expose, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Member } from "../member/member.ts";
 import { BY_RESOURCE } from "../recorder/usage.ts";
 
 const PREFIXES_MAX = 64;
 const OTHER = "other";
 
-export function exposeUsage(registry: Registry, member: MemberContext): void {
+export function exposeUsage(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: (group: UsageGroup) => number): void =>
     exposeLabeled(registry, "gauge", `quorate_prefix_${name}`, help, ["prefix"], () =>
       groupsOf(member).map(([prefix, group]): Sample => [{ prefix }, read(group)]),
@@ -42,7 +42,7 @@ export function exposeUsage(registry: Registry, member: MemberContext): void {
   );
 }
 
-function groupsOf(member: MemberContext): (readonly [label: string, group: UsageGroup])[] {
+function groupsOf(member: Member): (readonly [label: string, group: UsageGroup])[] {
   const { last } = member.usage;
   if (last === null) return [];
   const rows = last.rows
@@ -56,7 +56,7 @@ function groupsOf(member: MemberContext): (readonly [label: string, group: Usage
 }
 
 /** A scrape has no user, and needs no certificate on --listen-metrics-urls. So by default it tells little that is not public. */
-function mayName({ config, machine }: MemberContext, prefix: string): boolean {
+function mayName({ config, machine }: Member, prefix: string): boolean {
   // Without its slash, it is the beginning of a long key.
   if (!prefix.endsWith("/")) return false;
   if (config.prefixMetrics !== "auto") return config.prefixMetrics === "on";

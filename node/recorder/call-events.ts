@@ -6,10 +6,10 @@ import { withoutPort } from "../../src/base/urls.ts";
 import type { ConnectionTraffic } from "../../src/grpc/connection.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import type { CallStats } from "../stats/grpc-calls.ts";
 import type { SlowRequests } from "../stats/slow-requests.ts";
 import type { MemberTls } from "../tls/open.ts";
+import type { RecorderContext } from "./context.ts";
 import { TEXT_LENGTH_MAX } from "./event-record.ts";
 import { percentOf } from "./process-events.ts";
 
@@ -53,7 +53,7 @@ interface Load {
 }
 
 export class CallEvents {
-  readonly #context: MemberContext;
+  readonly #context: RecorderContext;
   readonly #listeners: Listeners;
   /** By cause, since the last `flush`. */
   readonly #failed = new Map<string, Counted>();
@@ -62,7 +62,7 @@ export class CallEvents {
   readonly #rejected = { limit: 0, clientTls: 0, peerTls: 0 };
   #lookedMs = performance.now();
 
-  constructor(context: MemberContext, listeners: Listeners) {
+  constructor(context: RecorderContext, listeners: Listeners) {
     this.#context = context;
     this.#listeners = listeners;
     listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) => {

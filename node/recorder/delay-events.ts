@@ -4,9 +4,9 @@
  */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import type { TakenWrites } from "../stats/slow-writes.ts";
 import type { ControlGroup } from "../runtime/control-group.ts";
+import type { RecorderContext } from "./context.ts";
 import { Recent } from "./recent.ts";
 
 const STALL_MS_MIN = 200;
@@ -36,7 +36,7 @@ export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
 }
 
 export class DelayEvents {
-  readonly #context: MemberContext;
+  readonly #context: RecorderContext;
   readonly #group: ControlGroup;
   #cpuMs = 0;
   #withheld = { throttledMs: 0, runQueueMs: 0 };
@@ -53,7 +53,7 @@ export class DelayEvents {
   readonly #writesMs = new Recent();
   readonly #worstWrites = new Recent();
 
-  constructor(context: MemberContext, group: ControlGroup) {
+  constructor(context: RecorderContext, group: ControlGroup) {
     this.#context = context;
     this.#group = group;
   }

@@ -2,8 +2,8 @@
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { Condition } from "./condition.ts";
+import type { RecorderContext } from "./context.ts";
 
 /** In election timeouts. The members of a cluster do not start at the same moment. */
 const START_ELECTIONS = 5;
@@ -19,14 +19,14 @@ interface Loss {
 }
 
 export class LeaderEvents {
-  readonly #context: MemberContext;
+  readonly #context: RecorderContext;
   readonly #noLeader: Condition;
   /** Null while there is a leader. */
   #loss: Loss | null;
   #leaderMessages = 0;
   #heardMs = 0;
 
-  constructor(context: MemberContext) {
+  constructor(context: RecorderContext) {
     this.#context = context;
     this.#noLeader = new Condition(context.events);
     const { term } = context.raftStatus();

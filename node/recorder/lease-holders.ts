@@ -10,8 +10,10 @@ import type { ServerCall } from "../../src/grpc/service.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import type { Origin, RequestId } from "../../src/state-machine/command.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Links } from "../peer/links.ts";
 import { EndedLeases } from "./ended-leases.ts";
+import type { EventRecord } from "./event-record.ts";
 import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
 import { LeaseNewsExchange, setBounded } from "./lease-news.ts";
 import { LeaseOutages } from "./lease-outages.ts";
@@ -26,17 +28,22 @@ const REVOKERS_MAX = 10_000;
 const NO_ADDRESS = ":0";
 const OF_OLDER_MEMBER = new ClientConnection(0n, "", "");
 
+export interface HoldersContext extends Replica {
+  readonly events: EventRecord;
+  readonly links: Links;
+}
+
 export class LeaseHolders {
   readonly ended: EndedLeases;
   readonly outages: LeaseOutages;
-  readonly #context: MemberContext;
+  readonly #context: HoldersContext;
   readonly #news: LeaseNewsExchange;
   /** The open connections to this member that have used a lease, by address. */
   readonly #connections = new Map<string, ClientConnection>();
   /** By lease and user, so that nobody is shown the address of another user that has asked at the same time. */
   readonly #revokers = new Map<string, ClientConnection>();
 
-  constructor(context: MemberContext) {
+  constructor(context: HoldersContext) {
     this.#context = context;
     this.ended = new EndedLeases(context);
     this.outages = new LeaseOutages(

@@ -8,7 +8,8 @@ import { encodePeerMessages } from "../../src/api/gen/peer.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Links } from "../peer/links.ts";
 import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
 import type { LeaseOutages } from "./lease-outages.ts";
 
@@ -23,7 +24,9 @@ const CONNECTIONS_MAX = 50_000;
 /** Takes no bytes, and most ages are of what has never happened. */
 const NEVER = 0;
 
-type NewsContext = Pick<MemberContext, "config" | "leader" | "links" | "machine">;
+interface NewsContext extends Replica {
+  readonly links: Links;
+}
 
 export class LeaseNewsExchange {
   readonly #context: NewsContext;

@@ -2,9 +2,9 @@
 import type { PeerVitals } from "../../src/api/gen/events.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { type LookupFault, lookupFaultOf } from "../../src/client/lookups.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import type { Link } from "../peer/link.ts";
 import { Condition } from "./condition.ts";
+import type { RecorderContext } from "./context.ts";
 import type { EventRecord } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
@@ -15,10 +15,10 @@ const PROBES_IN_A_ROW = 3;
 const FIRST_PROBES = 5;
 
 export class PeerEvents {
-  readonly #context: MemberContext;
+  readonly #context: RecorderContext;
   readonly #peers = new Map<Link, Peer>();
 
-  constructor(context: MemberContext) {
+  constructor(context: RecorderContext) {
     this.#context = context;
   }
 

@@ -1,10 +1,10 @@
 /** Watches a running member: fills its record of events, and tells its vitals. It reads counters that exist for other reasons. */
 import type { MemberVitals } from "../../src/api/gen/events.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import { CallEvents, type Listeners } from "./call-events.ts";
+import type { RecorderContext } from "./context.ts";
 import { DelayEvents } from "./delay-events.ts";
 import { LeaderEvents } from "./leader-events.ts";
 import { PeerEvents } from "./peer-events.ts";
@@ -25,7 +25,7 @@ export interface Serving extends Listeners {
 }
 
 export class Recorder {
-  readonly #context: MemberContext;
+  readonly #context: RecorderContext;
   readonly #startedUnixMs = Date.now();
   readonly #delays: DelayEvents;
   readonly #leader: LeaderEvents;
@@ -36,7 +36,7 @@ export class Recorder {
   #serving: Serving | null = null;
   #calls: CallEvents | null = null;
 
-  constructor(context: MemberContext) {
+  constructor(context: RecorderContext) {
     const group = new ControlGroup();
     this.#context = context;
     this.#delays = new DelayEvents(context, group);

@@ -3,19 +3,19 @@ import type { AlarmCause } from "../../src/api/event-kinds.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";
 import { AlarmType, type AlarmMember } from "../../src/api/gen/maintenance.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { Condition } from "./condition.ts";
+import type { RecorderContext } from "./context.ts";
 
 /** Space is low if it is below both: a tenth of a large disk is plenty. */
 const LOW_SHARE = 0.1;
 const LOW_BYTES = 4 * 1024 ** 3;
 
 export class SpaceEvents {
-  readonly #context: MemberContext;
+  readonly #context: RecorderContext;
   readonly #space: Condition;
   #alarms: readonly AlarmMember[];
 
-  constructor(context: MemberContext) {
+  constructor(context: RecorderContext) {
     this.#context = context;
     this.#space = new Condition(context.events);
     this.#alarms = context.machine.alarms.list();

@@ -15,8 +15,9 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { bytesOf, type Grouping, idOf, isRowOf, Tally } from "../../src/reports/usage-tally.ts";
 import type { Store } from "../../src/mvcc/store.ts";
 import { OPEN_END } from "../../src/mvcc/tree-node.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { Replica } from "../consensus/replica.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
+import type { DataDir } from "../storage/data-dir.ts";
 import { UsageFile } from "./usage-file.ts";
 
 export type Rows = Grouping & { readonly limit: number };
@@ -52,8 +53,13 @@ const CHANGED_BYTES_MIN = 1024 * 1024;
 /** A periodic count sleeps this multiple of each slice, unless a client waits for it. */
 const SLEEP_FACTOR = 3;
 
+interface UsageContext extends Replica {
+  readonly dataDir: DataDir;
+  dbSize(): number;
+}
+
 export class Usage {
-  readonly #context: MemberContext;
+  readonly #context: UsageContext;
   #opening: Promise<UsageFile> | null = null;
   #file: UsageFile | null = null;
   /** The revision of `#store`, and the number of reads so far, at each of the last seconds. */
@@ -70,7 +76,7 @@ export class Usage {
   calls = 0;
   counts = 0;
 
-  constructor(context: MemberContext) {
+  constructor(context: UsageContext) {
     this.#context = context;
   }
 

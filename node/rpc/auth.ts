@@ -39,14 +39,14 @@ import {
   proposeInternal,
   type Answer,
 } from "../consensus/propose.ts";
+import type { CallContext } from "./context.ts";
 import type { Unary } from "./row.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { outdated, type Principal } from "./principal.ts";
 
-const answerRoleAdd: Answer = answerWithHeader(encodeAuthRoleAddResponse);
-const answerUserAdd: Answer = answerWithHeader(encodeAuthUserAddResponse);
-const answerPassword: Answer = answerWithHeader(encodeAuthUserChangePasswordResponse);
+const answerRoleAdd: Answer<CallContext> = answerWithHeader(encodeAuthRoleAddResponse);
+const answerUserAdd: Answer<CallContext> = answerWithHeader(encodeAuthUserAddResponse);
+const answerPassword: Answer<CallContext> = answerWithHeader(encodeAuthUserChangePasswordResponse);
 
 /** Names are keys in a snapshot, which etcd must be able to use. */
 const NAME_TOO_LONG: ApiError = {
@@ -101,7 +101,7 @@ interface GivenPassword {
 }
 
 function hashThen(
-  context: MemberContext,
+  context: CallContext,
   call: UnaryCall,
   given: GivenPassword,
   propose: (hash: string) => void,
@@ -149,7 +149,7 @@ export const roleList: Unary = (context, call, _, principal) => {
 };
 
 /** Needs no permission: clients call it to find out whether they need a password. */
-export function authStatus(context: MemberContext, call: UnaryCall): void {
+export function authStatus(context: CallContext, call: UnaryCall): void {
   linearize(context).then(
     () => {
       const { enabled, revision: authRevision } = context.machine.auth;
@@ -162,7 +162,7 @@ export function authStatus(context: MemberContext, call: UnaryCall): void {
 
 /** Answers after a linearizable read, unless users or roles have changed since the caller was authorized. */
 function readAuth(
-  context: MemberContext,
+  context: CallContext,
   call: UnaryCall,
   principal: Principal | null,
   answer: (header: ResponseHeader) => Uint8Array | ApiError,
@@ -180,7 +180,7 @@ function readAuth(
 /** A password is checked again if users or roles have changed meanwhile. */
 const AUTHENTICATE_ATTEMPTS = 10;
 
-export function authenticate(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
+export function authenticate(context: CallContext, call: UnaryCall, message: Uint8Array): void {
   const { name, password } = decodeAuthenticateRequest(message);
   login(context, name, password).then(
     ({ token, reply }) => {
@@ -197,7 +197,7 @@ interface Login {
   readonly reply: Reply | null;
 }
 
-async function login(context: MemberContext, name: string, password: string): Promise<Login> {
+async function login(context: CallContext, name: string, password: string): Promise<Login> {
   await linearize(context);
   for (let attempt = 0; attempt < AUTHENTICATE_ATTEMPTS; attempt++) {
     const { auth } = context.machine;
@@ -211,11 +211,7 @@ async function login(context: MemberContext, name: string, password: string): Pr
   throw toError(API_ERRORS.authOldRevision);
 }
 
-async function checkPassword(
-  context: MemberContext,
-  name: string,
-  password: string,
-): Promise<void> {
+async function checkPassword(context: CallContext, name: string, password: string): Promise<void> {
   const user = context.machine.auth.users.get(name);
   if (user !== null && hasNoPassword(user)) {
     context.logger.warn({ user: name }, "login failed: the user has no password");
@@ -229,7 +225,7 @@ async function checkPassword(
 
 /** Null if users or roles have changed since `revision`. */
 async function grantToken(
-  context: MemberContext,
+  context: CallContext,
   user: string,
   revision: number,
 ): Promise<Login | null> {

@@ -5,7 +5,6 @@ import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { fail, failWith, linearize } from "../consensus/propose.ts";
 import { WaitingMessages } from "./waiting-messages.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import {
   identify,
   identityOf,
@@ -15,6 +14,7 @@ import {
   type Principal,
 } from "./principal.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
+import type { RpcContext } from "./context.ts";
 import type { Access, Admission, Unary } from "./row.ts";
 
 /** `principal` is null for a call without a user. A request that is `invalid` is so for every user. */
@@ -29,13 +29,13 @@ export const IGNORE_ALL: StreamReceiver = { onMessage() {}, onHalfClose() {}, on
 
 /** Guards the calls of one method. */
 export class Guard<Request> {
-  readonly #context: MemberContext;
+  readonly #context: RpcContext;
   readonly #check: Access<Request>["check"];
   readonly #decode: (message: Uint8Array) => Request;
   readonly #admission: Admission<Request>;
 
   constructor(
-    context: MemberContext,
+    context: RpcContext,
     { check }: Access<Request>,
     decode: (message: Uint8Array) => Request,
     admission: Admission<Request>,
@@ -152,14 +152,14 @@ type StreamGuard = Pick<Guard<never>, "permissionError">;
 
 /** A stream that ends when its user loses the permission. */
 class GuardedStream implements StreamReceiver, RecheckedStream {
-  readonly #context: MemberContext;
+  readonly #context: RpcContext;
   readonly #call: ServerCall;
   readonly #guard: StreamGuard;
   #principal: Principal | null;
   readonly #receiver: StreamReceiver;
 
   constructor(
-    context: MemberContext,
+    context: RpcContext,
     call: ServerCall,
     guard: StreamGuard,
     principal: Principal | null,
@@ -206,7 +206,7 @@ class WaitingStream implements StreamReceiver {
   #halfClosed = false;
   #closed = false;
 
-  constructor(context: MemberContext, call: ServerCall, open: () => StreamReceiver) {
+  constructor(context: RpcContext, call: ServerCall, open: () => StreamReceiver) {
     this.#call = call;
     this.#waiting = new WaitingMessages(call);
     linearize(context).then(

@@ -20,8 +20,9 @@ import { parsePeerUrls } from "../peer/dialer.ts";
 import { transferBeforeRemoval } from "../consensus/leadership-transfer.ts";
 import { memberId } from "../storage/member-ids.ts";
 import { fail, failWith, linearize } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { ClusterContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { changeMembers, strictReconfigError, validateUpToDate } from "./member-change.ts";
 import { outdated } from "./principal.ts";
 import { withheld } from "./refuse-peer.ts";
@@ -48,7 +49,7 @@ export const memberList: Unary = (context, call, message, principal) => {
   else linearize(context).then(answer, (error: unknown) => failWith(call, error));
 };
 
-export function memberAdd(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
+export function memberAdd(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
   const { peerUrls: given, isLearner } = decodeMemberAddRequest(message);
   const peerUrls = parsePeerUrls(given);
   if (peerUrls === null) {
@@ -71,7 +72,7 @@ export function memberAdd(context: MemberContext, call: UnaryCall, message: Uint
   );
 }
 
-export function memberRemove(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
+export function memberRemove(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
   const id = decodeMemberRemoveRequest(message).id as MemberId;
   const change = { kind: MembershipChangeKind.remove, member: storedMember({ id }) };
   const validate = (): ApiError | null => strictReconfigError(context, "remove", id);
@@ -89,7 +90,7 @@ export function memberRemove(context: MemberContext, call: UnaryCall, message: U
     );
 }
 
-export function memberUpdate(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
+export function memberUpdate(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
   const { id, peerUrls: given } = decodeMemberUpdateRequest(message);
   const peerUrls = parsePeerUrls(given);
   if (peerUrls === null) {
@@ -119,7 +120,7 @@ export const memberPromote: LeaderCall<typeof Peer.memberPromote> = {
   finish: (context, { members }) => ({ header: headerOf(context, NO_REVISION), members }),
 };
 
-function promotionError(context: MemberContext, id: bigint): ApiError | null {
+function promotionError(context: ClusterContext, id: bigint): ApiError | null {
   const member = context.machine.members.get(id);
   const status = context.raftStatus();
   if (status.role !== "leader") return API_ERRORS.notLeader;
@@ -134,7 +135,7 @@ function promotionError(context: MemberContext, id: bigint): ApiError | null {
   return strictReconfigError(context, "promote", id as MemberId);
 }
 
-export function apiMembers(context: Pick<MemberContext, "machine">): readonly ApiMember[] {
+export function apiMembers(context: Pick<Replica, "machine">): readonly ApiMember[] {
   return context.machine.members.list().map(toApiMember);
 }
 
@@ -143,7 +144,7 @@ function toApiMember(member: Member): ApiMember {
   return { id, name, peerUrls, clientUrls, isLearner };
 }
 
-function learnerLimitError(context: MemberContext): ApiError | null {
+function learnerLimitError(context: ClusterContext): ApiError | null {
   const learners = context.machine.members.list().filter((member) => member.isLearner).length;
   return learners >= context.config.maxLearners ? API_ERRORS.tooManyLearners : null;
 }

@@ -20,10 +20,10 @@ import {
 import { neededProtocol } from "../consensus/entry-rules.ts";
 import { fail, failWith, linearize } from "../consensus/propose.ts";
 import { PROTOCOL_MIN } from "../peer/handshake.ts";
+import type { ClusterContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 
-export function downgrade(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
+export function downgrade(context: ClusterContext, call: UnaryCall, message: Uint8Array): void {
   const { action, version } = decodeDowngradeRequest(message);
   const running = runAction(context, action, version);
   if (running === null) {
@@ -41,7 +41,7 @@ export function downgrade(context: MemberContext, call: UnaryCall, message: Uint
 
 /** Resolves with the cluster version, `major.minor`. Null for an unknown action. */
 function runAction(
-  context: MemberContext,
+  context: ClusterContext,
   action: number,
   version: string,
 ): Promise<string> | null {
@@ -58,7 +58,7 @@ function runAction(
 }
 
 /** Rejects if the cluster cannot be downgraded to `version` now. */
-async function validate(context: MemberContext, version: string): Promise<MinorVersion> {
+async function validate(context: ClusterContext, version: string): Promise<MinorVersion> {
   const target = parseMinor(version);
   if (target === null) throw toError(API_ERRORS.wrongDowngradeFormat);
   await linearize(context);
@@ -72,7 +72,7 @@ async function validate(context: MemberContext, version: string): Promise<MinorV
   return target;
 }
 
-async function enable(context: MemberContext, version: string): Promise<string> {
+async function enable(context: ClusterContext, version: string): Promise<string> {
   const { major, minor } = await validate(context, version);
   const targetVersion = `${major}.${minor}.0`;
   await proposeDowngrade(context, targetVersion);
@@ -81,7 +81,7 @@ async function enable(context: MemberContext, version: string): Promise<string> 
 }
 
 /** Succeeds even if there is no downgrade to cancel, as in etcd. */
-async function cancel(context: MemberContext): Promise<string> {
+async function cancel(context: ClusterContext): Promise<string> {
   try {
     await linearize(context);
     if (!context.machine.versions.downgrade.enabled) {
@@ -96,6 +96,6 @@ async function cancel(context: MemberContext): Promise<string> {
   return shownVersion(context);
 }
 
-function shownVersion(context: MemberContext): string {
+function shownVersion(context: ClusterContext): string {
   return clusterVersionOf(context.machine).replace(/\.\d+$/, "");
 }

@@ -11,9 +11,9 @@ import {
 } from "../../src/api/gen/events.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { failWith } from "../consensus/propose.ts";
 import { EVENTS_PER_TURN } from "../recorder/event-file.ts";
+import type { ReportContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 import type { Principal } from "./principal.ts";
 
@@ -42,7 +42,7 @@ const PUBLIC_FIELDS = [
 ] as const satisfies readonly (keyof MemberEvent)[];
 
 export function list(
-  context: MemberContext,
+  context: ReportContext,
   call: UnaryCall,
   message: Uint8Array,
   principal: Principal | null,
@@ -54,7 +54,7 @@ export function list(
 }
 
 async function answer(
-  context: MemberContext,
+  context: ReportContext,
   call: UnaryCall,
   { sinceUnixMs, kinds, limit, vitalsOnly }: EventsRequest,
   isRedacted: boolean,

@@ -3,9 +3,9 @@ import { encodeFollowRoleResponse } from "../../src/api/gen/follow.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { failWith, linearize } from "../consensus/propose.ts";
 import { roleOf } from "../follow/role.ts";
+import type { FollowContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 import type { LeaderCall } from "./row.ts";
 
@@ -62,7 +62,7 @@ export const begin: LeaderCall<typeof Peer.followBegin> = {
   },
 };
 
-export function role(context: MemberContext, call: UnaryCall): void {
+export function role(context: FollowContext, call: UnaryCall): void {
   linearize(context).then(
     () => {
       const { alarms, following } = context.machine;

@@ -1,9 +1,9 @@
 import type { ResponseHeader } from "../../src/api/gen/header.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import type { Answer } from "../consensus/propose.ts";
+import type { CallContext } from "./context.ts";
 
 /** The header of a response, for codecs that take it as a message. */
-export function headerOf(context: MemberContext, revision: number): ResponseHeader {
+export function headerOf(context: CallContext, revision: number): ResponseHeader {
   return {
     clusterId: context.identity.clusterId,
     memberId: context.identity.memberId,
@@ -15,7 +15,7 @@ export function headerOf(context: MemberContext, revision: number): ResponseHead
 /** For a response that has nothing but the header. */
 export function answerWithHeader(
   encode: (response: { readonly header: ResponseHeader }) => Uint8Array,
-): Answer {
+): Answer<CallContext> {
   return (context, call, reply) =>
     call.reply(encode({ header: headerOf(context, reply.revision) }));
 }

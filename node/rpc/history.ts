@@ -12,9 +12,9 @@ import { copyBytes, toKey } from "../../src/base/bytes.ts";
 import { SUB_MAX } from "../../src/mvcc/key-index.ts";
 import type { Store } from "../../src/mvcc/store.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
 import { AuthorSearch, type Step } from "../recorder/change-author.ts";
+import type { LogContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 import { outdated } from "./principal.ts";
 import type { Unary } from "./row.ts";
@@ -26,7 +26,7 @@ const VALUE_BYTES_MAX = 2 * 1024 * 1024;
 const QUORUM_WAIT_MS = 1_000;
 
 /** The last call of each member. Calls take turns, so that many of them need no more memory and time per turn than one. */
-const lastCalls = new WeakMap<MemberContext, Promise<void>>();
+const lastCalls = new WeakMap<LogContext, Promise<void>>();
 
 export const list: Unary = (context, call, message, principal) => {
   const request = decodeHistoryRequest(copyBytes(message));
@@ -45,7 +45,7 @@ export const list: Unary = (context, call, message, principal) => {
 };
 
 /** Resolves with whether this member has every write that was acknowledged before. */
-function catchUp(context: MemberContext): Promise<boolean> {
+function catchUp(context: LogContext): Promise<boolean> {
   return new Promise((resolve) => {
     if (context.leader() === NO_MEMBER) return resolve(false);
     const timer = setTimeout(() => resolve(false), QUORUM_WAIT_MS);
@@ -59,7 +59,7 @@ function catchUp(context: MemberContext): Promise<boolean> {
 }
 
 async function respond(
-  context: MemberContext,
+  context: LogContext,
   request: HistoryRequest,
   isStale: boolean,
 ): Promise<HistoryResponse> {
@@ -98,7 +98,7 @@ async function readRows(
 }
 
 async function explain(
-  { machine, logTimes }: MemberContext,
+  { machine, logTimes }: LogContext,
   step: Step,
   search: AuthorSearch,
 ): Promise<KeyChange> {

@@ -21,12 +21,12 @@ import { copyBytes, EMPTY, fromKey, type Key, toKey } from "../../src/base/bytes
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import type { Watcher } from "../../src/mvcc/watch/watcher.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { failWith } from "../consensus/propose.ts";
 import { type KeptEnd, matcherOf } from "../recorder/ended-leases.ts";
 import { holderOf } from "../recorder/lease-holder.ts";
 import { leaseInfoOf } from "../recorder/lease-holders.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
+import type { ReportContext } from "./context.ts";
 import { outdated } from "./principal.ts";
 import type { Unary } from "./row.ts";
 import { clientOfWatcher, mayWatch } from "./watch.ts";
@@ -40,7 +40,7 @@ const ALL_KEYS = Uint8Array.of(0);
 
 /** One call, and what its user may know. */
 class Listing {
-  readonly context: MemberContext;
+  readonly context: ReportContext;
   readonly limit: number;
   /** Null for root, and while authentication is off. */
   readonly grants: Grants | null;
@@ -48,7 +48,7 @@ class Listing {
   readonly #call: ServerCall;
   #visits = 0;
 
-  constructor(context: MemberContext, call: ServerCall, user: string | null, limit: number) {
+  constructor(context: ReportContext, call: ServerCall, user: string | null, limit: number) {
     this.context = context;
     this.limit = Math.min(limit || LISTED_MAX, LISTED_MAX);
     const grants =
@@ -152,7 +152,7 @@ async function findLeases(
   return { leases, total: found.total, revisionUnixMs };
 }
 
-function timeOfRevision({ logTimes, machine }: MemberContext, revision: number): number {
+function timeOfRevision({ logTimes, machine }: ReportContext, revision: number): number {
   const now = { index: machine.appliedIndex, revision: machine.store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.around(revision, now);
   return previous === null || next.isLate || revision > now.revision ? 0 : next.unixMs;

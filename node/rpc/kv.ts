@@ -27,9 +27,9 @@ import {
   nonVoterError,
   proposeCall,
 } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { KvContext } from "./context.ts";
 import { RangeCall, serveRange, toQuery } from "./range.ts";
-import { whenFresh, whenNewEnough } from "./freshness.ts";
+import { whenFresh, whenNewEnough } from "./fresh-reads.ts";
 import type { Principal } from "./principal.ts";
 import { readOnlyTxn } from "./read-txn.ts";
 import { replyOp } from "./txn-response.ts";
@@ -102,7 +102,7 @@ export const compact: Unary = (context, call, message, principal) => {
 };
 
 function proposeWrite(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   write: Write,
   message: Uint8Array,
@@ -146,7 +146,7 @@ function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
   return { kind, value: decodeDeleteRangeRequest(message) };
 }
 
-function answerPut(context: MemberContext, call: UnaryCall, reply: Reply): void {
+function answerPut(context: KvContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind === "op" && reply.op.kind === "put" && reply.op.previous === null) {
     call.reply(encodePutResponseRaw(context.header(reply.revision), null));
   } else {
@@ -154,14 +154,14 @@ function answerPut(context: MemberContext, call: UnaryCall, reply: Reply): void 
   }
 }
 
-function answerOp(context: MemberContext, call: UnaryCall, reply: Reply): void {
+function answerOp(context: KvContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "op") return;
   replyOp(context, call, reply.op, reply.revision, () => reply.pin?.release());
 }
 
 const answerCompaction = answerWithHeader(encodeCompactionResponse);
 
-function answerPhysicalCompaction(context: MemberContext, call: UnaryCall, reply: Reply): void {
+function answerPhysicalCompaction(context: KvContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "compaction") return;
   reply.physical.then(
     () => answerCompaction(context, call, reply),

@@ -36,8 +36,8 @@ import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { type Answer, fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
 import type { ClientConnection } from "../recorder/lease-holder.ts";
+import type { CallContext, LeaseContext } from "./context.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, lostIdentity, outdated, renewed, type Principal } from "./principal.ts";
 import type { LeaderCall, Unary } from "./row.ts";
 import { runOnLeader } from "./run-on-leader.ts";
@@ -55,7 +55,7 @@ export const grant: Unary = (context, call, message, principal) => {
   const id = request.id === NO_LEASE ? freshLease(context) : request.id;
   const ttl = grantedTtl(request.ttl, context.config.electionMs);
   const connection = context.holders.connectionOf(call);
-  const answer: Answer = (_context, _call, reply) => {
+  const answer: Answer<CallContext> = (_context, _call, reply) => {
     context.holders.onGranted(id, connection, principal?.user ?? connection.name);
     answerGrant(context, call, reply);
   };
@@ -69,14 +69,14 @@ export const grant: Unary = (context, call, message, principal) => {
   );
 };
 
-function freshLease(context: MemberContext): bigint {
+function freshLease(context: LeaseContext): bigint {
   for (;;) {
     const id = context.requestIds.nextLease();
     if (!context.machine.lessor.has(id)) return id;
   }
 }
 
-function answerGrant(context: MemberContext, call: UnaryCall, reply: Reply): void {
+function answerGrant(context: LeaseContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "leaseGrant") return;
   const { id, ttl } = reply;
   const header = headerOf(context, reply.revision);
@@ -91,13 +91,13 @@ export const revoke: Unary = (context, call, message, principal) => {
 
 const answerRevoke = answerWithHeader(encodeLeaseRevokeResponse);
 
-export function openKeepAlive(context: MemberContext, call: StreamCall): StreamReceiver {
+export function openKeepAlive(context: LeaseContext, call: StreamCall): StreamReceiver {
   return new KeepAliveCall(context, call);
 }
 
 /** Responses are sent in the order of the requests. */
 class KeepAliveCall implements StreamReceiver, Renewer {
-  readonly #context: MemberContext;
+  readonly #context: LeaseContext;
   readonly #call: StreamCall;
   readonly #connection: ClientConnection;
   /** Settles when the last pending response was sent. Null if none is pending: the next one is then sent at once. */
@@ -106,7 +106,7 @@ class KeepAliveCall implements StreamReceiver, Renewer {
   /** Null until the first message that arrives while authentication is on. */
   #principal: Principal | null = null;
 
-  constructor(context: MemberContext, call: StreamCall) {
+  constructor(context: LeaseContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
     this.#connection = context.holders.connectionOf(call);
@@ -208,9 +208,9 @@ class KeepAliveCall implements StreamReceiver, Renewer {
 
 /** Asks the leader if this member could not renew the lease. Resolves with 0 if there is no such lease. */
 async function renewedTtl(
-  context: MemberContext,
+  context: LeaseContext,
   id: bigint,
-  first: ReturnType<MemberContext["leases"]["renew"]>,
+  first: ReturnType<LeaseContext["leases"]["renew"]>,
 ): Promise<number> {
   const renewal = await first;
   if (renewal.kind === "renewed") return renewal.ttl;
@@ -250,13 +250,13 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
 /** Rejects with the error of `check`. The header gets the higher of this member's revision and the leader's. */
 function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
   check: (
-    context: MemberContext,
+    context: LeaseContext,
     principal: Principal | null,
     response: Response,
   ) => ApiError | null,
 ) {
   return async (
-    context: MemberContext,
+    context: LeaseContext,
     response: Response,
     principal: Principal | null,
   ): Promise<Response> => {
@@ -271,7 +271,7 @@ function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
 
 /** An error if the user may not read one of the lease's keys. */
 function keysError(
-  context: MemberContext,
+  context: LeaseContext,
   principal: Principal | null,
   { keys }: LeaseTimeToLiveResponse,
 ): ApiError | null {
@@ -287,7 +287,7 @@ function keysError(
 }
 
 async function timeToLiveAsLeader(
-  context: MemberContext,
+  context: LeaseContext,
   request: LeaseTimeToLiveRequest,
 ): Promise<LeaseTimeToLiveResponse> {
   await linearize(context);
@@ -304,7 +304,7 @@ async function timeToLiveAsLeader(
 
 /** As in etcd, the list needs the permission to read all keys of all leases in it. */
 function leasesError(
-  { machine }: MemberContext,
+  { machine }: LeaseContext,
   principal: Principal | null,
   { leases: listed }: LeaseLeasesResponse,
 ): ApiError | null {

@@ -18,9 +18,9 @@ import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/ser
 import type { Entry, Index } from "../../src/raft/types.ts";
 import { EntryMemory } from "../../src/wal/reader.ts";
 import type { LogStream } from "../consensus/log-readers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, failWith, linearize, READ_ERRORS } from "../consensus/propose.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
+import type { LogContext } from "./context.ts";
 
 /** Data in one message. A larger entry has a message of its own. */
 const MESSAGE_BYTES = 1024 * 1024;
@@ -36,7 +36,7 @@ const SPARE_MAX = 3;
 const SPARE_BYTES_MAX = 2 * MESSAGE_BYTES;
 const READER_NAME = /^[\w.-]{0,64}$/;
 
-export function openLog(context: MemberContext, call: StreamCall): StreamReceiver {
+export function openLog(context: LogContext, call: StreamCall): StreamReceiver {
   return new LogCall(context, call);
 }
 
@@ -49,7 +49,7 @@ export function openLog(context: MemberContext, call: StreamCall): StreamReceive
 type Phase = "new" | "idle" | "due" | "blocked";
 
 class LogCall implements StreamReceiver, LogStream {
-  readonly #context: MemberContext;
+  readonly #context: LogContext;
   readonly #call: StreamCall;
   #open: LogOpen | null = null;
   #phase: Phase = "new";
@@ -68,7 +68,7 @@ class LogCall implements StreamReceiver, LogStream {
   #pings = 0;
   heardAtMs = 0;
 
-  constructor(context: MemberContext, call: StreamCall) {
+  constructor(context: LogContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
   }

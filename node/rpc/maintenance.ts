@@ -23,8 +23,8 @@ import { clusterVersionOf } from "../consensus/cluster-version.ts";
 import { ENTRY_RULES, membersWithout } from "../consensus/entry-rules.ts";
 import { CLUSTER_VERSION, ETCD_VERSION } from "../runtime/version.ts";
 import { fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
+import type { MaintenanceContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { outdated } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
@@ -37,7 +37,7 @@ const ALARM_NAMES: Readonly<Record<number, string>> = {
 };
 
 /** The state of this member, which a learner reports too. */
-export function status(context: MemberContext, call: UnaryCall): void {
+export function status(context: MaintenanceContext, call: UnaryCall): void {
   const { machine } = context;
   const raft = context.raftStatus();
   const errors = machine.alarms
@@ -67,7 +67,7 @@ export function status(context: MemberContext, call: UnaryCall): void {
 }
 
 /** As in etcd, it shows the target of a downgrade only once the older release can open this member's data. */
-function storageVersionOf({ machine, storeFormat }: MemberContext): string {
+function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string {
   const isBehind = machine.versions.downgrade.enabled && storeFormat.format > 1;
   return isBehind ? CLUSTER_VERSION : clusterVersionOf(machine);
 }
@@ -91,7 +91,7 @@ export const alarm: Unary = (context, call, message, principal) => {
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, principal);
 };
 
-function answerAlarm(context: MemberContext, call: UnaryCall, reply: Reply): void {
+function answerAlarm(context: MaintenanceContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "alarm") return;
   call.reply(
     encodeAlarmResponse({ header: headerOf(context, reply.revision), alarms: reply.alarms }),
@@ -115,7 +115,7 @@ export const hashKv: Unary = (context, call, message, principal) => {
 
 /** Answers with the hash, unless `check` returns an error once the hash is ready. */
 export function hashKvChecked(
-  context: MemberContext,
+  context: MaintenanceContext,
   call: UnaryCall,
   message: Uint8Array,
   check: () => ApiError | null,
@@ -151,7 +151,7 @@ export function cancelHash(call: ServerCall): void {
 }
 
 /** Compacts this member's files while it serves requests. */
-export function defragment(context: MemberContext, call: UnaryCall): void {
+export function defragment(context: MaintenanceContext, call: UnaryCall): void {
   const before = context.dbSize();
   context.space.defragment().then(
     () => {
@@ -162,7 +162,11 @@ export function defragment(context: MemberContext, call: UnaryCall): void {
   );
 }
 
-export function moveLeader(context: MemberContext, call: UnaryCall, message: Uint8Array): void {
+export function moveLeader(
+  context: MaintenanceContext,
+  call: UnaryCall,
+  message: Uint8Array,
+): void {
   const target = decodeMoveLeaderRequest(message).targetId as MemberId;
   transferLeadership(context, target).then(
     (error) => {
@@ -175,7 +179,7 @@ export function moveLeader(context: MemberContext, call: UnaryCall, message: Uin
 
 /** Resolves with null once `target` leads. */
 async function transferLeadership(
-  context: MemberContext,
+  context: MaintenanceContext,
   target: MemberId,
 ): Promise<ApiError | null> {
   if (!context.isLeader()) return API_ERRORS.notLeader;
@@ -185,6 +189,6 @@ async function transferLeadership(
   return (await context.transferLeadership(target)) ? null : API_ERRORS.timeoutLeaderTransfer;
 }
 
-function isVoter(context: MemberContext, id: MemberId): boolean {
+function isVoter(context: MaintenanceContext, id: MemberId): boolean {
   return context.machine.members.get(id)?.isLearner === false;
 }

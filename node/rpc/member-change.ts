@@ -12,7 +12,7 @@ import {
   reconfigurationError,
 } from "../consensus/strict-reconfig.ts";
 import { linearize, proposeInternal } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { ClusterContext } from "./context.ts";
 
 /** Retries while another membership change is in progress. */
 const PENDING_ATTEMPTS = 50;
@@ -20,7 +20,7 @@ const PENDING_RETRY_MS = 100;
 
 /** Checks that the change keeps a quorum, unless --strict-reconfig-check=false. */
 export function strictReconfigError(
-  context: MemberContext,
+  context: ClusterContext,
   change: Reconfiguration,
   id: MemberId,
 ): ApiError | null {
@@ -34,7 +34,7 @@ export function strictReconfigError(
  * otherwise two changes that each look safe could lose the quorum. Without a quorum it is called at once.
  */
 export async function validateUpToDate(
-  context: MemberContext,
+  context: ClusterContext,
   validate: () => ApiError | null,
 ): Promise<void> {
   if (context.leader() !== NO_MEMBER && isQuorumConnected(observeMembership(context)))
@@ -45,7 +45,7 @@ export async function validateUpToDate(
 
 /** Resolves once the change is applied here. Validates it again whenever another change came first. */
 export async function changeMembers(
-  context: MemberContext,
+  context: ClusterContext,
   change: MembershipChange,
   validate: () => ApiError | null,
 ): Promise<void> {
@@ -75,7 +75,7 @@ export async function changeMembers(
  * Waits until the leader has applied what this member has. A leader drops a forwarded change until it has applied the previous
  * one, which a member with a faster disk may already have acknowledged. Errors are ignored: the proposal meets them too.
  */
-async function awaitLeaderApplied(context: MemberContext): Promise<void> {
+async function awaitLeaderApplied(context: ClusterContext): Promise<void> {
   const index = context.machine.appliedIndex;
   for (let attempt = 0; attempt < PENDING_ATTEMPTS; attempt++) {
     const described = await context.peers.describe(context.leader()).catch(() => null);
@@ -86,7 +86,7 @@ async function awaitLeaderApplied(context: MemberContext): Promise<void> {
 
 const PENDING_TEXT = API_ERRORS.tooManyRequests.text;
 
-function observeMembership(context: MemberContext): ObservedMembership {
+function observeMembership(context: ClusterContext): ObservedMembership {
   const nowMs = performance.now();
   return {
     self: context.identity.memberId,

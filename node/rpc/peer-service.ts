@@ -29,9 +29,8 @@ import type { Integrity } from "../integrity/integrity.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
 import { failWith } from "../consensus/propose.ts";
 import { apiMembers, memberPromote } from "./cluster.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import * as follow from "./follow.ts";
-import { catchUp } from "./freshness.ts";
+import { catchUp } from "./fresh-reads.ts";
 import * as lease from "./lease.ts";
 import type { LeaderRpc } from "./row.ts";
 import { cancelHash, hashKvChecked } from "./maintenance.ts";
@@ -42,6 +41,7 @@ import { CHECKING_PROTOCOL, makeHandshake, PROTOCOL_MAX, PROTOCOL_MIN } from "..
 import { type RebuildLoad, RebuildStream } from "./rebuild-service.ts";
 import { assertSameHistory, refusePeer, withheld } from "./refuse-peer.ts";
 import type { SnapshotInbox } from "../peer/snapshot-inbox.ts";
+import type { RpcContext } from "./context.ts";
 
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
 const slabs = new SlabAllocator(32 * 1024);
@@ -50,7 +50,7 @@ const slabs = new SlabAllocator(32 * 1024);
 export type ReceivedBytes = Map<MemberId, number>;
 
 export function buildPeerRouter(
-  context: MemberContext,
+  context: RpcContext,
   snapshots: SnapshotInbox,
   integrity: Integrity,
   received: ReceivedBytes,
@@ -124,13 +124,13 @@ function unary<Request, Response>(
 
 /** Receives a peer's Raft messages, after a handshake. */
 class PeerStream implements StreamReceiver {
-  readonly #context: MemberContext;
+  readonly #context: RpcContext;
   readonly #call: StreamCall;
   readonly #received: ReceivedBytes;
   /** The last handshake that was accepted. */
   #theirs: Handshake | null = null;
 
-  constructor(context: MemberContext, call: StreamCall, received: ReceivedBytes) {
+  constructor(context: RpcContext, call: StreamCall, received: ReceivedBytes) {
     this.#context = context;
     this.#call = call;
     this.#received = received;
@@ -224,7 +224,7 @@ function isCommand(data: Uint8Array): boolean {
 }
 
 async function renew(
-  context: MemberContext,
+  context: RpcContext,
   { ids, tellsHolders }: LeaseRenewRequest,
 ): Promise<LeaseRenewResponse> {
   const renewals = await Promise.all(ids.map(async (id) => context.leases.renew(id)));
@@ -238,7 +238,7 @@ async function renew(
 
 /** Handles another member's report of members with divergent data. */
 function markDivergent(
-  context: MemberContext,
+  context: RpcContext,
   integrity: Integrity,
   { handshake, reason, condemned }: CondemnRequest,
 ): CondemnResponse {
@@ -249,7 +249,7 @@ function markDivergent(
   return { rebuilds };
 }
 
-function describe(context: MemberContext, { isLeaving }: Integrity): DescribeResponse {
+function describe(context: RpcContext, { isLeaving }: Integrity): DescribeResponse {
   const { identity, machine } = context;
   // With an empty list, this member is still joining the cluster.
   if (machine.members.list().length === 0 || context.admission.isKeptOut || isLeaving)

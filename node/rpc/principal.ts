@@ -4,7 +4,7 @@ import { parseToken } from "../../src/auth/token.ts";
 import type { User } from "../../src/auth/users.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { Origin } from "../../src/state-machine/command.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { CallContext } from "./context.ts";
 
 /** An authenticated user. */
 export interface Principal extends Origin {
@@ -27,7 +27,7 @@ const OLD: Identification = { kind: "denied", error: API_ERRORS.authOldRevision 
 const BEARER = "Bearer ";
 
 /** Called only while authentication is on. With an invalid token the certificate is not considered. */
-export function identify(context: MemberContext, call: Credentials): Identification {
+export function identify(context: CallContext, call: Credentials): Identification {
   const token = tokenOf(call);
   if (token === null) return identifyByCertificate(context, call);
   const { auth } = context.machine;
@@ -45,13 +45,13 @@ export function identify(context: MemberContext, call: Credentials): Identificat
 }
 
 /** For a stream that was opened before authentication was enabled. Null if its call names no valid user. */
-export function identityOf(context: MemberContext, call: ServerCall): Principal | null {
+export function identityOf(context: CallContext, call: ServerCall): Principal | null {
   const found = identify(context, call);
   return found.kind === "known" ? found.principal : null;
 }
 
 /** Whether the call's token is newer than the entries applied here. A linearizable read then catches up with it. */
-export function isTokenAhead(context: MemberContext, call: ServerCall): boolean {
+export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
   const token = tokenOf(call);
   if (token === null) return false;
   const { scheme } = context.authenticator;
@@ -65,7 +65,7 @@ export function isTokenAhead(context: MemberContext, call: ServerCall): boolean 
  * The error if an open stream lost its user: authentication was enabled, the user was deleted or has another password. Null if
  * the user is still valid; permissions are checked apart.
  */
-export function lostIdentity(context: MemberContext, principal: Principal | null): ApiError | null {
+export function lostIdentity(context: CallContext, principal: Principal | null): ApiError | null {
   const { auth } = context.machine;
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
@@ -76,7 +76,7 @@ export function lostIdentity(context: MemberContext, principal: Principal | null
 }
 
 /** An error if users or roles have changed since the caller was authorized. */
-export function outdated(context: MemberContext, principal: Principal | null): ApiError | null {
+export function outdated(context: CallContext, principal: Principal | null): ApiError | null {
   const { auth } = context.machine;
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
@@ -84,7 +84,7 @@ export function outdated(context: MemberContext, principal: Principal | null): A
 }
 
 /** The same user at the current revision of users and roles. */
-export function renewed(context: MemberContext, principal: Principal): Principal {
+export function renewed(context: CallContext, principal: Principal): Principal {
   return { ...principal, authRevision: context.machine.auth.revision };
 }
 
@@ -92,7 +92,7 @@ export function renewed(context: MemberContext, principal: Principal): Principal
  * The name under which a caller appears in events: the user of its token, or else the name in its certificate, also while
  * authentication is off. Empty if there is none. This does not prolong the token.
  */
-export function nameOfCaller(context: MemberContext, caller: Credentials): string {
+export function nameOfCaller(context: CallContext, caller: Credentials): string {
   const token = tokenOf(caller);
   if (token === null) {
     const name = caller.certificate?.subject.CN;
@@ -115,7 +115,7 @@ function tokenOf(call: Credentials): string | null {
  * Requests of the JSON gateway are not identified by certificate, as in etcd, where the gateway is itself a client with a
  * certificate that names no user.
  */
-function identifyByCertificate(context: MemberContext, call: Credentials): Identification {
+function identifyByCertificate(context: CallContext, call: Credentials): Identification {
   if (!context.config.clientCertAuth || call.header("grpcgateway-accept") !== undefined)
     return ANONYMOUS;
   const name = call.certificate?.subject.CN;
@@ -123,7 +123,7 @@ function identifyByCertificate(context: MemberContext, call: Credentials): Ident
   return known(context, name, null);
 }
 
-function known(context: MemberContext, user: string, record: User | null): Identification {
+function known(context: CallContext, user: string, record: User | null): Identification {
   const authRevision = context.machine.auth.revision;
   const credential = record?.password ?? null;
   return { kind: "known", principal: { user, authRevision, own: false, credential } };

@@ -6,7 +6,7 @@ import { EMPTY } from "../../src/base/bytes.ts";
 import type { ReplySource, UnaryCall } from "../../src/grpc/service.ts";
 import type { RangeSummary } from "../../src/mvcc/range.ts";
 import { PART_BYTES, RowFields } from "../../src/mvcc/row-fields.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { KvContext } from "./context.ts";
 import type { OutgoingReply } from "./response-budget.ts";
 
 /** Up to this size it is cheaper to copy a reply than to have the socket read its parts. */
@@ -24,7 +24,7 @@ type Part = Buffer | Promise<Buffer>;
 export class RangeReply implements OutgoingReply, ReplySource {
   readonly rows: RowFields = new RowFields(() => this.#count());
   takenAtMs = 0;
-  readonly #context: MemberContext;
+  readonly #context: KvContext;
   readonly #call: UnaryCall;
   /** Parts that were taken from `rows` before the client can receive them, and their size. */
   readonly #ahead: Part[] = [];
@@ -39,7 +39,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
   #compactionWaitMs = 0;
   #isReleased = false;
 
-  constructor(context: MemberContext, call: UnaryCall, expectedBytes: number) {
+  constructor(context: KvContext, call: UnaryCall, expectedBytes: number) {
     this.#context = context;
     this.#call = call;
     this.#expectedBytes = expectedBytes;

@@ -11,7 +11,7 @@ import { Status, type StreamCall } from "../../src/grpc/service.ts";
 import type { RangeQuery, RangeSummary, RevisionError } from "../../src/mvcc/range.ts";
 import type { RowFields } from "../../src/mvcc/row-fields.ts";
 import { corruptError, fail, failWith, linearize, takeoverError } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { KvContext } from "./context.ts";
 import type { Principal } from "./principal.ts";
 import { failOutdated, failRevision, recordDuration, toQuery } from "./range.ts";
 import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
@@ -34,13 +34,13 @@ const WAITING_BYTES_MAX = 256 * 1024;
 const PAUSE_MS = 1_000;
 
 export class RangeStream implements RequestStream {
-  readonly #context: MemberContext;
+  readonly #context: KvContext;
   readonly #call: StreamCall;
   #reader: ReadAhead | null = null;
   /** This stream's share of `ResponseBudget.streamedBytes`. */
   #counted = 0;
 
-  constructor(context: MemberContext, call: StreamCall) {
+  constructor(context: KvContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
   }

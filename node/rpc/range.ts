@@ -33,7 +33,7 @@ import type { Timeline } from "../stats/log-timeline.ts";
 import type { Phases, Trace } from "../stats/request-trace.ts";
 import { fail, failWith, takeoverError } from "../consensus/propose.ts";
 import { describeRange } from "../consensus/describe-request.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { KvContext } from "./context.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { outdated, type Principal } from "./principal.ts";
 import { RangeReply } from "./range-reply.ts";
@@ -118,7 +118,7 @@ class LocalRange implements Trace {
 
 /** Reads the state that is applied here. `knownBytes` is the size of its rows if an earlier attempt has found that out. */
 export function serveRange(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
   principal: Principal | null,
@@ -159,7 +159,7 @@ export function serveRange(
 
 /** Null if the range may be read now. Otherwise a function that calls back when it is time to ask again. */
 function waitFor(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
   isLarge: boolean,
@@ -173,7 +173,7 @@ function waitFor(
 
 /** Answers a range of at most one row. Returns null if that is done. */
 function serveKey(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
   principal: Principal | null,
@@ -194,7 +194,7 @@ function serveKey(
 }
 
 async function answerLater(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   reading: Promise<RangeOutcome>,
   principal: Principal | null,
@@ -215,7 +215,7 @@ async function answerLater(
 
 /** Answers a range of any number of rows. Returns null if its reply has begun. */
 function serveList(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
   principal: Principal | null,
@@ -270,7 +270,7 @@ export function recordDuration(stats: MemberStats, warnMs: number, range: Promis
 
 /** Ends the call with an error and returns true if users or roles have changed since the caller was authorized. */
 export function failOutdated(
-  context: MemberContext,
+  context: KvContext,
   call: ServerCall,
   principal: Principal | null,
 ): boolean {
@@ -285,7 +285,7 @@ export function cancelRange(call: ServerCall): void {
 }
 
 /** Whether a short range certainly needs no record from disk, so that it does not have to wait for reads that do. */
-function isInMemory(context: MemberContext, query: RangeQuery): boolean {
+function isInMemory(context: KvContext, query: RangeQuery): boolean {
   if (query.countOnly || isIndexed(query)) return true;
   if (query.revision > 0) return false;
   const { store } = context.machine;
@@ -301,7 +301,7 @@ export function failRevision(call: ServerCall, { kind }: RevisionError): void {
 }
 
 /** The probable size of a range's rows, if its values are as large as the others in the store. */
-function expectedBytesOf({ machine: { store } }: MemberContext, query: RangeQuery): number {
+function expectedBytesOf({ machine: { store } }: KvContext, query: RangeQuery): number {
   const rowBytes = query.keysOnly ? KEY_ROW_BYTES : Math.ceil(store.averageRecordBytes);
   const limit = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
   if (limit * rowBytes <= PART_BYTES) return limit * rowBytes;

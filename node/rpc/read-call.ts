@@ -1,14 +1,14 @@
 /** What a range and a transaction that only reads have in common while they wait for their read index. */
 import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, READ_ERRORS } from "../consensus/propose.ts";
 import type { Timeline } from "../stats/log-timeline.ts";
 import { type Phases, readPhases, type ReadTimes, type Trace } from "../stats/request-trace.ts";
+import type { KvContext } from "./context.ts";
 import type { Principal } from "./principal.ts";
 
 export abstract class ReadCall<Request> implements ReadWaiter, Trace {
-  protected readonly context: MemberContext;
+  protected readonly context: KvContext;
   protected readonly call: UnaryCall;
   protected readonly request: Request;
   protected readonly principal: Principal | null;
@@ -18,7 +18,7 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
   protected times: ReadTimes | null = null;
 
   constructor(
-    context: MemberContext,
+    context: KvContext,
     call: UnaryCall,
     request: Request,
     principal: Principal | null,

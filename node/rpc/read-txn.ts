@@ -8,15 +8,15 @@ import type { Timeline } from "../stats/log-timeline.ts";
 import type { Phases } from "../stats/request-trace.ts";
 import { fail, failWith, takeoverError } from "../consensus/propose.ts";
 import { describeTxn } from "../consensus/describe-request.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
-import { whenFresh, whenNewEnough } from "./freshness.ts";
+import type { KvContext } from "./context.ts";
+import { whenFresh, whenNewEnough } from "./fresh-reads.ts";
 import { outdated, type Principal } from "./principal.ts";
 import { ReadCall } from "./read-call.ts";
 import { replyOp } from "./txn-response.ts";
 
 /** `request` must own its bytes. */
 export function readOnlyTxn(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   request: TxnRequest,
   principal: Principal | null,

@@ -9,10 +9,10 @@ import type { SealedView } from "../../src/backend/buffer.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/service.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { failWith, linearize } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { makeHandshake } from "../peer/handshake.ts";
 import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
 import { SnapshotSender } from "../peer/snapshot-sender.ts";
+import type { ClusterContext } from "./context.ts";
 import { assertSameHistory } from "./refuse-peer.ts";
 
 /** Time limit for applying the entries that the snapshot must contain. */
@@ -27,14 +27,14 @@ export interface RebuildLoad {
 }
 
 export class RebuildStream implements StreamReceiver {
-  readonly #context: MemberContext;
+  readonly #context: ClusterContext;
   readonly #call: StreamCall;
   readonly #load: RebuildLoad;
   #sender: SnapshotSender | null = null;
   #asked = false;
   #closed = false;
 
-  constructor(context: MemberContext, call: StreamCall, load: RebuildLoad) {
+  constructor(context: ClusterContext, call: StreamCall, load: RebuildLoad) {
     this.#context = context;
     this.#call = call;
     this.#load = load;

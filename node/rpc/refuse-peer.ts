@@ -2,12 +2,12 @@
 import type { Handshake } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberId } from "../../src/raft/types.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { refusalOf } from "../peer/handshake.ts";
+import type { ClusterContext } from "./context.ts";
 
 /** Why this member rejects a peer with the handshake `theirs`; empty if it accepts it. */
 export function refusePeer(
-  { identity, machine, loop }: MemberContext,
+  { identity, machine, loop }: ClusterContext,
   theirs: Handshake,
   protocolNeeded?: number,
 ): string {
@@ -18,12 +18,12 @@ export function refusePeer(
 }
 
 /** Why peers may neither copy this member's data nor compare theirs with it; null if they may. */
-export function withheld({ admission: { problem } }: MemberContext): QuorateError | null {
+export function withheld({ admission: { problem } }: ClusterContext): QuorateError | null {
   return problem === null ? null : new QuorateError("unavailable", problem);
 }
 
 /** Throws unless the data of one of the two members may replace those of the other. */
-export function assertSameHistory(context: MemberContext, theirs: Handshake): void {
+export function assertSameHistory(context: ClusterContext, theirs: Handshake): void {
   const refusal = refusePeer(context, theirs);
   if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);
   const problem = withheld(context);

@@ -9,9 +9,11 @@ import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { Method, ServerCall, StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
+import type { Wal } from "../../src/wal/wal.ts";
 import { requestTimeoutMs } from "../config/config.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, failWith } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Admission } from "../integrity/admission.ts";
 import type { LastRun } from "../storage/last-run.ts";
 
 /** Estimated memory of a waiting step, without its message. */
@@ -32,8 +34,13 @@ interface HeldCall {
   bytes: number;
 }
 
+interface GateContext extends Replica {
+  readonly admission: Admission;
+  readonly wal: Wal;
+}
+
 export class RestartGate {
-  readonly #context: MemberContext;
+  readonly #context: GateContext;
   readonly #lastRun: LastRun;
   readonly #startedAtMs: number = performance.now();
   /** The member has not applied more than this before; null if its disk does not tell. */
@@ -44,7 +51,7 @@ export class RestartGate {
   /** The member has not caught up in time, so diagnostic calls get what it has. */
   #isOverdue = false;
 
-  constructor(context: MemberContext, { lastRun, hardState, rebuilt }: Start) {
+  constructor(context: GateContext, { lastRun, hardState, rebuilt }: Start) {
     this.#context = context;
     this.#lastRun = lastRun;
     if (rebuilt) this.#appliedMax = null;

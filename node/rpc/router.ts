@@ -11,9 +11,9 @@ import {
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { allMembersServe } from "../consensus/cluster-version.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, nonVoterError, proposeCall } from "../consensus/propose.ts";
 import { Guard, IGNORE_ALL } from "./authorize.ts";
+import type { RpcContext } from "./context.ts";
 import { answerWithHeader } from "./headers.ts";
 import type { HealthService } from "./health.ts";
 import { LocalCalls } from "./local-call.ts";
@@ -26,7 +26,7 @@ import { SnapshotStreams } from "./snapshot.ts";
 import type { StreamWatchdog } from "./stream-watchdog.ts";
 
 export function buildRouter(
-  context: MemberContext,
+  context: RpcContext,
   watchdog: StreamWatchdog,
   onError: (error: unknown, where: string) => void,
   health: HealthService,
@@ -59,7 +59,7 @@ function readsState({ row }: Rpc): boolean {
 }
 
 function buildMethod(
-  context: MemberContext,
+  context: RpcContext,
   watchdog: StreamWatchdog,
   parts: ListenerParts,
   rpc: Rpc,
@@ -106,7 +106,7 @@ function buildMethod(
 
 /** The function ends a call with an error, and returns false, if this member cannot serve it now. */
 function buildAdmission(
-  context: MemberContext,
+  context: RpcContext,
   { spec, row: { learner, since, diagnostic } }: Rpc,
 ): (call: ServerCall) => boolean {
   // The diagnostic streams feed backups and standbys, which must not get the data of a wrong disk.

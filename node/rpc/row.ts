@@ -4,7 +4,7 @@ import type { MethodSpec } from "../../src/api/method.ts";
 import type { ServerCall, StreamCall, UnaryCall, StreamReceiver } from "../../src/grpc/service.ts";
 import type { CommandName, CommandValue, Permission } from "../../src/state-machine/authorize.ts";
 import type { MinorVersion } from "../consensus/cluster-version.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { RpcContext } from "./context.ts";
 import type { HealthService } from "./health.ts";
 import type { LocalCalls } from "./local-call.ts";
 import type { Principal } from "./principal.ts";
@@ -13,7 +13,7 @@ import type { SnapshotStreams } from "./snapshot.ts";
 
 /** Handles a request. `principal` is null while authentication is off, and for methods that need no authentication. */
 export type Unary<Call = UnaryCall> = (
-  context: MemberContext,
+  context: RpcContext,
   call: Call,
   message: Uint8Array,
   principal: Principal | null,
@@ -33,10 +33,10 @@ export interface LeaderRpc<Request, Response> {
   readonly kind: "read" | "write";
   /** How long another member waits for the leader, if the usual few seconds are too short. */
   readonly deadlineMs?: number;
-  readonly run: (leader: MemberContext, request: Request) => Promise<Response>;
+  readonly run: (leader: RpcContext, request: Request) => Promise<Response>;
   /** Checks or completes the leader's response, on the member that the client has called. */
   readonly finish?: (
-    context: MemberContext,
+    context: RpcContext,
     response: Response,
     principal: Principal | null,
   ) => Response | Promise<Response>;
@@ -71,7 +71,7 @@ export interface Admission<Request> {
   /** Until all members implement this version, none serves the call: a client could otherwise lose it by reconnecting. */
   readonly since?: MinorVersion;
   /** Runs before the permission is checked, as in etcd: an invalid request gets the same error from every user. */
-  readonly validate?: (request: Request, context: MemberContext) => ApiError | null;
+  readonly validate?: (request: Request, context: RpcContext) => ApiError | null;
   /** Whether the request is permitted without a user. */
   readonly needsNoUser?: (request: Request) => boolean;
 }
@@ -109,14 +109,14 @@ type StreamRow<Request> =
   | (Pick<Admission<Request>, "learner" | "diagnostic" | "since"> & {
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
       readonly open: (
-        context: MemberContext,
+        context: RpcContext,
         call: StreamCall,
         parts: ListenerParts,
       ) => StreamReceiver;
     })
   // The first message is checked like a unary request.
   | (Guarded<Request> & {
-      readonly answer: (context: MemberContext, call: StreamCall) => RequestStream;
+      readonly answer: (context: RpcContext, call: StreamCall) => RequestStream;
     })
   | { readonly alwaysOpen: (parts: ListenerParts, call: StreamCall) => StreamReceiver };
 

@@ -4,13 +4,14 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { requestTimeoutMs } from "../config/config.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { failWith } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { RpcContext } from "./context.ts";
 import type { LeaderRpc, Unary } from "./row.ts";
 
 const RETRY_MS = 50;
 
-type LeaderContext = Pick<MemberContext, "config" | "isLeader" | "leader" | "loop">;
+type LeaderContext = Pick<Replica, "config" | "isLeader" | "leader" | "loop">;
 
 /** With these errors the request has had no effect. */
 const NOT_EXECUTED: ReadonlySet<string> = new Set([
@@ -19,7 +20,7 @@ const NOT_EXECUTED: ReadonlySet<string> = new Set([
 ]);
 
 export function askLeader<Request, Response>(
-  context: MemberContext,
+  context: RpcContext,
   { via, kind, deadlineMs, run }: LeaderRpc<Request, Response>,
   request: Request,
 ): Promise<Response> {

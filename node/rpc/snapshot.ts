@@ -26,8 +26,9 @@ import { snapshotVersionOf } from "../consensus/cluster-version.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import { openSha256 } from "../runtime/sha256.ts";
 import { failWith } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { CallContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 
 /** Leaves room for the other fields in a message of 32 KiB. For each larger one, grpc-go clears a buffer of 1 MiB. */
 const BLOB_BYTES = 32 * 1024 - 64;
@@ -45,7 +46,7 @@ const UNHASHED: ReadonlySet<string> = new Set([
   MetaKey.storageVersion,
 ]);
 
-export type SnapshotContext = Pick<MemberContext, "machine" | "logger" | "stats">;
+export type SnapshotContext = Pick<Replica, "machine" | "logger" | "stats">;
 
 /** Counts the snapshots of one listener. */
 export class SnapshotStreams {
@@ -209,7 +210,7 @@ async function withView<T>(
 }
 
 /** CRC-32C of the whole store as an etcd database. It contains the members' names, so other clusters have another hash. */
-export function hash(context: MemberContext, call: UnaryCall): void {
+export function hash(context: CallContext, call: UnaryCall): void {
   const { revision } = context.machine.store;
   const began = performance.now();
   withView(context, (sealed) => hashAll(sealed, call)).then(

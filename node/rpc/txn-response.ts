@@ -22,7 +22,7 @@ import type { RangeRows } from "../../src/mvcc/range.ts";
 import type { Store } from "../../src/mvcc/store.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
 import { fail, failWith } from "../consensus/propose.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { KvContext } from "./context.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { toQuery } from "./range.ts";
 
@@ -58,7 +58,7 @@ const TAG = { succeeded: 16, responses: 26, range: 10, put: 18, deleteRange: 26,
 
 /** Reads the rows of `op`, replies, and calls `release`. After an asynchronous read, an error of `check` is sent instead. */
 export function replyOp(
-  context: MemberContext,
+  context: KvContext,
   call: UnaryCall,
   op: OpReply,
   revision: number,

@@ -18,10 +18,10 @@ import {
   ROWS_DEFAULT,
   ROWS_MAX,
 } from "../../src/reports/usage-tally.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { fail, failWith } from "../consensus/propose.ts";
 import type { Rows } from "../recorder/usage.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
+import type { MaintenanceContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 import { outdated, type Principal } from "./principal.ts";
 import type { Unary } from "./row.ts";
@@ -59,7 +59,7 @@ export function cancel(call: ServerCall): void {
 }
 
 async function answer(
-  context: MemberContext,
+  context: MaintenanceContext,
   call: UnaryCall,
   request: UsageRequest,
   principal: Principal | null,
@@ -110,7 +110,11 @@ interface Readable {
   readonly isPartial: boolean;
 }
 
-function readableKeys(context: MemberContext, principal: Principal | null, prefix: Key): Readable {
+function readableKeys(
+  context: MaintenanceContext,
+  principal: Principal | null,
+  prefix: Key,
+): Readable {
   const all: Interval = { from: (prefix || "\0") as Key, end: prefixEnd(prefix) };
   const grants = principal && context.machine.auth.grantsOf(principal.user);
   if (principal === null || grants?.root === true || grants?.read.covers(all) === true)
@@ -125,7 +129,7 @@ interface Wanted extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
 }
 
 async function countOrRecall(
-  { usage }: MemberContext,
+  { usage }: MaintenanceContext,
   { rows, last, wait, maxAgeMs }: Wanted,
   { ranges }: Readable,
   signal: AbortSignal,
@@ -159,7 +163,7 @@ async function countOrRecall(
 }
 
 /** `now` and `earlier` are counts of all keys. -1 if the quota is never reached at that growth. */
-function fullInMs(context: MemberContext, now: UsageCount, earlier: UsageCount): number {
+function fullInMs(context: MaintenanceContext, now: UsageCount, earlier: UsageCount): number {
   const grewBytes = bytesOf(now.total ?? usageGroup()) - bytesOf(earlier.total ?? usageGroup());
   const leftBytes = Math.max(0, context.space.roomBytes);
   const ms = Math.round((leftBytes / grewBytes) * (now.unixMs - earlier.unixMs));

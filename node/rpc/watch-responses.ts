@@ -5,7 +5,7 @@ import type { StreamCall } from "../../src/grpc/service.ts";
 import { varintSize, writeVarint } from "../../src/mvcc/record.ts";
 import { revisionOfEvent } from "../../src/mvcc/watch/watch-event.ts";
 import type { WatchId, WatchResponseParts } from "../../src/mvcc/watch/watcher.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
+import type { CallContext } from "./context.ts";
 
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
@@ -22,7 +22,7 @@ const TAG_EVENTS = 0x5a;
 type Events = readonly Uint8Array[];
 
 export function sendEvents(
-  context: MemberContext,
+  context: CallContext,
   call: StreamCall,
   { watchId, revision, events, fragment, isLive }: WatchResponseParts,
 ): void {

@@ -21,16 +21,16 @@ import {
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
 import { certificateName } from "../recorder/lease-holders.ts";
 import { headerOf } from "./headers.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
 import { identify, identityOf, lostIdentity, type Principal } from "./principal.ts";
 import { WaitingMessages } from "./waiting-messages.ts";
 import { sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
+import type { WatchContext } from "./context.ts";
 
 /** Watch id of a response that rejects a create request. */
 const NO_WATCHER = -1n;
 
-export function openWatch(context: MemberContext, call: StreamCall): StreamReceiver {
+export function openWatch(context: WatchContext, call: StreamCall): StreamReceiver {
   return new WatchCall(context, call);
 }
 
@@ -48,7 +48,7 @@ export function clientOfWatcher({ stream: { sink } }: Watcher): WatchClient {
 }
 
 class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
-  readonly #context: MemberContext;
+  readonly #context: WatchContext;
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   /** The user of the watchers. Null if none was created while authentication was on. */
@@ -58,7 +58,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   /** Sent with the next `canceled` response. */
   #cancelReason = "";
 
-  constructor(context: MemberContext, call: StreamCall) {
+  constructor(context: WatchContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
     this.#stream = context.watch.open(this);

@@ -250,8 +250,6 @@ function mayImport(
     const folder = longest(order.filter((each) => file.startsWith(root + each)));
     return folder === null ? order.length : order.indexOf(folder);
   };
-  // The parts of a member know its type.
-  if (path === "node/consensus/member-context.ts") return target === "node/member/member.ts";
   if (target.startsWith(root)) return place(target) <= place(path);
   const rows = Object.entries(only).filter(([name]) => matches(name, target));
   if (rows.length === 0) return common.some((entry) => matches(entry, target));

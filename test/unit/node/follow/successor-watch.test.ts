@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { loadConfig } from "../../../../node/config/config.ts";
 import type { ReadWaiter } from "../../../../node/consensus/linearizable-reads.ts";
-import type { MemberContext } from "../../../../node/consensus/member-context.ts";
+import type { StandbyContext } from "../../../../node/follow/context.ts";
 import { roleOf } from "../../../../node/follow/role.ts";
 import { SuccessorWatch } from "../../../../node/follow/successor-watch.ts";
 import { MemberStats } from "../../../../node/stats/stats.ts";
@@ -52,7 +52,7 @@ it("a leader that is still applying its log does not freeze its cluster for a sw
         waiter.onReadable();
       },
     },
-  } as unknown as MemberContext);
+  } as unknown as StandbyContext);
   test.after(() => watch.stop());
   watch.update();
   await until("the leader has decided", 60_000, () => proposals > 0 || watch.doubt !== null);

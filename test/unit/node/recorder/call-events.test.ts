@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { MemberContext } from "../../../../node/consensus/member-context.ts";
 import { CallEvents, type Listeners } from "../../../../node/recorder/call-events.ts";
+import type { RecorderContext } from "../../../../node/recorder/context.ts";
 import { EventRecord } from "../../../../node/recorder/event-record.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 
@@ -18,7 +18,7 @@ function observe(users: readonly string[]): { callers: string[]; lookups: number
   };
   const clients = { counters: {}, takeTraffic: () => traffic };
   const listeners = { clients, calls: {}, slow: {}, tls: { client: {}, peer: {} }, userOf };
-  new CallEvents({ events } as MemberContext, listeners as unknown as Listeners).tick();
+  new CallEvents({ events } as RecorderContext, listeners as unknown as Listeners).tick();
   return { callers: events.list().map(({ user, count }) => `${user}: ${count}`), lookups };
 }
 

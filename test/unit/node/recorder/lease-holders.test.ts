@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { MemberContext } from "../../../../node/consensus/member-context.ts";
 import { ClientConnection } from "../../../../node/recorder/lease-holder.ts";
-import { LeaseHolders } from "../../../../node/recorder/lease-holders.ts";
+import { LeaseHolders, type HoldersContext } from "../../../../node/recorder/lease-holders.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { RequestId } from "../../../../src/state-machine/command.ts";
 
@@ -16,7 +15,7 @@ function revokeTwice() {
     events: { add: () => {}, list: () => [] },
     requestIds: { hasIssued: () => true },
     machine: { following: {}, lessor: { find: () => lease }, store: { revision: 1 } },
-  } as unknown as MemberContext);
+  } as unknown as HoldersContext);
   holders.onRevokeRequested(7n, new ClientConnection(1n, "10.0.0.1:1", ""), "alice");
   holders.onRevokeRequested(7n, new ClientConnection(1n, "10.0.0.2:2", ""), "bob");
   holders.onRevoking(7n, { user: "alice", authRevision: 1, own: false }, {} as RequestId);

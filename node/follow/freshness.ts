@@ -6,31 +6,23 @@
  */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
-import { Peer } from "../../src/api/gen/methods.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { UnaryCall } from "../../src/grpc/service.ts";
-import type { MemberContext } from "../consensus/member-context.ts";
-import { fail, failWith, linearize } from "../consensus/propose.ts";
-import { SharedAnswers } from "../follow/shared-answers.ts";
-import type { LeaderCall } from "./row.ts";
-import { askLeader } from "./run-on-leader.ts";
+import type { Authenticator } from "../auth/authenticator.ts";
+import { linearize } from "../consensus/propose.ts";
+import type { Replica } from "../consensus/replica.ts";
+import { SharedAnswers } from "./shared-answers.ts";
 
 /** A switch that is given up sooner leaves the watches open, and slow watchers have this long to get the last changes. */
 const WATCH_GRACE_MS = 3_000;
 /** Errors of `confirm` that say that no further change will arrive. */
 const FINAL_ERRORS: readonly ApiError[] = [FOLLOW_ERRORS.sourceFrozen, FOLLOW_ERRORS.diverged];
 
-export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
-  via: Peer.followCatchUp,
-  kind: "write", // an error tells at once that the other cluster does not answer
-  async run(context) {
-    await context.sourceReader.catchUp();
-    return {};
-  },
-};
+interface FreshnessContext extends Replica {
+  readonly authenticator: Authenticator;
+}
 
 export class Freshness {
-  readonly #context: MemberContext;
+  readonly #context: FreshnessContext;
   readonly #answers: SharedAnswers<void>;
   /** This member had everything that the followed cluster had at this time. */
   #asOfMs = Number.NEGATIVE_INFINITY;
@@ -40,11 +32,10 @@ export class Freshness {
   /** When `tick` first found that no changes arrive; Infinity while they do. */
   #cutOffAtMs = Number.POSITIVE_INFINITY;
 
-  constructor(context: MemberContext) {
+  /** `catchUp` asks the leader to fetch everything that the followed cluster has acknowledged. */
+  constructor(context: FreshnessContext, catchUp: () => Promise<void>) {
     this.#context = context;
-    this.#answers = new SharedAnswers(async () => {
-      await askLeader(context, catchUp, {});
-    });
+    this.#answers = new SharedAnswers(catchUp);
   }
 
   /** Null if it is unknown, or if the cluster follows no other one. */
@@ -109,38 +100,4 @@ export class Freshness {
         this.#isAsking = false;
       });
   }
-}
-
-/** Tells clients of a cluster that follows another one how old the data are, in milliseconds. */
-const AGE_HEADER = "quorate-stale-ms";
-
-/** Answers a serializable read, unless the data are too old. */
-export function whenNewEnough(context: MemberContext, call: UnaryCall, read: () => void): void {
-  const { error, ageMs } = context.freshness;
-  if (error !== null) {
-    fail(call, error);
-    return;
-  }
-  if (ageMs !== null) call.sendHeader(AGE_HEADER, String(Math.ceil(ageMs)));
-  read();
-}
-
-/**
- * Begins a linearizable read. In a cluster that follows another one, it first waits for everything that the other one has
- * acknowledged. `read` gets whether it has, for `takeoverError`.
- */
-export function whenFresh(
-  context: MemberContext,
-  call: UnaryCall,
-  read: (isFresh: boolean) => void,
-): void {
-  if (!context.machine.following.isActive) read(false);
-  else
-    context.freshness.confirm().then(
-      () => {
-        call.sendHeader(AGE_HEADER, "0");
-        read(true);
-      },
-      (error: unknown) => failWith(call, error),
-    );
 }

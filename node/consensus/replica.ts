@@ -1,0 +1,31 @@
+/**
+ * A member as a participant in Raft: who it is, who leads, and how to read and change the replicated state. A part that needs
+ * more of the member extends this interface in its own folder.
+ */
+import type { Logger } from "../../src/base/ports.ts";
+import type { RaftStatus } from "../../src/raft/status.ts";
+import type { MemberId } from "../../src/raft/types.ts";
+import type { StateMachine } from "../../src/state-machine/state-machine.ts";
+import type { Config } from "../config/config.ts";
+import type { MemberStats } from "../stats/stats.ts";
+import type { Identity } from "../storage/data-dir.ts";
+import type { RaftLoop } from "./raft-loop.ts";
+import type { RequestIds } from "./request-ids.ts";
+
+export interface Replica {
+  readonly config: Config;
+  readonly identity: Identity;
+  readonly logger: Logger;
+  readonly stats: MemberStats;
+  readonly loop: RaftLoop;
+  readonly requestIds: RequestIds;
+  /** Replaced when a snapshot is installed, so read it at each use. */
+  readonly machine: StateMachine;
+  raftStatus(): RaftStatus;
+  /** NO_MEMBER while no leader is known. */
+  leader(): MemberId;
+  isLeader(): boolean;
+  isLearner(): boolean;
+  /** Resolves true once `target` leads, false if that does not happen in time. */
+  transferLeadership(target: MemberId): Promise<boolean>;
+}

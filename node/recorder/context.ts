@@ -1,0 +1,19 @@
+/** The parts of a member that the recorder observes, and the record to which it adds its events. */
+import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
+import type { Wal } from "../../src/wal/wal.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Links } from "../peer/links.ts";
+import type { DataDir } from "../storage/data-dir.ts";
+import type { LogTimes } from "../storage/log-times.ts";
+import type { StoreSpace } from "../storage/store-size.ts";
+import type { EventRecord } from "./event-record.ts";
+
+export interface RecorderContext extends Replica {
+  readonly events: EventRecord;
+  readonly dataDir: DataDir;
+  readonly links: Links;
+  readonly logTimes: LogTimes;
+  readonly space: StoreSpace;
+  readonly wal: Wal;
+  readonly watch: WatchStore;
+}

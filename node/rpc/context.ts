@@ -1,0 +1,100 @@
+/** What each group of RPCs needs of the member that serves it. */
+import type { ApiError } from "../../src/api/api-errors.ts";
+import type { HeaderFields } from "../../src/api/fast-encoders.ts";
+import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
+import type { Wal } from "../../src/wal/wal.ts";
+import type { Authenticator } from "../auth/authenticator.ts";
+import type { LeaseManager } from "../consensus/lease-manager.ts";
+import type { LogReaders } from "../consensus/log-readers.ts";
+import type { Replica } from "../consensus/replica.ts";
+import type { Freshness } from "../follow/freshness.ts";
+import type { SourceReader } from "../follow/source-reader.ts";
+import type { SuccessorWatch } from "../follow/successor-watch.ts";
+import type { Admission } from "../integrity/admission.ts";
+import type { PeerCalls } from "../peer/calls.ts";
+import type { Links } from "../peer/links.ts";
+import type { EventRecord } from "../recorder/event-record.ts";
+import type { LeaseHolders } from "../recorder/lease-holders.ts";
+import type { Recorder } from "../recorder/recorder.ts";
+import type { Usage } from "../recorder/usage.ts";
+import type { StoreFormat } from "../storage/data-dir.ts";
+import type { LogTimes } from "../storage/log-times.ts";
+import type { StoreSpace } from "../storage/store-size.ts";
+import type { DiskReads } from "./disk-reads.ts";
+import type { ResponseBudget } from "./response-budget.ts";
+import type { RestartGate } from "./restart-gate.ts";
+
+/** Enough to identify a caller and to respond. */
+export interface CallContext extends Replica {
+  readonly authenticator: Authenticator;
+  header(revision: number): HeaderFields;
+}
+
+interface Quota {
+  spaceError(bytes: number): ApiError | null;
+}
+
+export interface KvContext extends CallContext, Quota {
+  readonly diskReads: DiskReads;
+  readonly freshness: Freshness;
+  readonly responses: ResponseBudget;
+}
+
+export interface WatchContext extends CallContext {
+  readonly freshness: Freshness;
+  readonly watch: WatchStore;
+}
+
+export interface LeaseContext extends CallContext, Quota {
+  readonly holders: LeaseHolders;
+  readonly leases: LeaseManager;
+  readonly peers: PeerCalls;
+}
+
+/** For membership and versions, which depend on the state of the peers. */
+export interface ClusterContext extends CallContext {
+  readonly admission: Admission;
+  readonly links: Links;
+  readonly peers: PeerCalls;
+  readonly wal: Wal;
+}
+
+export interface MaintenanceContext extends ClusterContext {
+  readonly space: StoreSpace;
+  readonly usage: Usage;
+  readonly storeFormat: { readonly format: StoreFormat };
+  dbSize(): number;
+}
+
+export interface LogContext extends CallContext {
+  readonly logReaders: LogReaders;
+  readonly logTimes: LogTimes;
+  readonly wal: Wal;
+}
+
+export interface FollowContext extends CallContext {
+  readonly sourceReader: SourceReader;
+  readonly successor: SuccessorWatch;
+}
+
+/** For the lists of events, lease holders, and watchers. */
+export interface ReportContext extends CallContext {
+  readonly events: EventRecord;
+  readonly holders: LeaseHolders;
+  readonly logTimes: LogTimes;
+  readonly recorder: Recorder;
+  readonly watch: WatchStore;
+}
+
+/** For the code that dispatches calls to all services. */
+export interface RpcContext
+  extends
+    KvContext,
+    WatchContext,
+    LeaseContext,
+    MaintenanceContext,
+    LogContext,
+    FollowContext,
+    ReportContext {
+  readonly restartGate: RestartGate;
+}

@@ -1,0 +1,49 @@
+/** Delays or rejects reads in a cluster that follows another one, depending on the age of its data. */
+import { Peer } from "../../src/api/gen/methods.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
+import { fail, failWith } from "../consensus/propose.ts";
+import type { KvContext } from "./context.ts";
+import type { LeaderCall } from "./row.ts";
+
+export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
+  via: Peer.followCatchUp,
+  kind: "write", // an error tells at once that the other cluster does not answer
+  async run(context) {
+    await context.sourceReader.catchUp();
+    return {};
+  },
+};
+
+/** Tells clients of a cluster that follows another one how old the data are, in milliseconds. */
+const AGE_HEADER = "quorate-stale-ms";
+
+/** Answers a serializable read, unless the data are too old. */
+export function whenNewEnough(context: KvContext, call: UnaryCall, read: () => void): void {
+  const { error, ageMs } = context.freshness;
+  if (error !== null) {
+    fail(call, error);
+    return;
+  }
+  if (ageMs !== null) call.sendHeader(AGE_HEADER, String(Math.ceil(ageMs)));
+  read();
+}
+
+/**
+ * Begins a linearizable read. In a cluster that follows another one, it first waits for everything that the other one has
+ * acknowledged. `read` gets whether it has, for `takeoverError`.
+ */
+export function whenFresh(
+  context: KvContext,
+  call: UnaryCall,
+  read: (isFresh: boolean) => void,
+): void {
+  if (!context.machine.following.isActive) read(false);
+  else
+    context.freshness.confirm().then(
+      () => {
+        call.sendHeader(AGE_HEADER, "0");
+        read(true);
+      },
+      (error: unknown) => failWith(call, error),
+    );
+}
