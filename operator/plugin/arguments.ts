@@ -8,7 +8,7 @@ import { GLOBAL_FLAGS, type Globals, type PluginCommand } from "./command.ts";
 import { CTL_COMMAND, programOutput } from "./ctl.ts";
 import { DEMOTE_COMMAND } from "./demote.ts";
 import { FENCE_COMMANDS } from "./fence.ts";
-import { INSIGHT_COMMANDS } from "./insight.ts";
+import { REPORT_COMMANDS } from "./reports.ts";
 import { LOGS_COMMAND } from "./logs.ts";
 import { REPORT_COMMAND } from "./report.ts";
 import { usageError } from "./session.ts";
@@ -19,7 +19,7 @@ import { TAKE_OVER_COMMANDS } from "./take-over.ts";
 export const COMMANDS: readonly PluginCommand[] = [
   ...SHOW_COMMANDS,
   ARCHIVE_COMMAND,
-  ...INSIGHT_COMMANDS,
+  ...REPORT_COMMANDS,
   ...ASK_COMMANDS,
   ...TAKE_OVER_COMMANDS,
   DEMOTE_COMMAND,

@@ -2,12 +2,12 @@
 import { ClientError } from "./error.ts";
 
 /** By these words a member says that its log does not continue what the reader has. */
-export const OTHER_HISTORY = "another history";
+export const OTHER_HISTORY_MARKER = "another history";
 
 export function isOtherHistory(thrown: unknown): boolean {
   return (
     thrown instanceof ClientError &&
     thrown.code === "failedPrecondition" &&
-    thrown.message.includes(OTHER_HISTORY)
+    thrown.message.includes(OTHER_HISTORY_MARKER)
   );
 }

@@ -7,7 +7,7 @@ import { UNKNOWN_HASH } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";
 import type { Logger } from "../../base/ports.ts";
 import { type Client, ClientError, LogGoneError, type LogReader } from "../../client/client.ts";
-import { isOtherHistory, OTHER_HISTORY } from "../../client/other-history.ts";
+import { isOtherHistory, OTHER_HISTORY_MARKER } from "../../client/other-history.ts";
 import { type Time, sleep } from "../../process/time.ts";
 import { StoreError } from "../store.ts";
 import {
@@ -210,7 +210,7 @@ export class ArchiveAgent {
       if (writer.contradicts(next.value))
         throw new ClientError(
           "failedPrecondition",
-          `the log has ${OTHER_HISTORY}: its entry ${writer.nextIndex - 1} is not the archived one`,
+          `the log has ${OTHER_HISTORY_MARKER}: its entry ${writer.nextIndex - 1} is not the archived one`,
         );
       this.#hasRead = true;
       const { mark } = next.value;

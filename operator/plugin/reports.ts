@@ -19,7 +19,7 @@ function passed(
   });
 }
 
-export const INSIGHT_COMMANDS: readonly PluginCommand[] = [
+export const REPORT_COMMANDS: readonly PluginCommand[] = [
   passed("usage", "[PREFIX]", "shows what fills the store, by prefix, resource or namespace"),
   passed("doctor", "", "says what is wrong, what happened, and what to do about it"),
   passed("events", "", "lists what the members have recorded: elections, stalls, slow disks"),
