@@ -4,6 +4,7 @@ import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { Timer } from "../../src/base/timer.ts";
+import { majority } from "../../src/raft/quorum.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
@@ -142,7 +143,7 @@ export class Integrity {
     this.isLeaving = true;
     const answers = await Promise.allSettled(others.map((id) => peers.describe(id)));
     const staying = answers.filter(({ status }) => status === "fulfilled");
-    this.isLeaving = staying.length > voters.length / 2;
+    this.isLeaving = staying.length >= majority(voters.length);
     return this.isLeaving;
   }
 

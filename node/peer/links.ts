@@ -1,6 +1,7 @@
 /** The links of this member to all other members of the cluster. */
 import type { Member } from "../../src/state-machine/members.ts";
 import type { Message } from "../../src/raft/message.ts";
+import { majority } from "../../src/raft/quorum.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { Identity } from "../storage/data-dir.ts";
@@ -148,7 +149,7 @@ export class Links {
   refusal(): string {
     const refusals = this.#voters.map((id) => this.#links.get(id)?.refusal ?? "");
     const willing = refusals.filter((refusal) => refusal === "").length;
-    if (willing > this.#voters.length / 2) return "";
+    if (willing >= majority(this.#voters.length)) return "";
     return refusals.find((refusal) => refusal !== "") ?? "";
   }
 
