@@ -15,6 +15,7 @@ import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
 import { keyAfter, toWireRange } from "../client/bytes.ts";
 import type { Client } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
+import { countedTowardQuota } from "./quota.ts";
 import { printable, shownKey } from "./report.ts";
 import { parseResourceKey, REGISTRY } from "./resource-key.ts";
 import type { UsageBy, UsageFigures, UsageReport, UsageRow } from "./usage-report.ts";
@@ -136,7 +137,7 @@ function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
     sinceUnixMs: growth ? earlierUnixMs : null,
     space: {
       dbBytes,
-      quotaUsedBytes: response.quotaUsedBytes || dbBytes,
+      quotaUsedBytes: countedTowardQuota(response.quotaUsedBytes, dbBytes),
       quotaBytes: quotaBytes > 0 ? quotaBytes : null,
       fullInMs: fullInMs >= 0 ? fullInMs : null,
     },

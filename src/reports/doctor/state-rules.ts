@@ -1,6 +1,7 @@
 /** Faults that the members' present state shows. */
 import { size } from "../../base/columns.ts";
 import { NEVER_STARTED } from "../members.ts";
+import { countedTowardQuota } from "../quota.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, quorumOf } from "./fault.ts";
 import { LOOKUP_FAULTS } from "./link-rules.ts";
@@ -162,9 +163,8 @@ function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[
   return [{ ...fault, kind: "differs", cause, remedy }];
 }
 
-/** etcd and earlier releases count the size of their files. */
 function quotaUsedBy({ status, vitals }: MemberEvidence): number {
-  return vitals?.disk.quotaUsedBytes || (status?.storeBytes ?? 0);
+  return countedTowardQuota(vitals?.disk.quotaUsedBytes, status?.storeBytes ?? 0);
 }
 
 /** The members that have raised the alarm NOSPACE, or are about to. The fullest comes first. */

@@ -1,5 +1,6 @@
 /** How the cluster is now, and what has happened to it. */
 import type { VNode } from "preact";
+import { countedTowardQuota } from "../../../../src/reports/quota.ts";
 import { colorAt } from "../base/colors.ts";
 import { bytes, count, duration, NONE, percent, rough, sentence } from "../base/format.ts";
 import {
@@ -127,11 +128,11 @@ function vitalsOf({ id, status }: Member, pulse: Pulse): Vitals | undefined {
   return pulse.vitals.at(-1)?.data.vitals.find(({ memberId }) => memberId === id);
 }
 
-/** etcd and earlier releases count the size of their files. */
 function quotaShareOf(member: Member, pulse: Pulse): number {
   const { status } = member;
   if (status === null || status.quotaBytes === 0) return 0;
-  return (vitalsOf(member, pulse)?.disk.quotaUsedBytes || status.storeBytes) / status.quotaBytes;
+  const reportedBytes = vitalsOf(member, pulse)?.disk.quotaUsedBytes;
+  return countedTowardQuota(reportedBytes, status.storeBytes) / status.quotaBytes;
 }
 
 function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
