@@ -184,15 +184,15 @@ function quota(evidence: Evidence, fill: string): Fault[] {
   const [fullest] = membersNearQuota(evidence);
   if (alarm === undefined && fullest === undefined) return [];
   const takenBytes = fullest === undefined ? 0 : quotaUsedBy(fullest);
-  const { usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
+  const { storeBytes = 0, usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
   const member = fullest?.name ?? alarm?.member ?? null;
-  const isFragmented = usedBytes < takenBytes / 2;
+  const isFragmented = usedBytes < storeBytes / 2;
   const sentences = [
     alarm === undefined ? "" : "The alarm NOSPACE is raised.",
     quotaBytes === 0
       ? ""
       : `The store of ${member} takes ${size(takenBytes)} of its quota of ${size(quotaBytes)}.`,
-    isFragmented ? `Defragmenting would free ${size(takenBytes - usedBytes)}.` : "",
+    isFragmented ? `Defragmenting would free ${size(storeBytes - usedBytes)} on disk.` : "",
     fill,
   ];
   const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;

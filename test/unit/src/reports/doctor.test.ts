@@ -94,6 +94,23 @@ it("the quota is compared with what a member counts toward it, or else with its 
   assert.deepEqual([60, 85, 0].map(withUsed), [[], ["warning quota a"], ["warning quota a"]]);
 });
 
+it("defragmenting frees the unused part of the files, whatever counts toward the quota", () => {
+  const freed = (usedBytes: number, quotaUsedBytes: number, storeBytes: number) => {
+    const members = NAMES.map((name) => healthy(name)).map((member) => ({
+      ...member,
+      status: member.status && { ...member.status, usedBytes, storeBytes },
+      vitals: { ...vitalsOf(member.name), disk: diskVitals({ quotaUsedBytes }) },
+    }));
+    const finding = judge(evidence([], { members })).findings.find(({ kind }) => kind === "quota");
+    assert.ok(finding !== undefined);
+    return /Defragmenting would free (\d+)/.exec(finding.cause)?.[1];
+  };
+  assert.equal(freed(10, 90, 190), "180");
+  assert.equal(freed(60, 90, 190), "130");
+  assert.equal(freed(10, 0, 90), "80");
+  assert.equal(freed(90, 90, 100), undefined);
+});
+
 describe("a member that serves no data", () => {
   function foundWith(more: Partial<Status>): string[] {
     const member = healthy("c");
