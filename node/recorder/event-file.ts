@@ -9,11 +9,12 @@
  *           MemberEvent of events.proto. It replaces an earlier one with the same sequence number.
  * ```
  */
-import { open, readFile, rename, rm } from "node:fs/promises";
+import { open, readFile } from "node:fs/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { decodeMemberEvent, encodeMemberEvent } from "../../src/api/gen/events.ts";
 import type { MemberEvent } from "../../src/api/gen/events.ts";
 import { crc32c } from "../../src/base/checksum.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
 
 const MAGIC = Buffer.from("QEVENTS1", "latin1");
 const CRC_BYTES = 4;
@@ -62,28 +63,16 @@ export class EventFile {
   }
 
   async rewrite(events: readonly MemberEvent[]): Promise<void> {
-    const draft = `${this.#path}.new`;
-    try {
-      await writeWhole(draft, events);
-      await rename(draft, this.#path);
-    } catch (error) {
-      await rm(draft, { force: true }); // The disk may be full.
-      throw error;
+    const parts: Buffer[] = [MAGIC];
+    for (let at = 0; at < events.length; at += EVENTS_PER_TURN) {
+      if (at > 0) await nextTurn();
+      parts.push(encodeRecords(events.slice(at, at + EVENTS_PER_TURN)));
     }
+    await replaceFile(this.#path, (file) => file.writeFile(Buffer.concat(parts)), {
+      isAdvisory: true,
+    });
     this.#roomBytes = GROWTH_BYTES_MAX;
   }
-}
-
-async function writeWhole(path: string, events: readonly MemberEvent[]): Promise<void> {
-  const parts: Buffer[] = [MAGIC];
-  for (let at = 0; at < events.length; at += EVENTS_PER_TURN) {
-    if (at > 0) await nextTurn();
-    parts.push(encodeRecords(events.slice(at, at + EVENTS_PER_TURN)));
-  }
-  await using file = await open(path, "w", 0o600);
-  await file.writeFile(Buffer.concat(parts));
-  // A power cut could otherwise leave the name with an empty file.
-  await file.sync();
 }
 
 function encodeRecords(events: readonly MemberEvent[]): Buffer {

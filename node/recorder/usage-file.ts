@@ -5,9 +5,9 @@
  * ```
  * member/usage = version, 1 byte: 1 | StoredUsage of usage.proto | CRC-32C of the bytes before, 4 bytes big-endian
  * ```
- * The file is never synced. If it is damaged, of another version or of another cluster, the member begins a new one.
+ * If the file is damaged, of another version or of another cluster, the member begins a new one.
  */
-import { open, readFile, rename, rm } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import {
   decodeStoredUsage,
   decodeUsageCount,
@@ -23,6 +23,7 @@ import {
 } from "../../src/api/gen/usage.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { crc32c } from "../../src/base/checksum.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
 import { bytesOf } from "../../src/reports/usage-tally.ts";
 
 const VERSION = 1;
@@ -96,15 +97,7 @@ export class UsageFile {
     const parts = [Buffer.of(VERSION), encodeStoredUsage(this.#stored), Buffer.alloc(CRC_BYTES)];
     const bytes = Buffer.concat(parts);
     bytes.writeUInt32BE(crc32c(bytes.subarray(0, -CRC_BYTES)), bytes.length - CRC_BYTES);
-    const draft = `${this.#path}.new`;
-    try {
-      const file = await open(draft, "w", 0o600);
-      await file.writeFile(bytes).finally(async () => file.close());
-      await rename(draft, this.#path);
-    } catch (error) {
-      await rm(draft, { force: true });
-      throw error;
-    }
+    await replaceFile(this.#path, (file) => file.writeFile(bytes), { isAdvisory: true });
   }
 }
 

@@ -27,10 +27,7 @@
  * A `store.<n>` that STORE does not name is an incomplete snapshot of a peer. The next start deletes it.
  */
 import {
-  closeSync,
-  fsyncSync,
   mkdirSync,
-  openSync,
   readFileSync,
   readdirSync,
   renameSync,
@@ -39,9 +36,10 @@ import {
   writeFileSync,
   type Dirent,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
+import { adoptDraftNow, replaceFileNow, writeDraftNow } from "../../src/process/replace-file.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { explainDisk } from "./disk-error.ts";
 import { DiskSpace } from "./disk-space.ts";
@@ -226,7 +224,7 @@ export class DataDir {
 
   /** Writes what `useStore` needs for `path`, which then cannot fail because the disk is full. */
   prepareStore(path: string): void {
-    this.#draft("STORE", path.slice(path.lastIndexOf("/") + 1));
+    writeDraftNow(join(this.member, "STORE"), `${basename(path)}\n`);
     this.#prepared = path;
   }
 
@@ -234,7 +232,7 @@ export class DataDir {
   useStore(path: string): void {
     if (this.#prepared !== path) this.prepareStore(path);
     this.#prepared = null;
-    this.#adopt("STORE");
+    adoptDraftNow(join(this.member, "STORE"));
   }
 
   /** Null if the file does not exist. */
@@ -351,25 +349,7 @@ export class DataDir {
   }
 
   #write(name: string, text: string): void {
-    this.#draft(name, text);
-    this.#adopt(name);
-  }
-
-  /** Writes the next content of a file beside it. */
-  #draft(name: string, text: string): void {
-    const file = openSync(`${join(this.member, name)}.new`, "w", 0o600);
-    try {
-      writeFileSync(file, `${text}\n`);
-      fsyncSync(file);
-    } finally {
-      closeSync(file);
-    }
-  }
-
-  #adopt(name: string): void {
-    const path = join(this.member, name);
-    renameSync(`${path}.new`, path);
-    syncDirectoryNow(this.member);
+    replaceFileNow(join(this.member, name), `${text}\n`);
   }
 }
 

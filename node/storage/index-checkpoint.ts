@@ -2,16 +2,16 @@
  * Copies of the key index beside the store, so that a restart reads only the records written since
  * (src/mvcc/checkpoint.ts).
  */
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { type FileHandle, open } from "node:fs/promises";
+import { join } from "node:path";
 
 import { Bucket } from "../../src/backend/buckets.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { CheckpointHeader } from "../../src/mvcc/checkpoint.ts";
 import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";
-import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 const READ_BYTES = 1024 * 1024;
 /** With fewer new records, a start is fast without a checkpoint. */
@@ -160,34 +160,26 @@ export class IndexCheckpoints {
     const path = checkpointPath(this.#storePath());
     this.#waitUntilMs = nowMs + PAUSE_MS;
     try {
-      const header = await this.#draft(machine, `${path}.tmp`);
-      if (header === null || !(await this.#isDurable(machine, header))) {
-        await rm(`${path}.tmp`, { force: true });
-        return;
-      }
-      await rename(`${path}.tmp`, path);
-      await syncDirectory(dirname(path));
+      const header = await replaceFile(path, (file) => this.#draft(machine, file), {
+        draft: `${path}.tmp`,
+      });
       if (header.compactRevision <= this.#lastMain) this.#waitUntilMs = 0;
       this.#lastMain = header.main;
       this.#lastRecords = records;
     } catch (error) {
-      const reason = QuorateError.from(error).message;
-      if (!this.#stopped) this.#logger.warn({ reason }, "could not write index checkpoint");
+      const { code, message: reason } = QuorateError.from(error);
+      if (!this.#stopped && code !== "cancelled")
+        this.#logger.warn({ reason }, "could not write index checkpoint");
     }
   }
 
-  async #draft(machine: StateMachine, path: string): Promise<CheckpointHeader | null> {
-    const file = await open(path, "w", 0o600);
-    try {
-      const header = await machine.writeCheckpoint(async (block) => {
-        if (this.#stopped) throw new QuorateError("cancelled", "the member stops");
-        await file.writeFile(block);
-      });
-      if (header !== null) await file.sync();
-      return header;
-    } finally {
-      await file.close();
-    }
+  async #draft(machine: StateMachine, file: FileHandle): Promise<CheckpointHeader> {
+    const header = await machine.writeCheckpoint(async (block) => {
+      if (this.#stopped) throw new QuorateError("cancelled", "the member stops");
+      await file.writeFile(block);
+    });
+    if (header !== null && (await this.#isDurable(machine, header))) return header;
+    throw new QuorateError("cancelled", "the checkpoint is outdated");
   }
 
   /** Flushes the store until it is at least as new as the checkpoint on disk. An older store could not use it. */

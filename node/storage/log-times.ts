@@ -13,11 +13,12 @@
  *        28  4 bytes  CRC-32C of the bytes before
  * ```
  */
-import { open, readFile, rename } from "node:fs/promises";
+import { open, readFile } from "node:fs/promises";
 import type { LogMark } from "../../src/api/gen/log.ts";
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { crc32c } from "../../src/base/checksum.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
 
 const MARK_BYTES = 32;
 const CHECKED_BYTES = 28;
@@ -138,7 +139,8 @@ export class LogTimes {
     const bytes = this.#bytes.subarray(from * MARK_BYTES, count * MARK_BYTES);
     this.#isStale = false;
     try {
-      if (isWhole) await this.#replaceFile(bytes);
+      if (isWhole)
+        await replaceFile(this.#path, (file) => file.writeFile(bytes), { isAdvisory: true });
       else await this.#appendToFile(bytes);
       this.#saved = count;
       this.#isFailing = false;
@@ -166,17 +168,6 @@ export class LogTimes {
     } finally {
       await file.close();
     }
-  }
-
-  async #replaceFile(bytes: Uint8Array): Promise<void> {
-    const file = await open(`${this.#path}.new`, "w", 0o600);
-    try {
-      await file.writeFile(bytes);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(`${this.#path}.new`, this.#path);
   }
 
   /** The first position that is not before what is sought. */

@@ -3,14 +3,13 @@
  * lists this member's runs, and `SEEN` has the newest run of each peer. A disk that lacks a run that a peer has seen is empty, or
  * is a copy. node/integrity/DESIGN.md has the rules.
  */
-import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import type { Leadership, Sighting } from "../../src/api/gen/peer.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
 import { randomId } from "../runtime/random.ts";
 import type { DataDir, Identity } from "./data-dir.ts";
 import { isDiskFull } from "./disk-error.ts";
-import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 /** A peer that has missed more runs than this can only compare their numbers. */
 const IDS_MAX = 64;
@@ -92,16 +91,8 @@ export async function saveSeen(
   const rows = Array.from(sightings, ([member, { run, runId, term, index }]) =>
     [member, run, runId, term, index].map(BigInt),
   );
-  const path = join(dataDir.member, "SEEN");
-  const file = await open(`${path}.new`, "w", 0o600);
-  try {
-    await file.writeFile(`${encode([head, ...rows])}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.new`, path);
-  await syncDirectory(dataDir.member);
+  const text = `${encode([head, ...rows])}\n`;
+  await replaceFile(join(dataDir.member, "SEEN"), (file) => file.writeFile(text));
 }
 
 /** Lines of hexadecimal numbers, and a last line with their CRC-32. */

@@ -1,9 +1,12 @@
 /** --auto-tls: the member creates its own certificate, in the same folder as etcd. */
-import { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Logger } from "../../src/base/ports.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { readUserPem } from "../../src/base/user-file.ts";
+import { replaceFileNow } from "../../src/process/replace-file.ts";
+import { makeDirectoryNow } from "../../src/process/sync-directory.ts";
 import { issueSelfSigned } from "../../src/x509/authority.ts";
 import type { NamedPair, TlsSettings } from "../config/tls.ts";
 
@@ -12,8 +15,8 @@ const YEAR_MS = 365 * 24 * 3_600_000;
 const BACKDATE_MS = 5 * 60_000;
 
 /**
- * With --auto-tls, adds the certificate in `<data-dir>/fixtures/<side>` to the settings, and creates it if it is missing or has
- * expired. Throws a "storage" error if it cannot be written.
+ * With --auto-tls, adds the certificate in `<data-dir>/fixtures/<side>` to the settings, and creates it if it is missing, damaged,
+ * or expired. Throws a "storage" error if it cannot be written.
  */
 export function withOwnCertificate(
   settings: TlsSettings,
@@ -29,7 +32,7 @@ export function withOwnCertificate(
     key: { flag, path: join(folder, "key.pem") },
   };
   const { path } = pair.certificate;
-  if (!existsSync(pair.key.path) || !isValid(path, now)) {
+  if (!isValid(pair, now)) {
     const { hosts, years } = settings.selfSigned;
     const notAfter = new Date(now.getTime() + years * YEAR_MS);
     const made = issueSelfSigned({
@@ -41,9 +44,9 @@ export function withOwnCertificate(
       notAfter,
     });
     try {
-      mkdirSync(folder, { recursive: true, mode: 0o700 });
-      replace(pair.key.path, made.key);
-      replace(path, made.certificate);
+      makeDirectoryNow(folder);
+      replaceFileNow(pair.key.path, made.key);
+      replaceFileNow(path, made.certificate);
     } catch (error) {
       throw new QuorateError(
         "storage",
@@ -56,11 +59,16 @@ export function withOwnCertificate(
   return { ...settings, pair };
 }
 
-function isValid(path: string, now: Date): boolean {
-  return existsSync(path) && new X509Certificate(readFileSync(path)).validToDate > now;
-}
-
-function replace(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: 0o600 });
-  renameSync(`${path}.new`, path);
+/** A power cut may have left an empty file, or only half of a new pair. Throws if a file exists but cannot be read. */
+function isValid(pair: NamedPair, now: Date): boolean {
+  const [certificate, key] = [pair.certificate, pair.key].map(({ flag, path }) =>
+    existsSync(path) ? readUserPem(path, `--${flag}: ${path}`) : undefined,
+  );
+  if (certificate === undefined || key === undefined) return false;
+  try {
+    const parsed = new X509Certificate(certificate);
+    return parsed.validToDate > now && parsed.checkPrivateKey(createPrivateKey(key));
+  } catch {
+    return false;
+  }
 }

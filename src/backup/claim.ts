@@ -4,9 +4,10 @@
  */
 import { randomBytes } from "node:crypto";
 import { type Dirent, createReadStream } from "node:fs";
-import { mkdir, open, opendir, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
+import { type FileHandle, mkdir, opendir, readdir, rm, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { codeOf } from "../base/errors.ts";
+import { replaceFile } from "../process/replace-file.ts";
 import {
   type ObjectInfo,
   type ObjectStore,
@@ -49,16 +50,14 @@ export class ClaimStore implements ObjectStore {
     if (!isOwn && (await this.head(key)) !== null)
       throw new StoreError("conflict", `${this.uri(key)} exists and belongs to another backup`);
     await wrap(folder, () => this.#prepare(folder));
-    const part = join(folder, `.${basename(path)}.${randomBytes(6).toString("hex")}${PART}`);
+    const draft = join(folder, `.${basename(path)}.${randomBytes(6).toString("hex")}${PART}`);
+    let copied: Promise<number> | undefined;
+    const write = (file: FileHandle): Promise<number> =>
+      (copied = writeAll(file, draft, body, signal));
     try {
-      const bytes = await writeAll(part, body, signal);
-      await wrap(path, async () => {
-        await rename(part, path);
-        await syncDirectory(folder);
-      });
-      return bytes;
+      return await wrap(path, () => replaceFile(path, write, { draft, mode: 0o640 }));
     } catch (thrown) {
-      await rm(part, { force: true }).catch(() => {});
+      await copied; // An error of `body` is not the store's, so it is thrown as it is.
       throw thrown;
     }
   }
@@ -155,24 +154,19 @@ export class ClaimStore implements ObjectStore {
 }
 
 async function writeAll(
+  file: FileHandle,
   path: string,
   body: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): Promise<number> {
-  const file = await wrap(path, () => open(path, "wx", 0o640));
   let bytes = 0;
-  try {
-    for await (const chunk of body) {
-      throwIfAborted(path, signal);
-      await wrap(path, () => file.appendFile(chunk));
-      bytes += chunk.length;
-    }
+  for await (const chunk of body) {
     throwIfAborted(path, signal);
-    await wrap(path, () => file.sync());
-    return bytes;
-  } finally {
-    await file.close();
+    await wrap(path, () => file.appendFile(chunk));
+    bytes += chunk.length;
   }
+  throwIfAborted(path, signal);
+  return bytes;
 }
 
 function throwIfAborted(path: string, signal: AbortSignal): void {

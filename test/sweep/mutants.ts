@@ -67,9 +67,9 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     failure: /keys differ from what was acknowledged/,
   },
   "unsynced-rename": {
-    file: "node/storage/data-dir.ts",
-    find: "renameSync(`${path}.new`, path);",
-    replace: "renameSync(`${path}.new`, path); return;",
+    file: "src/process/replace-file.ts",
+    find: "renameSync(draftOf(path), path);",
+    replace: "renameSync(draftOf(path), path); return;",
     phase: "first-start",
     cases: /:write:.*:cut$/,
     failure: /(?:whose data directory|IDENTITY) is missing/,

@@ -12,10 +12,11 @@
  * A restore may be killed at any moment and continues with the same nonce. The marker says "built" before `D` is touched and
  * "done" afterwards. In between are two renames; which of them happened shows in the files.
  */
-import { mkdir, open, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { deleteWorkDirs, workDirPrefix } from "../../process/restore-dir.ts";
 import { codeOf } from "../../base/errors.ts";
+import { replaceFile } from "../../process/replace-file.ts";
 import type { ObjectStore } from "../store.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import { type RestoredMember, restoreMember } from "./quorate.ts";
@@ -249,16 +250,7 @@ async function readMarker(dataDir: string): Promise<Marker | null> {
 }
 
 async function writeMarker(dataDir: string, marker: Marker): Promise<void> {
-  const path = markerPath(dataDir);
-  const file = await open(`${path}.new`, "w", 0o600);
-  try {
-    await file.writeFile(`${JSON.stringify(marker)}\n`);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(`${path}.new`, path);
-  await syncDirectory(dirname(path));
+  await replaceFile(markerPath(dataDir), (file) => file.writeFile(`${JSON.stringify(marker)}\n`));
 }
 
 async function exists(path: string): Promise<boolean> {

@@ -17,6 +17,7 @@ import { withOwnCertificate } from "../../../../node/tls/self-signed.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { encodePem } from "../../../../src/x509/pem.ts";
+import { syncsOf } from "../../../support/syncs.ts";
 import { issue, newAuthority, printed } from "../../../support/tls.ts";
 import { until } from "../../../support/tools.ts";
 import { HOUR_MS, Scene, URLS } from "../../../unit/node/tls/fixture.ts";
@@ -279,6 +280,42 @@ describe("withOwnCertificate", () => {
     scene.pki.trusted = String(credentials.material.server?.cert);
     assert.equal(await scene.asked(url), "undefined");
   });
+
+  it("syncs its folders, the key, and the certificate", async () => {
+    const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
+    const dataDir = join(scene.folder, "data");
+    mkdirSync(dataDir);
+    assert.deepEqual(
+      await syncsOf(() => withOwnCertificate(settings, dataDir, silentLogger, new Date())),
+      [
+        ["fixtures"],
+        ["client"],
+        "key.pem.new",
+        ["key.pem"],
+        "cert.pem.new",
+        ["cert.pem", "key.pem"],
+      ],
+    );
+  });
+
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  for (const [what, name, content] of [
+    ["an empty certificate", "cert.pem", ""],
+    ["a certificate of zeros", "cert.pem", Buffer.alloc(600)],
+    ["an empty key", "key.pem", ""],
+    [
+      "the key of another certificate",
+      "key.pem",
+      privateKey.export({ type: "pkcs8", format: "pem" }),
+    ],
+  ] as const)
+    it(`replaces ${what} that a power cut has left`, async () => {
+      const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
+      withOwnCertificate(settings, scene.folder, silentLogger, new Date());
+      writeFileSync(join(scene.folder, "fixtures", "client", name), content);
+      await scene.opened(withOwnCertificate(settings, scene.folder, scene.logger, new Date()));
+      assert.ok(scene.logged(/created a self-signed certificate/));
+    });
 
   it("creates a new certificate when the old one has expired", async () => {
     const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;

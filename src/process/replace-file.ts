@@ -1,0 +1,74 @@
+/** Replaces a file so that a crash or a power cut leaves its old or its new content: a draft is written, synced, and renamed. */
+import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { dirname } from "node:path";
+import { codeOf } from "../base/errors.ts";
+import { syncDirectory, syncDirectoryNow } from "./sync-directory.ts";
+
+export interface ReplaceOptions {
+  /** A path in the same directory. Calls with the same draft must not overlap. */
+  readonly draft?: string;
+  readonly mode?: number;
+  /**
+   * Does not sync the directory, so a power cut may bring back the old content. For callers that ignore errors: a failed sync
+   * is reported only once, and may have lost the names of other files.
+   */
+  readonly isAdvisory?: boolean;
+}
+
+const OWNER_ONLY = 0o600;
+/** A user may choose a directory that is writable but not readable, or a file system that cannot sync directories. */
+const CANNOT_SYNC: ReadonlySet<string | null> = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP"]);
+
+/** Resolves with the result of `write`. A failure leaves no draft, since the disk may be full. */
+export async function replaceFile<T>(
+  path: string,
+  write: (file: FileHandle) => Promise<T>,
+  { draft = draftOf(path), mode = OWNER_ONLY, isAdvisory = false }: ReplaceOptions = {},
+): Promise<T> {
+  const file = await open(draft, "w", mode);
+  let result: T;
+  try {
+    try {
+      result = await write(file);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(draft, path);
+  } catch (error) {
+    await rm(draft, { force: true }).catch(() => {});
+    throw error;
+  }
+  if (isAdvisory) return result;
+  await syncDirectory(dirname(path)).catch((error: unknown) => {
+    if (!CANNOT_SYNC.has(codeOf(error))) throw error;
+  });
+  return result;
+}
+
+/** Blocks the thread. A failure may leave the draft, which the next call overwrites. */
+export function replaceFileNow(path: string, text: string): void {
+  writeDraftNow(path, text);
+  adoptDraftNow(path);
+}
+
+/** The first half of `replaceFileNow`, which needs space on the disk. */
+export function writeDraftNow(path: string, text: string): void {
+  const file = openSync(draftOf(path), "w", OWNER_ONLY);
+  try {
+    writeFileSync(file, text);
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+}
+
+export function adoptDraftNow(path: string): void {
+  renameSync(draftOf(path), path);
+  syncDirectoryNow(dirname(path));
+}
+
+function draftOf(path: string): string {
+  return `${path}.new`;
+}
