@@ -34,7 +34,7 @@ export interface TlsOptions {
  * gives out only that. Null: the CAs of Node.js, or no certificate.
  * `names` are those that `options` accept in the place of the host.
  */
-export function secureChannel(
+function secureChannel(
   ca: Buffer | null,
   key: Buffer | null,
   cert: Buffer | null,

@@ -149,7 +149,7 @@ const MEMBER: Program = {
     "src/backup/": ["cli/"],
     // For the reference of all commands.
     "operator/plugin/": [],
-    "@grpc/grpc-js": ["stats/span-queue.ts", "peer/", "integrity/", "cli/"],
+    "@grpc/grpc-js": ["stats/span-queue.ts", "peer/", "integrity/"],
     "@opentelemetry/": ["stats/call-spans.ts", "stats/span-queue.ts"],
     bcryptjs: ["auth/"],
     "pprof-format": ["runtime/pprof.ts"],

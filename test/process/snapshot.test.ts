@@ -1,6 +1,6 @@
 /** Snapshots of a member: saved and restored, and clients that stop reading or disconnect. */
 import assert from "node:assert/strict";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempDisposableSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -159,6 +159,13 @@ describe("a snapshot of a member", () => {
       }
       const { code, stderr } = await save(trusted, ...own, "--user=root", "--password=pw");
       assert.equal(code, 0, stderr);
+      const plain = await save(
+        trusted,
+        ...own,
+        "--user=root:pw",
+        `--endpoints=http://${member.endpoint}`,
+      );
+      assert.equal(plain.code, 0, `a certificate turns on TLS: ${plain.stderr}`);
     } finally {
       await cluster.stop();
       rmSync(folder, { recursive: true });
@@ -166,12 +173,14 @@ describe("a snapshot of a member", () => {
   });
 
   it("leaves no file if it fails", async () => {
-    const file = join(import.meta.dirname, "no-such-folder", "snapshot.db");
+    using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-snapshot-"));
+    const file = join(folder.path, "snapshot.db");
     using refusing = await refusingEndpoint();
     const { endpoint } = refusing;
     const unreachable = await command(["snapshot", "save", file, `--endpoints=${endpoint}`]);
     assert.equal(unreachable.code, 1);
     assert.equal(unreachable.stderr, `quorate snapshot: ${endpoint} does not answer\n`);
+    assert.deepEqual(readdirSync(folder.path), []);
     const many = await command(["snapshot", "save", file, "--endpoints=a:1,b:1"]);
     assert.equal(many.code, 2);
     assert.match(many.stderr, /give only one endpoint\n$/);

@@ -1,17 +1,32 @@
 /** `quorate snapshot save FILE`: saves a snapshot of a running member. */
-import { createHash } from "node:crypto";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { TransferError } from "../../../src/backup/transfer/result.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
-import type { CommandIo } from "../base/command-io.ts";
+import { readUserPem } from "../../../src/base/user-file.ts";
+import { Client, ClientError, type ClientOptions } from "../../../src/client/client.ts";
+import { namesTls, routeTo } from "../../../src/client/route.ts";
+import * as flag from "../../../src/process/flag.ts";
 import { explainDisk } from "../../storage/disk-error.ts";
-import { syncDirectory } from "../../../src/process/sync-directory.ts";
-import { command } from "./command.ts";
+import { machineAuthorities } from "../../tls/machine-authorities.ts";
+import type { CommandIo } from "../base/command-io.ts";
+import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
 import { sizeText } from "../base/size-text.ts";
+import { command, usageError } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
-import { Remote, REMOTE_FLAGS } from "./remote.ts";
 
-const DIGEST_BYTES = 32;
+/** The names that etcd's tools use. */
+const REMOTE_FLAGS = {
+  endpoints: flag.text("127.0.0.1:2379", "address of the member", { placeholder: "HOST:PORT" }),
+  cacert: flag.text(null, "certificate authorities of the member (PEM)", { placeholder: "FILE" }),
+  cert: flag.text(null, "client certificate (PEM)", { placeholder: "FILE" }),
+  key: flag.text(null, "key of --cert (PEM)", { placeholder: "FILE" }),
+  user: flag.text(null, "user, if authentication is enabled", { placeholder: "NAME:PASSWORD" }),
+  password: flag.text(null, "password, if not given with --user"),
+};
+
+type RemoteFlags = flag.FlagValues<typeof REMOTE_FLAGS>;
+
+/** The time to connect or to log in, and the silence after which the client checks that the member is alive. */
+const TIMEOUTS = { timeoutMs: 5_000, attemptTimeoutMs: 15_000 };
 
 export const COMMAND = command({
   usage: "FILE",
@@ -19,75 +34,70 @@ export const COMMAND = command({
     "Writes the whole state of one member to FILE, with its checksum. FILE appears once it is complete.",
   flags: { ...REMOTE_FLAGS, ...FORMAT_FLAGS },
   async run(flags, io, [path]) {
-    const remote = await Remote.open(flags);
-    try {
-      const { bytes, version } = await save(remote, path, io);
-      printResult(io, formatOf(flags), {
-        header: ["file", "size", "version"],
-        rows: [[path, sizeText(bytes), version]],
-        json: { file: path, totalSize: bytes, version },
-      });
-    } finally {
-      remote.close();
-    }
+    const { bytes, version } = await save(flags, path, io);
+    printResult(io, formatOf(flags), {
+      header: ["file", "size", "version"],
+      rows: [[path, sizeText(bytes), version]],
+      json: { file: path, totalSize: bytes, version },
+    });
   },
 });
 
-interface Saved {
-  /** Size without the checksum. */
-  readonly bytes: number;
-  readonly version: string;
-}
-
-async function save(remote: Remote, path: string, io: CommandIo): Promise<Saved> {
-  const part = `${path}.part`;
-  const handle = await create(part);
+async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<SavedSnapshot> {
+  const member = describeEndpoint(flags.endpoints);
   try {
-    const saved = await receive(remote, handle, io);
-    await handle.sync();
-    await handle.close();
-    await rename(part, path);
-    await syncDirectory(dirname(path));
-    return saved;
+    await using client = new Client({ ...connectionOf(flags), user: userOf(flags), ...TIMEOUTS });
+    using progress = new Progress(io, "receiving", 0);
+    return await saveSnapshot(client, path, io.signal, (piece, receivedBytes) => {
+      progress.expect(receivedBytes + piece.remainingBytes);
+      progress.add(piece.bytes.length);
+    });
   } catch (error) {
-    await handle.close().catch(() => {});
-    await rm(part, { force: true });
-    throw explainDisk(error, path);
+    if (error instanceof TransferError)
+      throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
+    if (!(error instanceof ClientError)) throw explainDisk(error, path);
+    const { code, endpoint, message } = error;
+    // The client cancels the stream of a member that has gone silent.
+    if (code === "cancelled" || (code === "deadlineExceeded" && endpoint === null))
+      throw new QuorateError("unavailable", `${member} does not answer`);
+    throw new QuorateError(code, `${member}: ${message}`, error);
   }
 }
 
-async function receive(remote: Remote, handle: FileHandle, io: CommandIo): Promise<Saved> {
-  const hash = createHash("sha256");
-  using progress = new Progress(io, "receiving", 0);
-  let bytes = 0;
-  let version = "";
-  let digest: Uint8Array | null = null;
-  let remaining = Number.POSITIVE_INFINITY;
-  for await (const message of remote.snapshot(io.signal)) {
-    const { blob } = message;
-    if (bytes === 0) progress.expect(message.remainingBytes + blob.length);
-    version = message.version;
-    if (remaining === 0) {
-      digest = blob;
-    } else {
-      hash.update(blob);
-      bytes += blob.length;
-      remaining = message.remainingBytes;
-      progress.add(blob.length);
-    }
-    await handle.appendFile(blob);
-  }
-  io.signal.throwIfAborted();
-  if (digest?.length !== DIGEST_BYTES || !hash.digest().equals(digest)) {
-    throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
-  }
-  return { bytes, version };
-}
-
-async function create(path: string): Promise<FileHandle> {
+/** The endpoint as messages name it. Throws unless `text` is exactly one endpoint. */
+function describeEndpoint(text: string): string {
+  if (text.includes(","))
+    throw usageError(
+      `--endpoints=${text}: a snapshot is taken from one member, so give only one endpoint`,
+    );
   try {
-    return await open(path, "w", 0o600);
+    const { proxy } = routeTo(text, true);
+    return proxy === null ? text : `${text} (through the proxy ${proxy})`;
   } catch (error) {
-    throw explainDisk(error, path);
+    throw usageError(`--endpoints: ${QuorateError.from(error).message}`);
   }
+}
+
+function connectionOf(flags: RemoteFlags): ClientOptions {
+  const [ca, key, cert] = (["cacert", "key", "cert"] as const).map((name) => {
+    const path = flags[name];
+    return path === null ? undefined : readUserPem(path, `--${name}=${path}`);
+  });
+  if (namesTls(flags.endpoints) !== true && ca === undefined && cert === undefined)
+    return { endpoints: [flags.endpoints] };
+  if ((key === undefined) !== (cert === undefined))
+    throw usageError("--cert and --key go together: add the other");
+  // Unlike in `quorate ctl`, a certificate turns on TLS whatever the scheme is.
+  const endpoint = flags.endpoints.replace(/^(?:http(?=:\/\/)|unix(?=:))/, "$&s");
+  const named = flags.endpoints.startsWith("unix:") ? { serverName: "localhost" } : {};
+  return { endpoints: [endpoint], tls: { ca: ca ?? machineAuthorities(), cert, key, ...named } };
+}
+
+function userOf({ user, password }: RemoteFlags): ClientOptions["user"] {
+  if (user === null) return undefined;
+  if (password !== null) return { name: user, password };
+  const colon = user.indexOf(":");
+  if (colon < 0)
+    throw usageError("--user needs a password: write NAME:PASSWORD, or add --password");
+  return { name: user.slice(0, colon), password: user.slice(colon + 1) };
 }

@@ -9,7 +9,7 @@ type Bytes = AsyncIterable<Uint8Array>;
 /** Two thirds of the best compression in a third of the time. Meanwhile the member has to keep an old view of its store. */
 const GZIP_LEVEL = 3;
 const CHUNK_BYTES = 256 * 1024;
-const DIGEST_BYTES = 32;
+export const DIGEST_BYTES = 32;
 /** The size of etcd's database file is a multiple of this; the digest follows. */
 const SECTOR_BYTES = 512;
 const GZIP_MAGIC: readonly [number, number] = [0x1f, 0x8b];

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { ENDED_BY_SIGNAL } from "../../../../../node/cli/base/command-io.ts";
 import { Cluster, refusingEndpoint } from "../../../../support/cluster.ts";
+import { syncsOf } from "../../../../support/syncs.ts";
 import { command, type CommandOutcome } from "../../../../unit/node/cli/command-io.ts";
 import { QUICK } from "../../../../process/support.ts";
 
@@ -94,6 +95,12 @@ describe("quorate ctl", () => {
     const { code } = await ctl(`snapshot save ${join(folder, "late.db")} --command-timeout=1ns`);
     assert.equal(code, 5);
     assert.deepEqual(readdirSync(folder), ["s.db"]);
+  });
+
+  it("syncs a snapshot and its name before it reports success", async () => {
+    const path = join(folder, "s.db");
+    const synced = await syncsOf(() => expectOutput(`snapshot save ${path}`, /^Snapshot saved/));
+    assert.deepEqual(synced, ["s.db.part", ["s.db"]]);
   });
 
   it("watches until a signal arrives", async () => {
