@@ -1,5 +1,6 @@
 /** Discovery by a service: each member of a new cluster registers itself, and waits until all members have. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { Client, toText } from "../../src/client/client.ts";
@@ -23,7 +24,7 @@ export interface Registry {
 }
 
 const POLL_MS = 500;
-const RETRY_MS_MAX = 30_000;
+const BACKOFF: Backoff = { firstMs: POLL_MS, longestMs: 30_000 };
 
 /** Registers `own`, and resolves with the values of all members once the cluster is complete. */
 export async function joinRegistry(
@@ -61,14 +62,14 @@ function reject(reason: string): never {
 
 /** Retries until the service answers, since members may start before it does. */
 async function retry<T>(ask: () => Promise<T>, logger: Logger): Promise<T> {
-  for (let pauseMs = POLL_MS; ; pauseMs = Math.min(RETRY_MS_MAX, 2 * pauseMs)) {
+  for (let failures = 1; ; failures++) {
     try {
       return await ask();
     } catch (error) {
       const { code, message: reason } = QuorateError.from(error);
       if (code === "configuration") throw error;
       logger.warn({ reason }, "discovery service does not answer, will retry");
-      await sleep(pauseMs);
+      await sleep(backoffMs(BACKOFF, failures));
     }
   }
 }

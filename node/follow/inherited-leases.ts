@@ -5,12 +5,13 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../src/api/gen/methods.ts";
+import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import type { Client } from "../../src/client/client.ts";
 import { openOther } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 
 const LOOK_EVERY_MS = 250;
-const RETRY_MS = 1_000;
+const BACKOFF: Backoff = { firstMs: 1_000, longestMs: 8_000 };
 /** The etcd is asked about a lease once it has fewer seconds left here. */
 const DUE_SECONDS = 3;
 /** Requests at a time. */
@@ -21,14 +22,14 @@ export async function keepInheritedLeases(
   context: StandbyContext,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let waitMs = RETRY_MS; !signal.aborted; waitMs = Math.min(2 * waitMs, 8 * RETRY_MS)) {
+  for (let failures = 1; !signal.aborted; failures++) {
     try {
       await using client = await openOther(context.config.follow, signal);
       await keep(context, client, signal);
       return;
     } catch {
       // An etcd that was stopped renews nothing. One that is only cut off from this cluster looks the same.
-      await sleep(waitMs, null, { signal }).catch(() => {});
+      await sleep(backoffMs(BACKOFF, failures), null, { signal }).catch(() => {});
     }
   }
 }

@@ -6,6 +6,7 @@ import { encodePeerMessages, decodePeerMessages } from "../../src/api/gen/peer.t
 import type { Handshake, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { DecodeError } from "../../src/api/reader.ts";
+import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { hostUrl, withoutZone } from "../../src/base/urls.ts";
 import { ClientStream } from "../../src/grpc/client-stream.ts";
@@ -23,6 +24,7 @@ import {
 import { exponentialBounds, Histogram } from "../stats/histogram.ts";
 import { REMOVED_REFUSAL } from "./handshake.ts";
 
+const BACKOFF: Backoff = { firstMs: RETRY_FIRST_MS, longestMs: RETRY_MAX_MS };
 /** Where a peer has accepted a link. Each connection has an object of its own. */
 export interface Route {
   readonly url: string;
@@ -61,7 +63,7 @@ export class Link {
   #url = "";
   #route: Route | null = null;
   #stream: ClientStream | null = null;
-  #retryMs = RETRY_FIRST_MS;
+  #retries = 0;
   #retry: NodeJS.Timeout | null = null;
   #closed = false;
   #down = false;
@@ -225,7 +227,7 @@ export class Link {
     this.#reportedUrls = arePeerUrls(theirs.peerUrls) ? theirs.peerUrls : [];
     if (this.#retry === null) return;
     clearTimeout(this.#retry);
-    this.#retryMs = RETRY_FIRST_MS;
+    this.#retries = 0;
     this.#open();
   }
 
@@ -307,7 +309,7 @@ export class Link {
       if (this.#down) this.#logger.info({ peer: this.peer }, "peer is reachable again");
       this.#down = false;
       this.#refusal = "";
-      this.#retryMs = RETRY_FIRST_MS;
+      this.#retries = 0;
       return;
     }
     this.#activeSinceMs = null;
@@ -347,9 +349,9 @@ export class Link {
     this.#down = true;
     this.#reportLoss();
     const redialMs = this.#absence.onOutgoingClosed(wasRefused);
-    this.#retry = setTimeout(() => this.#open(again), redialMs ?? this.#retryMs);
+    const delayMs = redialMs ?? backoffMs(BACKOFF, ++this.#retries);
+    this.#retry = setTimeout(() => this.#open(again), delayMs);
     this.#retry.unref();
-    if (redialMs === null) this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MAX_MS);
   }
 
   #reportLoss(): void {

@@ -1,4 +1,4 @@
-/** Exponential backoff with jitter. */
+/** Exponential backoff. */
 import type { Random } from "./ports.ts";
 
 export interface Backoff {
@@ -7,12 +7,12 @@ export interface Backoff {
   readonly longestMs: number;
 }
 
-/** Delay after so many failures in a row: doubled each time, then reduced by up to a half at random. */
+/** Delay after so many failures in a row: doubled each time. With `random`, it is reduced by up to a half. */
 export function backoffMs(
   { firstMs, longestMs }: Backoff,
   failures: number,
-  random: Pick<Random, "next">,
+  random?: Pick<Random, "next">,
 ): number {
   const delayMs = Math.min(longestMs, firstMs * 2 ** Math.min(failures - 1, 30));
-  return delayMs * (0.5 + random.next() / 2);
+  return random === undefined ? delayMs : delayMs * (0.5 + random.next() / 2);
 }

@@ -12,6 +12,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { Health } from "../api/gen/methods.ts";
+import { type Backoff, backoffMs } from "../base/backoff.ts";
 import { withoutLastDot } from "../base/urls.ts";
 import { type Route, routeTo } from "./route.ts";
 
@@ -31,8 +32,7 @@ export interface EndpointSettings {
 }
 
 /** After a failure, other endpoints are preferred for this time. It doubles with each further failure. */
-const BACKOFF_FIRST_MS = 100;
-const BACKOFF_MAX_MS = 5_000;
+const BACKOFF: Backoff = { firstMs: 100, longestMs: 5_000 };
 
 const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.initial_reconnect_backoff_ms": 100,
@@ -115,8 +115,7 @@ export class Endpoint {
   }
 
   failed(): void {
-    const ms = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** this.#failures++);
-    this.#backoffUntilMs = performance.now() + ms;
+    this.#backoffUntilMs = performance.now() + backoffMs(BACKOFF, ++this.#failures);
   }
 
   /** Resolves when the endpoint is connected, or when `until` resolves. Never rejects. */

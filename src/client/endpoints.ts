@@ -4,7 +4,7 @@
  */
 import { Endpoint, type EndpointSettings } from "./endpoint.ts";
 import { ClientError } from "./error.ts";
-import { backoffMs } from "./retry.ts";
+import { retryPauseMs } from "./retry.ts";
 import type { Deadline } from "./time.ts";
 
 export class Endpoints {
@@ -69,7 +69,7 @@ export class Endpoints {
       if (fresh !== null) return fresh;
       if (tried.size > 0 && this.#pick((endpoint) => tried.has(endpoint)) !== null) {
         // All connected members were tried. Tries them again after a pause.
-        await deadline.wait(backoffMs(round, Math.random()));
+        await deadline.wait(retryPauseMs(round));
         tried.clear();
         continue;
       }

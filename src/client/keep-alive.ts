@@ -11,7 +11,7 @@ import { Lease as LeaseService } from "../api/gen/methods.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
 import type { Calls, OpenStream } from "./calls.ts";
 import { ClientError, abortedError, toClientError } from "./error.ts";
-import { backoffMs } from "./retry.ts";
+import { retryPauseMs } from "./retry.ts";
 import { type Deferred, deferred } from "../base/deferred.ts";
 
 interface RenewedLease {
@@ -87,7 +87,7 @@ export class KeepAlive {
     let openAt = 0;
     while (this.#leases.size > 0 && !closed.aborted) {
       if (this.#stream === null && this.#opening === null && performance.now() >= openAt) {
-        openAt = performance.now() + backoffMs(round++, Math.random());
+        openAt = performance.now() + retryPauseMs(round++);
         this.#opening = this.#open().finally(() => {
           this.#opening = null;
           if (this.#stream !== null) round = 0;

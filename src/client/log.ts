@@ -25,7 +25,7 @@ import {
   optional,
 } from "./check.ts";
 import { ClientError, toClientError } from "./error.ts";
-import { backoffMs, isStreamRetryable } from "./retry.ts";
+import { retryPauseMs, isStreamRetryable } from "./retry.ts";
 import { onAborted } from "./time.ts";
 
 export type { LogMark, LogRecord };
@@ -120,7 +120,7 @@ export class Log {
         if (isToken && this.#calls.hasCredentials && ++rejections <= REJECTIONS_MAX)
           await this.#calls.rejectToken();
         else if (!isStreamRetryable(last.code)) throw last;
-        await deadline.wait(backoffMs(round, Math.random()));
+        await deadline.wait(retryPauseMs(round));
       }
     }
   }

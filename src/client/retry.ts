@@ -3,6 +3,7 @@
  * was not and will not be applied, so that no write is applied twice.
  */
 import { API_ERRORS } from "../api/api-errors.ts";
+import { type Backoff, backoffMs } from "../base/backoff.ts";
 import type { ErrorCode } from "../base/errors.ts";
 
 /** A "local" call is a read that a member answers without the leader. */
@@ -112,11 +113,9 @@ export function isStreamRetryable(code: ErrorCode): boolean {
   return TRANSIENT.has(code) || code === "internal";
 }
 
-const BACKOFF_FIRST_MS = 25;
-const BACKOFF_MAX_MS = 1_000;
+const BACKOFF: Backoff = { firstMs: 32, longestMs: 1_250 };
 
-/** Returns the pause before all members are tried again. `round` starts with 0; `random` is uniform in [0, 1). */
-export function backoffMs(round: number, random: number): number {
-  const full = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** round);
-  return full * (0.75 + random / 2);
+/** Returns the pause before all members are tried again. `round` starts with 0. */
+export function retryPauseMs(round: number): number {
+  return backoffMs(BACKOFF, round + 1, { next: Math.random });
 }

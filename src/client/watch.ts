@@ -31,7 +31,7 @@ import {
 } from "./check.ts";
 import { ClientError, CompactedError, statusTextError, toClientError } from "./error.ts";
 import { KeyValue, toKeyValue } from "./key-value.ts";
-import { backoffMs, isStreamRetryable } from "./retry.ts";
+import { retryPauseMs, isStreamRetryable } from "./retry.ts";
 import { onAborted } from "./time.ts";
 
 export interface WatchOptions {
@@ -186,7 +186,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       .onAbort(() => closer.abort());
     try {
       for (let round = 0; !closer.signal.aborted; round++) {
-        if (round > 0) await this.#pause(backoffMs(round - 1, Math.random()));
+        if (round > 0) await this.#pause(retryPauseMs(round - 1));
         this.#hasReceived = false;
         await this.#listen();
         if (this.#hasReceived) round = 0;

@@ -2,6 +2,7 @@
  * A cluster that follows another one begins with a snapshot of it, and again if it falls too far behind. What members need to
  * reach the other one is pinned, so that they restart only when that changes.
  */
+import { type Backoff, backoffMs } from "../../../src/base/backoff.ts";
 import { isSameJson } from "../../base/json.ts";
 import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
@@ -14,7 +15,7 @@ import { mayAccept } from "./spec-acceptance.ts";
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
-const SEED_AGAIN_MS_MAX = 60 * MINUTE_MS;
+const SEED_BACKOFF: Backoff = { firstMs: 2 * MINUTE_MS, longestMs: 60 * MINUTE_MS };
 
 /** Pins what members need to reach the other cluster. */
 export function planFollowedCluster(view: ClusterView): Action | null {
@@ -51,7 +52,7 @@ export function planSeedAgain(view: ClusterView): Action | null {
     .filter(({ type }) => type === "Restore")
     .map(({ finishedAt }) => observed.now - Date.parse(finishedAt))
     .filter((age) => age < DAY_MS);
-  const delay = Math.min(SEED_AGAIN_MS_MAX, MINUTE_MS * 2 ** ages.length);
+  const delay = backoffMs(SEED_BACKOFF, ages.length);
   if (ages.some((age) => age < delay) || reasonNotToStop(view) !== null) return null;
   return begin(view, restoreInPlace(view, { followed: { clusterId: report.clusterId } }));
 }

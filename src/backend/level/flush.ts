@@ -5,6 +5,7 @@
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import { QuorateError } from "../../base/errors.ts";
 import { TaskQueue } from "../values/task-queue.ts";
 import { ManifestReader } from "./manifest.ts";
@@ -12,7 +13,7 @@ import { ManifestReader } from "./manifest.ts";
 /** After this many attempts the disk counts as failed. */
 const ATTEMPTS_MAX = 3;
 /** Longest pause between two looks for a new log file. */
-const POLL_MS_MAX = 32;
+const POLL_BACKOFF: Backoff = { firstMs: 1, longestMs: 32 };
 /** LevelDB deletes files with such a name if they are left behind. */
 const TRIAL_FILE = "000000.dbtmp";
 
@@ -72,8 +73,9 @@ export async function waitForNextLog(
   call: Promise<void>,
 ): Promise<void> {
   const ended = Promise.allSettled([call]).then(() => true);
-  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+  for (let polls = 1; ; polls++) {
     if ((await newestLog(directory).catch(() => log)) > log) return;
+    const pauseMs = backoffMs(POLL_BACKOFF, polls);
     const paused = new Promise<boolean>((resolve) => setTimeout(resolve, pauseMs, false));
     if (await Promise.race([ended, paused])) return;
   }

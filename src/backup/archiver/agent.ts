@@ -5,6 +5,7 @@
  */
 import { UNKNOWN_HASH } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";
+import { backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
 import { type Client, ClientError, LogGoneError, type LogReader } from "../../client/client.ts";
 import { isOtherHistory, OTHER_HISTORY_MARKER } from "../../client/other-history.ts";
@@ -22,10 +23,9 @@ import { runsOf } from "./inventory.ts";
 import { originKey } from "./layout.ts";
 import { LogWriter } from "./log-writer.ts";
 import { MemberWatch } from "./member-watch.ts";
-import { retryMs } from "./retry.ts";
 import { type Resume, assertFolderIsFree, findPlace, findResume, folderAfter } from "./place.ts";
 import { type ArchiveState, PROBLEMS, type Work } from "./state.ts";
-import type { Upkeep } from "./upkeep.ts";
+import { BACKOFF, type Upkeep } from "./upkeep.ts";
 
 export interface AgentOptions {
   readonly archive: ArchiveStore;
@@ -97,7 +97,7 @@ export class ArchiveAgent {
         this.#writer?.begin();
       }
       if (time.now() - began > SESSION_MS) failures = 0;
-      await sleep(time, retryMs(failures), signal);
+      await sleep(time, backoffMs(BACKOFF, failures + 1), signal);
     }
     await upkeep.settle();
     await this.#writer?.settle().catch(() => {});
@@ -348,7 +348,7 @@ export class ArchiveAgent {
         this.#acknowledge();
         state.progress.onTurn();
       }
-      await sleep(time, retryMs(failures), signal);
+      await sleep(time, backoffMs(BACKOFF, failures + 1), signal);
     }
   }
 

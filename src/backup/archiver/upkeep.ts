@@ -2,6 +2,7 @@
  * What an archiver does beside storing the log: snapshots, the deletion of what is too old, and finding out what can be restored.
  * Each of these runs and fails on its own, so that none keeps another one from being done.
  */
+import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
 import type { Time } from "../../process/time.ts";
 import type { ArchiveStore } from "./archive-store.ts";
@@ -9,9 +10,10 @@ import type { Bases } from "./bases.ts";
 import type { History } from "./inventory.ts";
 import { lineageOf } from "./lineage.ts";
 import type { LogWriter } from "./log-writer.ts";
-import { retryMs } from "./retry.ts";
 import { type ArchiveState, PROBLEMS, type Work } from "./state.ts";
 
+/** For everything that the archiver retries. */
+export const BACKOFF: Backoff = { firstMs: 1_000, longestMs: 30_000 };
 export interface UpkeepOptions {
   readonly archive: ArchiveStore;
   readonly bases: Bases;
@@ -94,7 +96,8 @@ export class Upkeep {
     const onFailure = (thrown: unknown): void => {
       if (signal.aborted) return;
       const failures = (this.#failures.get(chore) ?? 0) + 1;
-      const waitMs = retryMs(failures) * (chore === "deletion" ? DELETION_PATIENCE : 1);
+      const waitMs =
+        backoffMs(BACKOFF, failures + 1) * (chore === "deletion" ? DELETION_PATIENCE : 1);
       this.#failures.set(chore, failures);
       this.#notBeforeMs.set(chore, time.now() + waitMs);
       logger.warn(state.onFailure(chore, thrown), PROBLEMS[chore]);

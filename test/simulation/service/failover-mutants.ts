@@ -37,8 +37,8 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a link backs off while it counts refusals": {
     file: "node/peer/link.ts",
-    find: "redialMs ?? this.#retryMs",
-    replace: "(this.#retryMs *= 1.5)",
+    find: "redialMs ?? backoffMs(BACKOFF, ++this.#retries)",
+    replace: "RETRY_FIRST_MS * 1.5 ** ++this.#retries",
     ...IS_SLOW,
   },
   "all followers of a dead leader campaign at once": {

@@ -5,7 +5,7 @@ import type { ErrorCode } from "../../../../src/base/errors.ts";
 import {
   type CallKind,
   type Failure,
-  backoffMs,
+  retryPauseMs,
   isOutcomeUnknown,
   decideRetry,
   provesUnsent,
@@ -130,13 +130,14 @@ describe("isOutcomeUnknown", () => {
   });
 });
 
-describe("backoffMs", () => {
-  it("doubles from 25 ms up to one second, with 25 % jitter", () => {
-    assert.deepEqual(
-      [0, 1, 2, 10, 60].map((round) => backoffMs(round, 0.5)),
-      [25, 50, 100, 1000, 1000],
-    );
-    assert.equal(backoffMs(0, 0), 18.75);
-    assert.ok(backoffMs(60, 0.999_999) < 1250);
+describe("retryPauseMs", () => {
+  it("doubles from about 25 ms up to about one second, with jitter", ({ mock }) => {
+    let random = 0.5;
+    mock.method(Math, "random", () => random);
+    assert.deepEqual([0, 1, 2, 10, 60].map(retryPauseMs), [24, 48, 96, 937.5, 937.5]);
+    random = 0;
+    assert.equal(retryPauseMs(0), 16);
+    random = 0.999_999;
+    assert.ok(retryPauseMs(60) < 1250);
   });
 });
