@@ -1,8 +1,8 @@
 /** Sends the events of a watcher, in one response or in several. */
 import { encodeWatchEventsRaw, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
+import { varintSize, writeVarint } from "../../src/base/varint.ts";
 import type { StreamCall } from "../../src/grpc/service.ts";
-import { varintSize, writeVarint } from "../../src/mvcc/record.ts";
 import { revisionOfEvent } from "../../src/mvcc/watch/watch-event.ts";
 import type { WatchId, WatchResponseParts } from "../../src/mvcc/watch/watcher.ts";
 import type { CallContext } from "./context.ts";

@@ -17,11 +17,11 @@
  */
 import { type Key, successor } from "../base/bytes.ts";
 import { crc32c } from "../base/checksum.ts";
+import { varintSize, writeVarint } from "../base/varint.ts";
 import type { Core } from "./core.ts";
 import { type Generation, SUB_MAX } from "./key-index.ts";
 import { SLICE_MS } from "./scheduler.ts";
 import { onlyPut } from "./leaf-slot.ts";
-import { varintSize, writeVarint } from "./record.ts";
 import { type Leaf, OPEN_END } from "./tree-node.ts";
 
 export const CHECKPOINT_FORMAT = 1;

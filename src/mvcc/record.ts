@@ -12,6 +12,7 @@
 import { assert } from "../base/assert.ts";
 import { EMPTY, type Key, keyIn } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
+import { varintSize, writeVarint } from "../base/varint.ts";
 
 const TAG_KEY = 0x0a;
 const TAG_CREATE = 0x10;
@@ -19,34 +20,8 @@ const TAG_MOD = 0x18;
 const TAG_VERSION = 0x20;
 const TAG_VALUE = 0x2a;
 const TAG_LEASE = 0x30;
-const U32 = 0x1_0000_0000;
 /** Shorter keys are copied by a loop, which is faster than a call into C++. */
 const LOOP_BYTES_MAX = 24;
-
-/** Encoded size of a safe, non-negative integer. */
-export function varintSize(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x20_0000) return 3;
-  if (value < 0x1000_0000) return 4;
-  let size = 4;
-  for (let rest = Math.floor(value / 0x1000_0000); rest > 0; rest = Math.floor(rest / 0x80)) size++;
-  return size;
-}
-
-/** Writes a safe, non-negative integer at the offset `at`, and returns the offset after it. */
-export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
-  while (value >= U32) {
-    bytes[at++] = (value % 0x80) | 0x80;
-    value = Math.floor(value / 0x80);
-  }
-  while (value >= 0x80) {
-    bytes[at++] = (value & 0x7f) | 0x80;
-    value >>>= 7;
-  }
-  bytes[at++] = value;
-  return at;
-}
 
 function leaseSize(lease: bigint): number {
   if (lease === 0n) return 0;

@@ -4,8 +4,8 @@
  */
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
+import { varintSize, writeVarint } from "../base/varint.ts";
 import type { FiledRows } from "./filed-rows.ts";
-import { varintSize, writeVarint } from "./record.ts";
 
 /** The size of a part, unless a single row is larger: well under a millisecond of work, and it stays in the processor's cache. */
 export const PART_BYTES: number = 128 * 1024;

@@ -11,6 +11,7 @@
 import type { TxnRequest } from "../api/gen/kv.ts";
 import { assert, assertDefined } from "../base/assert.ts";
 import { SlabAllocator } from "../base/slabs.ts";
+import { writeVarint } from "../base/varint.ts";
 
 /** Field numbers of `quorate.Command.kind`. Data directories hold them, so they never change. */
 export const CommandField = {
@@ -157,9 +158,7 @@ function writeOrigin(bytes: Buffer, from: number, origin: Origin): number {
   }
   if (origin.authRevision > 0) {
     bytes[at++] = AUTH_REVISION_TAG;
-    let rest = origin.authRevision; // may need more than 32 bits
-    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes[at++] = (rest % 0x80) | 0x80;
-    bytes[at++] = rest;
+    at = writeVarint(bytes, at, origin.authRevision);
   }
   if (origin.own) {
     bytes[at++] = OWN_TAG;
@@ -176,17 +175,6 @@ function writeGroups(bytes: Buffer, from: number, value: number, groups: number)
     rest >>>= 7;
   }
   return from + groups;
-}
-
-function writeVarint(bytes: Buffer, from: number, value: number): number {
-  let at = from;
-  let rest = value;
-  while (rest >= 0x80) {
-    bytes[at++] = (rest & 0x7f) | 0x80;
-    rest >>>= 7;
-  }
-  bytes[at++] = rest;
-  return at;
 }
 
 /** Returns whether any branch of the transaction or of a nested one has a put. */

@@ -4,6 +4,7 @@
  */
 import { copyBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
+import { writeVarint } from "../../base/varint.ts";
 import type { PackedFields, PackedKeys } from "../backend.ts";
 import { shiftCrc, shortCrc } from "../crc.ts";
 import { crcAt, CRC_BYTES } from "../record.ts";
@@ -54,9 +55,7 @@ export function packFields(
       if (!isFound || to + HEAD_BYTES_MAX > valueFrom) return null;
       const head = to;
       bytes[to++] = tag;
-      let rest = length;
-      for (; rest >= 0x80; rest >>>= 7) bytes[to++] = (rest & 0x7f) | 0x80;
-      bytes[to++] = rest;
+      to = writeVarint(bytes, to, length);
       const before = shortCrc(bytes, head, to, expected);
       const keyCrc = shortCrc(keys.bytes, at * keyBytes, (at + 1) * keyBytes);
       expected = shiftCrc(before ^ keyCrc, length) ^ crcAt(bytes, valueEnd - CRC_BYTES);

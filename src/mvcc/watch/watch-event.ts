@@ -6,8 +6,9 @@
  * ```
  */
 import { assert } from "../../base/assert.ts";
+import { varintSize, writeVarint } from "../../base/varint.ts";
 import type { Change, EventRecord, History } from "../change.ts";
-import { RecordReader, varintSize, writeVarint } from "../record.ts";
+import { RecordReader } from "../record.ts";
 import type { EventMemory } from "./event-memory.ts";
 
 const TAG_TYPE = 0x08;
