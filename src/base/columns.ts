@@ -24,20 +24,13 @@ function aligned(lines: readonly (readonly string[])[]): string {
     .join("");
 }
 
-/** A duration such as "3m", "5h" or "2d". */
+/** An age as kubectl prints it in a column: "3m", "5h" or "2d". */
 export function age(milliseconds: number): string {
   const seconds = Math.max(0, Math.floor(milliseconds / 1000));
   if (seconds < 120) return `${seconds}s`;
   if (seconds < 7200) return `${Math.floor(seconds / 60)}m`;
   if (seconds < 172_800) return `${Math.floor(seconds / 3600)}h`;
   return `${Math.floor(seconds / 86_400)}d`;
-}
-
-/** Like `age`, but precise for short times: "38ms" or "1.9s". */
-export function exactAge(milliseconds: number): string {
-  if (milliseconds < 999.5) return `${Math.max(0, Math.round(milliseconds))}ms`;
-  if (milliseconds < 10_000) return `${Math.round(milliseconds / 100) / 10}s`;
-  return age(milliseconds + 500);
 }
 
 /** A size such as "1.5 MiB". */

@@ -53,6 +53,23 @@ export function durationText(ms: number): string {
   return minutes > 0 ? `${minutes}m${seconds}` : seconds;
 }
 
+/** From which duration on a unit is used, its length, and its name. */
+const UNITS = [
+  [172_800_000, 86_400_000, "days"],
+  [7_200_000, 3_600_000, "h"],
+  [120_000, 60_000, "min"],
+  [9_950, 1_000, "s"],
+] as const;
+
+/** A measured duration, rounded for people to read: "0.25 ms", "38 ms", "1.9 s", or "3 days". Never negative. */
+export function span(ms: number): string {
+  const [, unitMs, unit] = UNITS.find(([fromMs]) => ms >= fromMs) ?? [];
+  if (unitMs !== undefined) return `${Math.round(ms / unitMs)} ${unit}`;
+  if (ms >= 999.5) return `${Math.round(ms / 100) / 10} s`;
+  const decimals = ms < 1 ? 2 : ms < 10 ? 1 : 0;
+  return `${Number(Math.max(0, ms).toFixed(decimals))} ms`;
+}
+
 /** `Date.parse` accepts the 30th of February as a day of March. */
 function isDay(date: string): boolean {
   const parsed = new Date(`${date}T00:00:00Z`);

@@ -1,12 +1,12 @@
 /** What is wrong with a cluster, and what has happened to it. `gather` collects the evidence, and `judge` weighs it. */
 import { size } from "../base/columns.ts";
+import { span } from "../base/time-text.ts";
 import type { Client } from "../client/client.ts";
 import type { Diagnosis } from "./doctor-report.ts";
 import type { Evidence } from "./doctor/evidence.ts";
 import { gather, type GatherOptions } from "./doctor/gather.ts";
 import { judge } from "./doctor/judge.ts";
 import { membersNearQuota } from "./doctor/state-rules.ts";
-import { span } from "./doctor/words.ts";
 import { whyUntold } from "./members.ts";
 import type { Report } from "./report.ts";
 import { readUsage } from "./usage.ts";

@@ -2,7 +2,8 @@
 import { API_ERRORS } from "../api/api-errors.ts";
 import type { EventCauses, EventKind } from "../api/event-kinds.ts";
 import { isClusterFault } from "../api/lease-ends.ts";
-import { exactAge, size } from "../base/columns.ts";
+import { size } from "../base/columns.ts";
+import { span } from "../base/time-text.ts";
 import type { EventSeverity, ShownEvent } from "./events-report.ts";
 
 type Facts = Omit<ShownEvent, "severity" | "text">;
@@ -47,7 +48,7 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
       const seen =
         lastSeenUnixMs === 0
           ? ""
-          : `, ${exactAge(unixMs - lastSeenUnixMs)} after its last sign of life`;
+          : `, ${span(unixMs - lastSeenUnixMs)} after its last sign of life`;
       const how = byCause<"start">(event, {
         first: "for the first time",
         clean: "after a shutdown",
@@ -63,7 +64,7 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
       const { cause, peer, term, totalMs } = event;
       // A member that has learned of the election afterward does not know how long it took.
       const isKnown = cause !== "deposed" && cause !== "unknown";
-      const after = isKnown ? ` after ${exactAge(totalMs)} without a leader` : "";
+      const after = isKnown ? ` after ${span(totalMs)} without a leader` : "";
       return `${peer} was elected in term ${term}${after}: ${lossText(event)}`;
     },
     severity: ({ cause }) =>
@@ -76,16 +77,16 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
   },
   leaderFound: {
     text: ({ cause, peer, term, totalMs }) =>
-      `Follows ${peer} in term ${term}${cause === "contact" ? ` again, after ${exactAge(totalMs)} without a leader` : ""}`,
+      `Follows ${peer} in term ${term}${cause === "contact" ? ` again, after ${span(totalMs)} without a leader` : ""}`,
     severity: ({ cause }) => (cause === "contact" ? "warning" : "info"),
   },
   slowDisk: {
     text: (event) => {
       const { count, worstMs } = event;
       const target = byCause<"slowDisk">(event, { wal: "the WAL", store: "the store" });
-      if (count === 0) return `A write to ${target} had not ended after ${exactAge(worstMs)}`;
-      if (count === 1) return `A write to ${target} took ${exactAge(worstMs)}`;
-      return `${count} slow writes to ${target}${within(event)}, the longest ${exactAge(worstMs)}`;
+      if (count === 0) return `A write to ${target} had not ended after ${span(worstMs)}`;
+      if (count === 1) return `A write to ${target} took ${span(worstMs)}`;
+      return `${count} slow writes to ${target}${within(event)}, the longest ${span(worstMs)}`;
     },
     // No call waits for a single commit of the store.
     severity: ({ cause, worstMs }, electionMs) =>
@@ -102,26 +103,26 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
         starved: "other processes had the CPUs",
         paused: "the process was paused or blocked",
       });
-      return `The event loop stood still ${often} ${exactAge(worstMs)}: ${why}`;
+      return `The event loop stood still ${often} ${span(worstMs)}: ${why}`;
     },
     severity: ({ worstMs }, electionMs) => byDelay(worstMs, electionMs),
   },
   cpuThrottled: {
     text: (event) =>
-      `The CPU limit throttled the process for ${exactAge(event.totalMs)}${within(event)}, in up to ${event.percent}% of the periods`,
+      `The CPU limit throttled the process for ${span(event.totalMs)}${within(event)}, in up to ${event.percent}% of the periods`,
     severity: ({ totalMs, durationMs }) => (totalMs >= durationMs / 4 ? "warning" : "info"),
   },
   memoryPressure: {
     text: (event) =>
       byCause<"memoryPressure">(event, {
         limit: `Used up to ${size(event.bytes)} of the memory limit of ${size(event.limitBytes)}`,
-        reclaim: `Waited ${exactAge(event.totalMs)} for memory${within(event)}`,
+        reclaim: `Waited ${span(event.totalMs)} for memory${within(event)}`,
       }),
     severity: warning,
   },
   slowPeer: {
     text: (event) =>
-      `Round trips to ${event.peer} took ${exactAge(event.totalMs / Math.max(1, event.count))} on average${within(event)}, the longest ${exactAge(event.worstMs)}`,
+      `Round trips to ${event.peer} took ${span(event.totalMs / Math.max(1, event.count))} on average${within(event)}, the longest ${span(event.worstMs)}`,
     severity: ({ totalMs, count }, electionMs) =>
       totalMs / count >= electionMs / 10 ? "warning" : "info",
   },
@@ -151,8 +152,8 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
     text: (event) => {
       const { count, cause, worstMs } = event;
       if (count === 1)
-        return `${callText(event)} took ${exactAge(worstMs)}, mostly in the phase ${cause}`;
-      return `${count} calls took up to ${exactAge(worstMs)}${within(event)}, mostly in the phase ${cause}, first ${callText(event)}`;
+        return `${callText(event)} took ${span(worstMs)}, mostly in the phase ${cause}`;
+      return `${count} calls took up to ${span(worstMs)}${within(event)}, mostly in the phase ${cause}, first ${callText(event)}`;
     },
     severity: ({ worstMs }, electionMs) => (worstMs >= electionMs ? "warning" : "info"),
   },
@@ -188,7 +189,7 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
     severity: ({ cause }) => (cause === "full" ? "problem" : "warning"),
   },
   clockJump: {
-    text: ({ cause, worstMs }) => `The clock jumped ${cause} by ${exactAge(worstMs)}`,
+    text: ({ cause, worstMs }) => `The clock jumped ${cause} by ${span(worstMs)}`,
     severity: warning,
   },
   dataReplaced: {
@@ -254,9 +255,9 @@ function callerText({ address, user }: Facts): string {
 }
 
 function lasted({ durationMs, isOngoing }: Facts): string {
-  return durationMs === 0 ? "" : ` for ${exactAge(durationMs)}${isOngoing ? " so far" : ""}`;
+  return durationMs === 0 ? "" : ` for ${span(durationMs)}${isOngoing ? " so far" : ""}`;
 }
 
 function within({ durationMs }: Facts): string {
-  return durationMs < 1000 ? "" : ` in ${exactAge(durationMs)}`;
+  return durationMs < 1000 ? "" : ` in ${span(durationMs)}`;
 }

@@ -1,5 +1,5 @@
 /** Says in sentences why a lease has ended. */
-import { exactAge } from "../base/columns.ts";
+import { span } from "../base/time-text.ts";
 import type { EndedLease, ShownClient } from "./holders-report.ts";
 
 type End = Omit<EndedLease, "text">;
@@ -14,8 +14,8 @@ export function explainEnd(end: End): string {
 }
 
 function causeOf(end: End): string {
-  const ttl = exactAge(end.ttlSeconds * 1000);
-  const outage = `for ${exactAge(end.outageMs ?? 0)} of the ${ttl} that the client had to renew it`;
+  const ttl = span(end.ttlSeconds * 1000);
+  const outage = `for ${span(end.outageMs ?? 0)} of the ${ttl} that the client had to renew it`;
   const member = end.faultyMember ?? "A member";
   const gaveUp = end.revoker === null ? "" : ` Then it was revoked${by(end.revoker)}.`;
   switch (end.reason) {
@@ -58,5 +58,5 @@ function by(client: ShownClient | null): string {
 }
 
 function before({ endedUnixMs }: End, unixMs: number): string {
-  return `${exactAge(endedUnixMs - unixMs)} earlier`;
+  return `${span(endedUnixMs - unixMs)} earlier`;
 }

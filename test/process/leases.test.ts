@@ -129,7 +129,7 @@ describe("leases", { concurrency: true }, () => {
       assert.match(
         stdout,
         new RegExp(
-          `^\\S+Z ${hex16(left)} disconnected gone\n  Expired after 3s: .* by ${address} through ${follower.name}.\n$`,
+          `^\\S+Z ${hex16(left)} disconnected gone\n  Expired after 3 s: .* by ${address} through ${follower.name}.\n$`,
         ),
       );
       const metrics = await Promise.all(

@@ -1,6 +1,7 @@
 /** Attaches what clients have suffered, such as elections, failed calls, and ended leases, to the fault that explains it best. */
 import { API_ERRORS } from "../../api/api-errors.ts";
 import { isClusterFault } from "../../api/lease-ends.ts";
+import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 import {
@@ -14,7 +15,7 @@ import {
 } from "./fault.ts";
 
 import { indexByTime } from "./time-index.ts";
-import { counted, list, span } from "./words.ts";
+import { counted, list } from "./words.ts";
 
 /** From when the former leader was last heard of, until the next one led. */
 export interface Election extends Period {

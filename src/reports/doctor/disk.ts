@@ -5,10 +5,11 @@ import { type FileHandle, open, statfs, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { size } from "../../base/columns.ts";
 import { codeOf, QuorateError } from "../../base/errors.ts";
+import { span } from "../../base/time-text.ts";
 import type { Finding } from "../doctor-report.ts";
 import { printable, type Report } from "../report.ts";
 import { inOrder } from "./judge.ts";
-import { counted, span } from "./words.ts";
+import { counted } from "./words.ts";
 
 const MIB = 1024 * 1024;
 const BLOCK_BYTES = 4096;

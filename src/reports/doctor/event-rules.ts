@@ -1,10 +1,11 @@
 /** Faults that a member has recorded about itself. */
 import { size } from "../../base/columns.ts";
+import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, overlaps, joined, type Period, periodOf, runsOf } from "./fault.ts";
 import { indexByTime, type Near } from "./time-index.ts";
-import { counted, span } from "./words.ts";
+import { counted } from "./words.ts";
 
 /** One wait of this length is noticed by clients, and at the default timeout it causes an election. */
 const LONG_WAIT_MS = 1_000;

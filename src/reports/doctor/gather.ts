@@ -1,6 +1,7 @@
 /** Gathers the evidence from each member by itself, so that it needs no quorum. */
 import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
+import { span } from "../../base/time-text.ts";
 import type { Client, TlsOptions } from "../../client/client.ts";
 import { toClientError } from "../../client/error.ts";
 import type { EventsReport, ShownEvent, ShownVitals } from "../events-report.ts";
@@ -9,7 +10,7 @@ import { type ReachedMember, type Survey, surveyMembers, whyUntold } from "../me
 import { idText, printable, type Report } from "../report.ts";
 import type { Alarm, Evidence, Hashes, MemberEvidence, Readings, Status } from "./evidence.ts";
 import { memberIdOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics.ts";
-import { list, span } from "./words.ts";
+import { list } from "./words.ts";
 
 /** A cause may end this long before its last effect does. */
 const CAUSES_BEFORE_MS = 60_000;

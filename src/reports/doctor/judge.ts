@@ -1,5 +1,6 @@
 /** Turns evidence into findings. It is pure: the same evidence gives the same findings. */
 import { assertDefined } from "../../base/assert.ts";
+import { span } from "../../base/time-text.ts";
 import type { Diagnosis, Finding } from "../doctor-report.ts";
 import { ADVICE } from "./advice.ts";
 import { correlate, type Election, type Incident } from "./correlate.ts";
@@ -8,7 +9,7 @@ import type { Evidence } from "./evidence.ts";
 import { type FaultKind, joined, runsOf, sum } from "./fault.ts";
 import { linkFaults } from "./link-rules.ts";
 import { stateFaults } from "./state-rules.ts";
-import { counted, list, span } from "./words.ts";
+import { counted, list } from "./words.ts";
 
 /** Repetitions of a fault with shorter pauses between them are one finding. */
 const REPETITION_MS = 600_000;

@@ -2,10 +2,11 @@
  * Faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So this leaves out the
  * links that a fault at either end explains, and blames the member that all remaining ones have in common.
  */
+import { span } from "../../base/time-text.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, joined, now, overlaps, type Period, periodOf, runsOf } from "./fault.ts";
 import { indexByTime } from "./time-index.ts";
-import { list, span } from "./words.ts";
+import { list } from "./words.ts";
 
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;

@@ -1,11 +1,12 @@
 /** Faults that the members' present state shows. */
 import { size } from "../../base/columns.ts";
+import { span } from "../../base/time-text.ts";
 import { NEVER_STARTED } from "../members.ts";
 import { countedTowardQuota } from "../quota.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, quorumOf } from "./fault.ts";
 import { LOOKUP_FAULTS } from "./link-rules.ts";
-import { counted, list, span } from "./words.ts";
+import { counted, list } from "./words.ts";
 
 const QUOTA_SHARE = 0.8;
 const CLOCK_MS = 1_000;

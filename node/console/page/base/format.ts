@@ -32,15 +32,6 @@ export function percent(share: number): string {
     : `${Number((share * 100).toFixed(share < 0.1 ? 1 : 0))}%`;
 }
 
-export function duration(ms: number): string {
-  if (ms < 1_000) return `${rough(ms)} ms`;
-  const seconds = ms / 1_000;
-  if (seconds < 120) return `${Number(seconds.toFixed(seconds < 10 ? 1 : 0))} s`;
-  if (seconds < 7_200) return `${Math.round(seconds / 60)} min`;
-  if (seconds < 172_800) return `${Math.round(seconds / 3_600)} h`;
-  return counted(Math.round(seconds / 86_400), "day");
-}
-
 export function clock(unixMs: number): string {
   return CLOCK.format(unixMs);
 }

@@ -1,8 +1,9 @@
 /** Which figures are drawn, and how each follows from two samples. */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
+import { span } from "../../../../src/base/time-text.ts";
 import { colorAt } from "../base/colors.ts";
-import { bytes, duration, percent, rough, sum } from "../base/format.ts";
+import { bytes, percent, rough, sum } from "../base/format.ts";
 import type { Answer } from "../base/server.ts";
 import { Chart, type Unit } from "./chart.tsx";
 import type { Member, Overview, Pulse, Sample, Vitals } from "./pulse.ts";
@@ -12,7 +13,7 @@ const HOLE_MS = 20_000;
 
 const RATE: Unit = { format: rough, topMin: 4 };
 const ENTRIES: Unit = { format: rough, topMin: 10 };
-const TIME: Unit = { format: (ms) => duration(Number(ms.toPrecision(2))), topMin: 1 };
+const TIME: Unit = { format: (ms) => span(Number(ms.toPrecision(2))), topMin: 1 };
 const SHARE: Unit = { format: percent, topMin: 0.1 };
 const BYTES: Unit = {
   format: (value) => bytes(value).replace(/\.0|(?<=\d\d)\.\d/, ""),

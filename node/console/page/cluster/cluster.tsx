@@ -1,8 +1,9 @@
 /** How the cluster is now, and what has happened to it. */
 import type { VNode } from "preact";
 import { countedTowardQuota } from "../../../../src/reports/quota.ts";
+import { span } from "../../../../src/base/time-text.ts";
 import { colorAt } from "../base/colors.ts";
-import { bytes, count, duration, NONE, percent, rough, sentence } from "../base/format.ts";
+import { bytes, count, NONE, percent, rough, sentence } from "../base/format.ts";
 import {
   Badge,
   Card,
@@ -147,14 +148,14 @@ function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
     },
     { title: "Role", cell: ({ role }) => <Badge tone={ROLE_TONES[role]}>{role}</Badge> },
     { title: "Protocol", cell: ({ status }) => status?.version ?? null },
-    numberColumn("Uptime", upMs, duration),
+    numberColumn("Uptime", upMs, span),
     numberColumn(
       "Connections",
       (member) => vitalsOf(member, pulse)?.traffic.connections ?? null,
       count,
     ),
     numberColumn("Lag", ({ status }) => status?.lag ?? null, count),
-    numberColumn("Answers in", ({ status }) => status && Math.ceil(status.answerMs), duration),
+    numberColumn("Answers in", ({ status }) => status && Math.ceil(status.answerMs), span),
     {
       title: "Store",
       number: ({ status }) => status?.storeBytes ?? null,

@@ -1,7 +1,8 @@
 /** What the tables of leases, locks and watchers have in common. */
 import type { VNode } from "preact";
+import { span } from "../../../../src/base/time-text.ts";
 import type { ShownClient, ShownLease } from "../../../../src/reports/holders-report.ts";
-import { count, duration } from "../base/format.ts";
+import { count } from "../base/format.ts";
 import { Badge, Meter } from "../base/parts.tsx";
 import { linkTo } from "../base/route.ts";
 
@@ -52,5 +53,5 @@ export function remainingCell(lease: ShownLease | null): VNode | null {
 }
 
 export function seconds(value: number): string {
-  return value < 1 ? "0 s" : duration(value * 1000);
+  return value < 1 ? "0 s" : span(value * 1000);
 }

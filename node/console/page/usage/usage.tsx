@@ -1,6 +1,7 @@
 /** What fills the store. */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
+import { span } from "../../../../src/base/time-text.ts";
 import type {
   UsageBy,
   UsageFigures,
@@ -8,7 +9,7 @@ import type {
   UsageRow,
 } from "../../../../src/reports/usage-report.ts";
 import { colorAt } from "../base/colors.ts";
-import { bytes, count, counted, duration, moment, NONE, percent, rough } from "../base/format.ts";
+import { bytes, count, counted, moment, NONE, percent, rough } from "../base/format.ts";
 import {
   Card,
   type Choice,
@@ -144,7 +145,7 @@ function Summary({ total, space, sinceUnixMs }: UsageReport): VNode {
           title="Whole store"
           note={
             share !== null &&
-            `${percent(share)} of the quota${space.fullInMs === null ? "" : `, full in ${duration(space.fullInMs)}`}`
+            `${percent(share)} of the quota${space.fullInMs === null ? "" : `, full in ${span(space.fullInMs)}`}`
           }
         >
           {bytes(space.dbBytes)}

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { parseTime, timeText } from "../../../../src/base/time-text.ts";
+import { parseTime, timeText, span } from "../../../../src/base/time-text.ts";
 
 describe("a time in a flag", () => {
   it("is accepted in the ways in which it is usually written", () => {
@@ -51,4 +51,12 @@ describe("a time in a flag", () => {
     assert.equal(text, "2026-12-19T10:14:59Z");
     assert.equal(parseTime("--to-time", text), Date.UTC(2026, 11, 19, 10, 14, 59));
   });
+});
+
+it("a measured duration is rounded to the unit that suits it", () => {
+  const durations = [-1, 0.25, 4.54, 38.4, 999.6, 1_940, 9_960, 119_000, 600_000, 7.2e6, 2.6e8];
+  assert.equal(
+    durations.map(span).join(", "),
+    "0 ms, 0.25 ms, 4.5 ms, 38 ms, 1 s, 1.9 s, 10 s, 119 s, 10 min, 2 h, 3 days",
+  );
 });
