@@ -23,15 +23,17 @@ const TUNED = "QUORATE_RUNTIME";
  * If the first objects of a literal all survive one minor collection, as a batch does that waits for the disk, V8 would allocate
  * all later ones in the old generation. There they keep their buffers until a full collection, which then runs every second.
  */
-const NODE_FLAGS = [
+const V8_FLAGS = [
   "--max-semi-space-size=8",
   "--initial-old-space-size=64",
   "--heap-growing-percent=110",
   "--no-memory-reducer-for-small-heaps",
   "--no-parallel-scavenge",
   "--no-allocation-site-pretenuring",
-  "--disable-warning=ExperimentalWarning",
 ];
+/** The V8 of Node 24, which has all these flags. */
+const KNOWN_V8 = "13.6.";
+const NO_WARNINGS = "--disable-warning=ExperimentalWarning";
 /**
  * By default, glibc would keep the peak memory of each LevelDB thread and of each large buffer. Allocations above the
  * mmap threshold are returned to the system when they are freed, but cost a page fault for every 4 KiB, so frequent
@@ -61,6 +63,15 @@ function rejectLostFiles(): void {
   process.exit(2);
 }
 
+/** Node does not start with an unknown flag, and any version of V8 may drop one. Returns none if Node cannot list them. */
+function supportedV8Flags(): readonly string[] {
+  if (process.versions.v8.startsWith(KNOWN_V8)) return V8_FLAGS;
+  const { spawnSync } = process.getBuiltinModule("node:child_process");
+  const { stdout } = spawnSync(process.execPath, ["--v8-options"], { timeout: 10_000 });
+  const listed = new Set(String(stdout).match(/(?<=^ +--)\S+/gm));
+  return V8_FLAGS.filter((flag) => listed.has(flag.replaceAll(/^--(?:no-)?|=.*/g, "")));
+}
+
 function restartTuned(): void {
   if (process.env[TUNED] !== undefined || process.execve === undefined) return;
   rejectLostFiles();
@@ -73,10 +84,10 @@ function restartTuned(): void {
   const cache = compileCache();
   if (cache !== null) environment["NODE_COMPILE_CACHE"] ??= cache;
   const [, script = "", ...args] = process.argv;
-  const flags = process.execArgv.filter((flag) => flag !== "--disable-warning=ExperimentalWarning");
+  const flags = process.execArgv.filter((flag) => flag !== NO_WARNINGS);
   process.execve(
     process.execPath,
-    [process.execPath, ...NODE_FLAGS, ...flags, script, ...args],
+    [process.execPath, ...supportedV8Flags(), NO_WARNINGS, ...flags, script, ...args],
     environment,
   );
 }

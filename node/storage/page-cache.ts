@@ -16,21 +16,16 @@ const STEP_BYTES = 4 * 1024 * 1024;
 
 /** Only advice: changes nothing in the file, and does nothing where it is not available. `fd` must stay open meanwhile. */
 export async function dropFromCache(fd: number, size: number): Promise<void> {
-  const advise = adviserOf(fd);
-  if (advise === null) return;
-  for (let at = 0; at < size; at += STEP_BYTES) {
-    advise(INPUT, BigInt(at), BigInt(STEP_BYTES), DONT_NEED);
-    await turn();
-  }
-}
-
-function adviserOf(fd: number): Advise | null {
   try {
     const { WASI } = process.getBuiltinModule("node:wasi");
     const wasi = new WASI({ version: "preview1", stdin: fd, stdout: fd, stderr: fd });
     wasi.initialize({ exports: { memory: new WebAssembly.Memory({ initial: 0, maximum: 0 }) } });
-    return wasi.wasiImport["fd_advise"] as Advise;
+    const advise = wasi.wasiImport["fd_advise"] as Advise;
+    for (let at = 0; at < size; at += STEP_BYTES) {
+      advise(INPUT, BigInt(at), BigInt(STEP_BYTES), DONT_NEED);
+      await turn();
+    }
   } catch {
-    return null;
+    // WASI is experimental. Without it, the kernel evicts the pages when it needs the memory.
   }
 }

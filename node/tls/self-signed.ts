@@ -15,8 +15,8 @@ const YEAR_MS = 365 * 24 * 3_600_000;
 const BACKDATE_MS = 5 * 60_000;
 
 /**
- * With --auto-tls, adds the certificate in `<data-dir>/fixtures/<side>` to the settings, and creates it if it is missing, damaged,
- * or expired. Throws a "storage" error if it cannot be written.
+ * With --auto-tls, adds the certificate in `<data-dir>/fixtures/<side>` to the settings, and creates it if it is missing,
+ * damaged, or expired. Throws a "storage" error if it cannot be written.
  */
 export function withOwnCertificate(
   settings: TlsSettings,

@@ -1,4 +1,5 @@
 /** A batch of writes that can be read before it is committed to the store. */
+import { toKey } from "../base/bytes.ts";
 import type { BackendOperation } from "./backend.ts";
 import { Bucket } from "./buckets.ts";
 
@@ -46,13 +47,13 @@ export class PendingBatch {
   put(key: Uint8Array, value: Uint8Array): void {
     this.operations.push({ type: "put", key, value });
     this.bytes += key.length + value.length;
-    if (key[0] !== Bucket.keys) this.#overlay.set(latin1(key), value);
+    if (key[0] !== Bucket.keys) this.#overlay.set(toKey(key), value);
   }
 
   delete(key: Uint8Array): void {
     this.operations.push({ type: "del", key });
     this.bytes += key.length;
-    if (key[0] !== Bucket.keys) this.#overlay.set(latin1(key), null);
+    if (key[0] !== Bucket.keys) this.#overlay.set(toKey(key), null);
   }
 
   /** `name` is the record key as a latin1 string. */
@@ -66,13 +67,8 @@ export class PendingBatch {
     for (let at = this.#overlaid; at < operations.length; at++) {
       const operation = operations[at];
       if (operation === undefined || operation.key[0] !== Bucket.keys) continue;
-      this.#overlay.set(latin1(operation.key), operation.type === "put" ? operation.value : null);
+      this.#overlay.set(toKey(operation.key), operation.type === "put" ? operation.value : null);
     }
     this.#overlaid = operations.length;
   }
-}
-
-/** A record key as a string with one character for each byte. */
-export function latin1(bytes: Uint8Array): string {
-  return Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length);
 }

@@ -3,11 +3,12 @@
  * fills, and reads see uncommitted writes. Each batch contains all changes of a log entry or none (backend-1 in DESIGN.md).
  */
 import { assert, assertDefined, verify } from "../base/assert.ts";
+import { toKey } from "../base/bytes.ts";
 import { crc32 } from "../base/checksum.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";
 import { SlabAllocator } from "../base/slabs.ts";
 import type { Backend, BackendView, BucketReader, BucketWriter } from "./backend.ts";
-import { latin1, type Overlaid, PendingBatch } from "./batch.ts";
+import { type Overlaid, PendingBatch } from "./batch.ts";
 import { Bucket } from "./buckets.ts";
 import { FlushPolicy } from "./flush-policy.ts";
 import {
@@ -315,7 +316,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   #overlaid(recordKey: Uint8Array): Overlaid {
-    const name = latin1(recordKey);
+    const name = toKey(recordKey);
     let found = this.#filling.find(name);
     for (let at = this.#closed.length - 1; found === undefined && at >= 0; at--) {
       found = this.#closed[at]?.find(name);

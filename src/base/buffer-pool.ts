@@ -60,6 +60,10 @@ function dropOne(): void {
 }
 
 function release(memory: ArrayBuffer): void {
-  // The result is empty, so the memory has no owner any more.
-  memory.transfer(0);
+  try {
+    // The result is empty, so the memory has no owner any more.
+    memory.transfer(0);
+  } catch {
+    // Node may mark the memory of a Buffer as untransferable. The garbage collector frees it then.
+  }
 }

@@ -11,13 +11,20 @@ export type Key = Brand<string, "Key">;
 
 export const EMPTY: Uint8Array = new Uint8Array(0);
 
+/** Node does not document `latin1Slice`. Unlike `toString`, it takes any Uint8Array, which saves an object for each key. */
+const sliceLatin1: (this: Uint8Array, from: number, end: number) => string =
+  Buffer.prototype.latin1Slice ??
+  function (this: Uint8Array, from: number, end: number): string {
+    return Buffer.from(this.buffer, this.byteOffset, this.length).toString("latin1", from, end);
+  };
+
 export function toKey(bytes: Uint8Array): Key {
   return keyIn(bytes, 0, bytes.length);
 }
 
 /** The key that is in `bytes`, from `from` to `end`. */
 export function keyIn(bytes: Uint8Array, from: number, end: number): Key {
-  return Buffer.prototype.latin1Slice.call(bytes, from, end) as Key;
+  return sliceLatin1.call(bytes, from, end) as Key;
 }
 
 export function fromKey(key: Key): Uint8Array {

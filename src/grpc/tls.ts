@@ -53,18 +53,23 @@ export class HandshakeQueue {
   readonly #onSecure: WeakMap<Socket, () => void> = new WeakMap();
   #waiting: Socket[] = [];
   #scheduled = false;
+  /** False if Node lacks the private field `_parent`. Then only its deadline ends a handshake, however crowded the server is. */
+  #seesHandshakesEnd = true;
 
   constructor(listener: Server, crowding: Crowding) {
     this.#listener = listener;
     this.#crowding = crowding;
     listener.on("secureConnection", (socket) => {
-      this.#onSecure.get(Reflect.get(socket, "_parent") as Socket)?.();
+      const onSecure = this.#onSecure.get(Reflect.get(socket, "_parent") as Socket);
+      this.#seesHandshakesEnd = onSecure !== undefined;
+      onSecure?.();
     });
   }
 
   /** `socket` must be paused, with all its data unread. */
   push(socket: Socket): void {
-    this.#onSecure.set(socket, this.#crowding.watch(socket));
+    const stopWatching = this.#crowding.watch(socket, () => this.#seesHandshakesEnd);
+    this.#onSecure.set(socket, stopWatching);
     this.#waiting.push(socket);
     if (!this.#scheduled) this.#begin();
   }

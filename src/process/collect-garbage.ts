@@ -4,12 +4,13 @@
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { assertDefined } from "../base/assert.ts";
 
 /** More than a process has threads that collect. */
 const ATTEMPTS = 100;
 
-let collect: NodeJS.GCFunction | null = null;
+type Collect = (options?: NodeJS.GCOptions) => void;
+
+let collect: Collect | null = null;
 
 /** Collects all garbage of this thread, and returns the pages to the system. Blocks the thread. */
 export function collectGarbage(): void {
@@ -30,12 +31,13 @@ export function postponeCollections(): void {
  * Only contexts that are created while the flag is set have the function. All threads share the flag, so another one may clear it
  * too early. Each thread clears it only once, which bounds the attempts.
  */
-function exposeCollector(): NodeJS.GCFunction {
-  let found: NodeJS.GCFunction | undefined;
+function exposeCollector(): Collect {
+  let found: Collect | undefined;
   for (let left = ATTEMPTS; found === undefined && left > 0; left--) {
     setFlagsFromString("--expose-gc");
-    found = runInNewContext("globalThis.gc") as NodeJS.GCFunction | undefined;
+    found = runInNewContext("globalThis.gc") as Collect | undefined;
   }
   setFlagsFromString("--no-expose-gc");
-  return assertDefined(found, "V8 exposes its garbage collector");
+  // A later V8 may ignore flags once it runs. It then collects only on its own schedule.
+  return found ?? ((): void => {});
 }

@@ -3,8 +3,7 @@
  * any number of the batches since the last flush, always the newest ones.
  */
 import { assert } from "../../src/base/assert.ts";
-import { copyBytes } from "../../src/base/bytes.ts";
-import { latin1 } from "../../src/backend/batch.ts";
+import { copyBytes, toKey } from "../../src/base/bytes.ts";
 import {
   type Backend,
   type BackendIterator,
@@ -83,22 +82,22 @@ export class MemoryBackend implements Backend {
 
   /** Changes a stored value as a bad disk would. `mutate` gets a copy of it, and returns null to delete the record. */
   damage(key: Uint8Array, mutate: (value: Uint8Array) => Uint8Array | null): void {
-    const value = this.#table.get(latin1(key));
+    const value = this.#table.get(toKey(key));
     assert(value !== undefined, "only a record that is there can be damaged");
     const bad = mutate(copyBytes(value));
-    const change: Change = { name: latin1(key), value: bad };
+    const change: Change = { name: toKey(key), value: bad };
     this.#table.apply([change]);
     this.#flushed.apply([change]);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
     this.#assertOpen();
-    return this.#table.get(latin1(key));
+    return this.#table.get(toKey(key));
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     this.#assertOpen();
-    return await Promise.resolve(keys.map((key) => this.#table.get(latin1(key))));
+    return await Promise.resolve(keys.map((key) => this.#table.get(toKey(key))));
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
@@ -196,12 +195,12 @@ class MemoryView implements BackendView {
     end: Uint8Array | null,
     options: { readonly reverse?: boolean } = {},
   ): BackendIterator {
-    const keys = this.#table.between(latin1(from), end === null ? null : latin1(end));
+    const keys = this.#table.between(toKey(from), end === null ? null : toKey(end));
     return new MemoryIterator(this.#table, options.reverse === true ? keys.toReversed() : keys);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    return await Promise.resolve(keys.map((key) => this.#table.get(latin1(key))));
+    return await Promise.resolve(keys.map((key) => this.#table.get(toKey(key))));
   }
 
   async close(): Promise<void> {
@@ -315,7 +314,7 @@ class Table {
 /** The caller may use the memory of `operation` again. */
 function toChange(operation: BackendOperation): Change {
   const value = operation.type === "put" ? Buffer.from(operation.value) : null;
-  return { name: latin1(operation.key), value };
+  return { name: toKey(operation.key), value };
 }
 
 function bytesOf(operation: BackendOperation): number {

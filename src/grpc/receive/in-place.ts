@@ -35,14 +35,14 @@ interface Accepted {
 /**
  * Returns a socket that replaces `socket`, which loses its listeners and must not be used any more. `onBytes` is called with
  * what arrives, which is valid until it returns; the event "data" is not emitted. Returns null, and changes nothing, if the
- * socket is closed or uses TLS.
+ * socket is closed or uses TLS, or if Node lacks the private fields.
  */
 export function readInPlace(
   socket: Duplex,
   onBytes: (chunk: Buffer) => void,
   allowHalfOpen: boolean = false,
 ): Socket | null {
-  if (socket instanceof TLSSocket) return null;
+  if (socket instanceof TLSSocket || !("_server" in socket)) return null;
   const old = socket as unknown as Accepted;
   const handle = old._handle;
   if (handle === null || typeof handle !== "object" || !("useUserBuffer" in handle)) return null;

@@ -174,12 +174,16 @@ class NetworkThread {
 
   /** Passes a connection without TLS to the event loop. */
   #carryPlain(socket: Socket, listener: number, first: Buffer | null, waitedMs: number): void {
+    if (socket.destroyed) return;
+    socket.allowHalfOpen = true;
     const connection = nextConnection(this.#lastConnection, this.#connections);
-    const own = readInPlace(socket, (chunk) => this.#onBytes(connection, chunk), true);
-    if (own === null) return; // It is closed.
-    own.on("error", ignore);
-    own.once("close", this.#onReleased);
-    this.#carry(own, listener, null, waitedMs);
+    const own = readInPlace(
+      socket,
+      (chunk) => this.#onBytes(connection, chunk),
+      socket.allowHalfOpen,
+    );
+    own?.on("error", ignore).once("close", this.#onReleased);
+    this.#carry(own ?? socket, listener, null, waitedMs);
     if (first !== null) this.#onBytes(connection, first);
   }
 
