@@ -3,7 +3,6 @@ import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { bundlePage } from "../console/bundle-page.ts";
-import { plainMembers } from "./plain-members.ts";
 
 const OUTPUT = "dist/bin";
 const { dependencies } = JSON.parse(readFileSync("package.json", "utf8")) as {
@@ -43,7 +42,6 @@ const { metafile } = await build({
   banner: {
     js: 'const require = process.getBuiltinModule("module").createRequire(import.meta.url);',
   },
-  plugins: [plainMembers],
   outdir: OUTPUT,
   metafile: true,
   logLevel: "warning",
