@@ -70,21 +70,3 @@ export function readInPlace(
   old._server = null;
   return own;
 }
-
-/**
- * Like `readInPlace`, for a socket that decrypts. It is not replaced, but gets the private fields that the option `onread` of
- * `tls.connect` sets. The caller must listen for "data" too: buffered bytes come that way, and all if Node lacks the fields.
- */
-export function decryptInPlace(socket: TLSSocket, onBytes: (chunk: Buffer) => void): void {
-  // Emits what is buffered, which would otherwise come after later bytes.
-  while (socket.read() !== null);
-  const fields = Object.getOwnPropertySymbols(socket);
-  const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
-    fields.find(({ description }) => description === name),
-  );
-  const handle = (socket as unknown as Accepted)._handle;
-  if (buffer === undefined || callback === undefined || handle?.useUserBuffer === undefined) return;
-  Reflect.set(socket, buffer, shared);
-  Reflect.set(socket, callback, (size: number) => onBytes(shared.subarray(0, size)));
-  handle.useUserBuffer(shared);
-}

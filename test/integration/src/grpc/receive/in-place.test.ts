@@ -1,13 +1,10 @@
 // @threads
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import * as tls from "node:tls";
-import { decryptInPlace, readInPlace } from "../../../../../src/grpc/receive/in-place.ts";
-import { issue, newAuthority } from "../../../../support/tls.ts";
+import { readInPlace } from "../../../../../src/grpc/receive/in-place.ts";
 import { until } from "../../../../support/tools.ts";
 
 const SENT = Buffer.alloc(8 * 1024 * 1024);
@@ -40,33 +37,4 @@ it("a socket that is paused in the middle of a large request reads nothing until
     client.destroy();
     server.close();
   }
-});
-
-it("a TLS socket delivers what it has buffered, then the rest in one reused buffer, and then its end", async (t) => {
-  const authority = newAuthority("root");
-  const order = { commonName: "server", names: ["127.0.0.1"], uses: ["server"] } as const;
-  const { certificate: cert, key } = issue(authority, order);
-  const server = tls.createServer({ cert, key }).listen(0, "127.0.0.1");
-  t.after(() => server.close());
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  const client = tls.connect({ host: "127.0.0.1", port, ca: authority.certificate });
-  t.after(() => client.destroy());
-  const sent = randomBytes(SENT.length);
-  client.end(sent);
-  const [accepted] = (await once(server, "secureConnection")) as [tls.TLSSocket];
-  t.after(() => accepted.destroy());
-  const isFull = (): boolean => accepted.readableLength >= accepted.readableHighWaterMark;
-  await until("the socket has stopped reading", 20_000, isFull);
-
-  const received: Buffer[] = [];
-  const memories = new Set<ArrayBufferLike>();
-  accepted.on("data", (chunk: Buffer) => received.push(chunk));
-  decryptInPlace(accepted, (chunk) => {
-    memories.add(chunk.buffer);
-    received.push(Buffer.from(chunk));
-  });
-  await until("the end", 20_000, () => accepted.readableEnded);
-  assert.ok(Buffer.concat(received).equals(sent));
-  assert.equal(memories.size, 1);
 });
