@@ -138,7 +138,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     if (header.mark.index > machine.appliedIndex) return "";
     // Raft replies with how far this member is. A leader that missed a rebuild would otherwise offer snapshots and no entries.
-    this.#offer(header, machine);
+    // Raft compares the sender's last entry with the log first, and does not reply to another history.
+    const { index, term } = header.mark;
+    this.#offer(header, { index, term, membership: machine.membership() } as SnapshotMark);
     return "the snapshot is not newer than this member's data";
   }
 
@@ -171,7 +173,12 @@ export class SnapshotTransfer implements SnapshotTarget {
       throw new QuorateError("failedPrecondition", NOT_FOLLOWED);
     }
     this.#candidate = { path, machine };
-    const mark = this.#offer(header, machine);
+    const mark: SnapshotMark = {
+      index: machine.appliedIndex as Index,
+      term: machine.appliedTerm as Term,
+      membership: machine.membership() as Membership,
+    };
+    this.#offer(header, mark);
     await nextTurn();
     while (this.#mayInstall(mark)) await sleep(POLL_INSTALL_MS);
     if (this.#candidate === null) {
@@ -183,14 +190,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     throw new QuorateError("failedPrecondition", "the snapshot is no longer needed");
   }
 
-  /** Tells Raft that the state of `machine` is here, as the snapshot from the sender of `header`. */
-  #offer(header: SnapshotHeader, machine: StateMachine): SnapshotMark {
+  /** Tells Raft that the state up to `mark` is here, as the snapshot from the sender of `header`. */
+  #offer(header: SnapshotHeader, mark: SnapshotMark): void {
     const { identity, loop } = this.#context;
-    const mark: SnapshotMark = {
-      index: machine.appliedIndex as Index,
-      term: machine.appliedTerm as Term,
-      membership: machine.membership() as Membership,
-    };
     const from = (header.handshake?.from ?? 0n) as MemberId;
     loop.receive({
       kind: "snapshot",
@@ -199,7 +201,6 @@ export class SnapshotTransfer implements SnapshotTarget {
       term: header.term as Term,
       mark,
     });
-    return mark;
   }
 
   /** Raft counts a snapshot that it accepts as committed at once, but installs it only after the log write in progress. */

@@ -58,14 +58,19 @@ it("Raft answers a leader whose snapshot is rejected because the member has rebu
     loop: { softState: { term: 3 }, receive },
   } as unknown as SnapshotTransferContext);
   const leader = makeHandshake({ ...identity, memberId: PEER } as Identity, identity.memberId);
-  const offer = (index: number) =>
+  const offer = (index: number, term = 3) =>
     transfer.refusal(
-      snapshotHeader({ handshake: leader, term: 3, mark: { index, term: 3, membership: null } }),
+      snapshotHeader({ handshake: leader, term: 3, mark: { index, term, membership: null } }),
     );
   assert.equal(offer(92), "");
   assert.equal(receive.mock.callCount(), 0);
   assert.match(offer(91), /not newer/);
   assert.partialDeepStrictEqual(receive.mock.calls[0]?.arguments, [
     { kind: "snapshot", from: PEER, term: 3, mark: { index: 91 } },
+  ]);
+  // Raft can recognize another history only by the sender's entry.
+  offer(80, 2);
+  assert.partialDeepStrictEqual(receive.mock.calls[1]?.arguments, [
+    { mark: { index: 80, term: 2 } },
   ]);
 });
