@@ -105,13 +105,16 @@ export class DiskSpace {
     return this.size.free - bytes >= this.#workBytes() * FULL_UNTIL;
   }
 
-  /** Resolves once there is room for this step of the store. */
-  async roomFor(step: keyof typeof STEP_NEEDS): Promise<void> {
+  /** Resolves once there is room for this step of the store, with whether it had to wait. */
+  async roomFor(step: keyof typeof STEP_NEEDS): Promise<boolean> {
+    let hasWaited = false;
     while (this.#store !== null && this.measure() < this.#workBytes() * STEP_NEEDS[step]) {
       this.#waiting++;
       await sleep(POLL_MS);
       this.#waiting--;
+      hasWaited = true;
     }
+    return hasWaited;
   }
 
   /** The most that a new file of the log may take. */

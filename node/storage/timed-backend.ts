@@ -26,6 +26,8 @@ export class TimedBackend implements Backend {
     this.#inner = inner;
     this.values = inner.values;
     this.#stats = stats;
+    // Another program can fill the disk after a commit has begun.
+    if (space !== null) inner.onDiskFull?.(() => space.roomFor("commit"));
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -89,9 +91,9 @@ export class TimedBackend implements Backend {
 
   async tidy(): Promise<void> {
     // Only a conversion rewrites LevelDB's tables.
-    await this.#inner.tidy(async () =>
-      this.values.isConverted ? this.#space?.roomFor("commit") : this.#mayRewrite(),
-    );
+    await this.#inner.tidy(async () => {
+      await (this.values.isConverted ? this.#space?.roomFor("commit") : this.#mayRewrite());
+    });
   }
 
   /** An open view keeps the deleted records, and the old files beside the new ones: the store would double instead of shrink. */

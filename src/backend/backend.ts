@@ -67,6 +67,8 @@ export interface Values {
 }
 
 export interface Backend extends Store<BackendView> {
+  /** Sets what happens when a write to a value file finds the disk full. The write is repeated if `wait` resolves with true. */
+  onDiskFull?(wait: () => Promise<boolean>): void;
   readonly values: Values;
   /**
    * Frees the space of deleted records in value files where that is worth it, and converts records as `values.separates` says.

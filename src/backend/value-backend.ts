@@ -186,6 +186,10 @@ export class ValueBackend implements Backend, Values {
     return new ValueView(this.#records.view(), this.#files.all, this.#reader);
   }
 
+  onDiskFull(wait: () => Promise<boolean>): void {
+    this.#files.waitForRoom = wait;
+  }
+
   commit(operations: readonly BackendOperation[]): Promise<void> {
     return this.#writer.commit(operations);
   }

@@ -73,6 +73,8 @@ export class ValueFiles {
   active: ValueFile | null = null;
   /** The file in which a record was deleted last. */
   shrinking: ValueFile | null = null;
+  /** See `Backend.onDiskFull`. */
+  waitForRoom: () => Promise<boolean> = async () => false;
   isClosing = false;
   #nextNumber: number;
   readonly #unsynced = new Set<ValueFile>();
@@ -108,8 +110,8 @@ export class ValueFiles {
 
   /** Adds records that are newer than `last`, durable after `sync`. Calls must not overlap, nor with `sealActive`. */
   async append(rows: readonly BackendRow[]): Promise<void> {
-    await this.#orFail("write a value file", async () => {
-      this.#isCreating = this.active === null;
+    await this.#write(async () => {
+      this.#isCreating ||= this.active === null;
       const file = (this.active ??= await ValueFile.create(this.#nextPath()));
       await file.append(rows);
       this.#unsynced.add(file);
@@ -127,7 +129,7 @@ export class ValueFiles {
   async sealActive(): Promise<void> {
     const file = this.active;
     if (file === null) return;
-    await this.#orFail("write a value file", async () => file.seal());
+    await this.#write(async () => file.seal());
     this.#unsynced.add(file);
     this.active = null;
   }
@@ -210,6 +212,20 @@ export class ValueFiles {
 
   #nextPath(): string {
     return join(this.directory, `${String(this.#nextNumber++).padStart(6, "0")}.values`);
+  }
+
+  /** Unlike a failed sync, a failed write can be repeated: it puts the same bytes at the same offset. */
+  #write(work: () => Promise<void>): Promise<void> {
+    return this.#orFail("write a value file", async () => {
+      for (;;) {
+        try {
+          return await work();
+        } catch (error) {
+          const isFull = (error as NodeJS.ErrnoException).code === "ENOSPC";
+          if (!isFull || !(await this.waitForRoom())) throw error;
+        }
+      }
+    });
   }
 
   async #orFail(action: string, work: () => Promise<void>): Promise<void> {
