@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { simulate } from "./command.ts";
 
 /** Single seeds that have found a bug in a long run. */
-const KEPT = [45, 117, 375, 804, 1336, 1609];
+const KEPT = [45, 117, 375, 804, 1336, 1609, 2835];
 
 describe("whole members in simulation", () => {
   for (const seed of KEPT) {
