@@ -1,10 +1,11 @@
 /**
  * Members as processes, each with an address and a disk of its own, on a network that only this process and its children see.
  */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Endpoint } from "../history/client.ts";
+import { Member } from "../support/cluster.ts";
 
 const NETWORK = "10.89.0";
 const BRIDGE = "chaos";
@@ -39,8 +40,7 @@ export class Machine implements Endpoint {
   readonly address: string;
   readonly port: number = CLIENT_PORT;
   readonly #folder: string;
-  readonly #command: readonly string[];
-  #child: ChildProcess | null = null;
+  readonly #member: Member;
   /** Exits that nobody caused. */
   readonly unexpected: string[] = [];
   /** Faults during which the process may end by itself. */
@@ -51,7 +51,14 @@ export class Machine implements Endpoint {
     this.name = `m${number}`;
     this.address = `${NETWORK}.${number + 1}`;
     this.#folder = join(folder, this.name);
-    this.#command = command;
+    const ports = [CLIENT_PORT, PEER_PORT].map((port) => `${this.address}:${port}`);
+    const env = [
+      "env",
+      `NODE_OPTIONS=--import=${DISK_FAULTS}`,
+      `SLOW_DISK_FILE=${this.#diskFault}`,
+    ];
+    const inside = ["ip", "netns", "exec", this.name, ...env, ...command];
+    this.#member = new Member(this.name, folder, ports, inside);
     mkdirSync(this.#folder, { recursive: true });
     execFileSync("mount", ["-t", "tmpfs", "-o", `size=${DISK_BYTES}`, "tmpfs", this.#folder]);
     const cable = `${this.name}-cable`;
@@ -64,7 +71,7 @@ export class Machine implements Endpoint {
   }
 
   get peerUrl(): string {
-    return `http://${this.address}:${PEER_PORT}`;
+    return this.#member.peerUrl;
   }
 
   get #diskFault(): string {
@@ -72,37 +79,16 @@ export class Machine implements Endpoint {
   }
 
   get isRunning(): boolean {
-    return this.#child !== null;
+    return this.#member.running;
   }
 
   start(initialCluster: string): void {
-    if (this.#child !== null) return;
-    const client = `http://${this.address}:${CLIENT_PORT}`;
-    const log = openSync(join(this.#folder, "..", `${this.name}.log`), "a");
-    const flags = [
-      `--name=${this.name}`,
-      `--data-dir=${join(this.#folder, "data")}`,
-      `--listen-client-urls=${client}`,
-      `--advertise-client-urls=${client}`,
-      `--listen-peer-urls=${this.peerUrl}`,
-      `--initial-advertise-peer-urls=${this.peerUrl}`,
-      `--initial-cluster=${initialCluster}`,
-      "--snapshot-count=1000",
-    ];
-    const command = ["netns", "exec", this.name, ...this.#command, ...flags];
-    const env = {
-      ...process.env,
-      NODE_OPTIONS: `--import=${DISK_FAULTS}`,
-      SLOW_DISK_FILE: this.#diskFault,
-    };
-    const child = spawn("ip", command, { stdio: ["ignore", log, log], env });
-    closeSync(log);
-    this.#child = child;
-    child.once("exit", (code, signal) => {
-      if (this.#child !== child) return;
-      this.#child = null;
-      if (signal !== "SIGKILL" && this.#excuses === 0)
-        this.unexpected.push(`${this.name} ended with ${code ?? signal}`);
+    if (this.isRunning) return;
+    const flags = [`--data-dir=${join(this.#folder, "data")}`, "--snapshot-count=1000"];
+    this.#member.start(initialCluster, "new", flags);
+    void this.#member.exited.then((exit) => {
+      if (exit !== "SIGKILL" && this.#excuses === 0)
+        this.unexpected.push(`${this.name} ended with ${exit}`);
     });
   }
 
@@ -125,7 +111,7 @@ export class Machine implements Endpoint {
   }
 
   signal(name: NodeJS.Signals): void {
-    this.#child?.kill(name);
+    this.#member.signal(name);
   }
 
   /** Drops all packets to `other`, or lets them pass again. */

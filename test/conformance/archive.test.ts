@@ -10,9 +10,9 @@ import { Client } from "../../src/client/client.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
-import { type Running, until } from "../support/tools.ts";
+import { until } from "../support/tools.ts";
 import { awaitLeader, QUICK } from "../process/support.ts";
-import { Archive, currentMoment, type Moment } from "./support/archive.ts";
+import { Archiver, currentMoment, type Moment } from "../support/archiver.ts";
 import { S3Server } from "./support/s3.ts";
 import { s3Arguments } from "./support/transfer.ts";
 import { SEED } from "../support/seed.ts";
@@ -28,8 +28,7 @@ describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () 
   let cluster: Cluster;
   let server: S3Server;
   let client: Client;
-  let archiver: Running | null = null;
-  let archive: Archive;
+  let archive: Archiver;
   let archiverPort: number;
 
   before(async () => {
@@ -38,25 +37,14 @@ describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () 
     cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
     const endpoints = cluster.members.map(({ endpoint }) => endpoint);
     client = new Client({ endpoints, timeoutMs: 60_000 });
-    archive = new Archive(s3Arguments(server.settings, join(cluster.folder, "ca.pem")));
+    archive = new Archiver(cluster, s3Arguments(server.settings, join(cluster.folder, "ca.pem")));
   });
   after(async () => {
     client.close();
-    await endArchiver();
+    await archive.stop();
     await cluster.stop();
     await server.stop();
   });
-
-  function startArchiver(): void {
-    const urls = cluster.members.map(({ clientUrl }) => clientUrl);
-    archiver = archive.start(urls, 280_000, `--port=${archiverPort}`);
-  }
-
-  async function endArchiver(): Promise<void> {
-    archiver?.child.kill("SIGKILL");
-    await archiver?.finished;
-    archiver = null;
-  }
 
   /** By how many seconds the archive lags; null while the archiver is dead. */
   async function lag(): Promise<number | null> {
@@ -84,13 +72,13 @@ describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () 
     const random = new Prng(SEED);
     let isOver = false;
     const writing = Array.from({ length: WRITERS }, (_, seed) => write(seed, () => isOver));
-    startArchiver();
+    archive.launch(archiverPort);
     await archive.untilRestorable();
     const moments: Moment[] = [];
     const lags: number[] = [];
     const faults = new Map<number, () => Promise<void>>([
-      [3, endArchiver],
-      [5, () => Promise.resolve(startArchiver())],
+      [3, () => archive.stop()],
+      [5, () => Promise.resolve(void archive.launch(archiverPort))],
       [7, () => server.kill()],
       [
         9,
@@ -118,7 +106,7 @@ describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () 
     const { revision: last } = await client.kv.range("k");
     let status: Record<string, unknown> = {};
     await until("everything is archived", 120_000, async () => {
-      status = await archive.result("status");
+      status = await archive.tryResult("status");
       return Number(status["revision"]) >= last;
     });
     assert.deepEqual(status["gaps"], []);

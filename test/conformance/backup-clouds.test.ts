@@ -15,7 +15,7 @@ import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { Client } from "../../src/client/client.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { Archive, currentMoment } from "./support/archive.ts";
+import { Archiver, currentMoment } from "../support/archiver.ts";
 import { type Cloud, startAzure, startGcs } from "./support/clouds.ts";
 import { quorateArgument, transfer } from "./support/transfer.ts";
 
@@ -112,21 +112,19 @@ function judge<Settings extends { readonly endpoint: string | null }>(
   it("an archive has what a cluster had at a revision", async () => {
     const cluster = await Cluster.start({ product: "quorate", members: 1 });
     const client = new Client({ endpoints: cluster.members.map(({ endpoint }) => endpoint) });
-    const archive = new Archive(jobOf(cloud));
-    const urls = cluster.members.map(({ clientUrl }) => clientUrl);
-    const archiver = archive.start(urls, 120_000);
+    const archive = new Archiver(cluster, jobOf(cloud));
+    archive.launch();
     try {
       await archive.untilRestorable();
       for (let at = 0; at < 100; at++) await client.kv.put(`key/${at % 30}`, randomBytes(1_000));
       const moment = await currentMoment(client);
       const { revision: last } = await client.kv.put("key/1", "later");
       await until("everything is archived", 60_000, async () => {
-        return Number((await archive.result("status"))["revision"]) >= last;
+        return Number((await archive.tryResult("status"))["revision"]) >= last;
       });
       await archive.compare(moment, join(cluster.folder, "restored"));
     } finally {
-      archiver.child.kill("SIGKILL");
-      await archiver.finished;
+      await archive.stop();
       client.close();
       await cluster.stop();
     }

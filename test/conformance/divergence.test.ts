@@ -9,7 +9,7 @@ import { status } from "@grpc/grpc-js";
 
 import { type Fields, findLeader, hashes, MemberClient, statusOf } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
-import { divert } from "./support/damage.ts";
+import { divert } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
 
 const QUICK: readonly string[] = ["--heartbeat-interval=50", "--election-timeout=500"];
@@ -37,8 +37,7 @@ async function withDivergent(
     members,
     flags: [...QUICK, ...flags],
   });
-  let keep = true;
-  try {
+  await cluster.use(async () => {
     for (let at = 0; at < 20; at++) {
       await ask(cluster.member(0), "KV/Put", { key: Buffer.from(`k${at}`), value: KEY });
     }
@@ -47,10 +46,7 @@ async function withDivergent(
     await divert(divergent.dataDir, "k5");
     cluster.restart(divergent);
     await body(cluster, divergent);
-    keep = false;
-  } finally {
-    await cluster.stop({ keep });
-  }
+  });
 }
 
 async function awaitRebuilt(cluster: Cluster, member: Member): Promise<void> {

@@ -19,7 +19,7 @@ import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { CpuLimit } from "./support/cpu-limit.ts";
-import { divert } from "./support/damage.ts";
+import { divert } from "../support/damage.ts";
 
 // The members get a network and disks that only this process sees.
 if (process.env["HAS_OWN_NETWORK"] === undefined) {

@@ -9,7 +9,14 @@ import { describe, it } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { type Fields, MemberClient, findLeader, hashes } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
-import { flip, isStillDamaged, type Kind, KINDS, type Place, pickPlace } from "./support/damage.ts";
+import {
+  flipBits,
+  isStillDamaged,
+  type Kind,
+  KINDS,
+  type Place,
+  pickPlace,
+} from "../support/damage.ts";
 import { until } from "../support/tools.ts";
 import { Writer } from "./support/writer.ts";
 import { SEED } from "../support/seed.ts";
@@ -119,7 +126,8 @@ async function round(
   const said = (): string => readFileSync(member.logFile, "utf8").slice(logFrom);
   if (how !== "running") await member.stop(how as NodeJS.Signals);
   const place = pickPlace(member.dataDir, kind, random);
-  const value = place === null ? null : flip(place, random);
+  const value =
+    place === null ? null : flipBits(place.path, place.offset, 1 << random.between(0, 8));
   const began = performance.now();
   if (how !== "running") cluster.restart(member);
   if (place === null || value === null) {
@@ -150,8 +158,7 @@ describe("flipped bytes", () => {
   it(`are found, never served, and repaired from the peers (${FLIPS} flips, seed ${SEED})`, async (context) => {
     const random = new Prng(SEED);
     const cluster = await Cluster.start({ product: "quorate", members: 3, flags: FLAGS });
-    let keep = true;
-    try {
+    await cluster.use(async () => {
       await load((await findLeader(cluster.members)).endpoint);
       const endpoints = cluster.members.map(({ endpoint }) => endpoint);
       for (const member of cluster.members) {
@@ -188,9 +195,6 @@ describe("flipped bytes", () => {
       assert.equal(failed, 0, "the cluster served all the while");
       await cluster.awaitHealthy();
       assert.equal(new Set(await hashes(endpoints)).size, 1);
-      keep = false;
-    } finally {
-      await cluster.stop({ keep });
-    }
+    });
   });
 });

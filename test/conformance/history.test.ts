@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Client } from "../../src/client/client.ts";
-import { withArchiver } from "../process/archiver.ts";
+import { withArchiver } from "../support/archiver.ts";
 import { withLibrary } from "../process/client/support.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { HistoryCommand, outline } from "../support/history.ts";

@@ -81,12 +81,10 @@ describe("holders", () => {
     const build = unpackReleasedBuild("9eda67a4");
     await withUsers({ product: "quorate", members: 2 }, async (users) => {
       const { cluster } = users;
-      const { name, clientUrl, peerUrl } = await cluster.prepareMember();
-      const ports = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
-      const old = new Member(name, cluster.folder, ports, build.command);
-      cluster.members[2] = old;
+      const old = await cluster.prepareMember();
+      old.command = build.command;
       await until("the member is added", 30_000, () =>
-        users.admin.cluster.add([peerUrl]).then(Boolean, () => false),
+        users.admin.cluster.add([old.peerUrl]).then(Boolean, () => false),
       );
       cluster.join(old);
       await old.awaitHealthy();

@@ -11,7 +11,7 @@ import { ROOT } from "../conventions/scan.ts";
 import { KubernetesStub, secret } from "../process/kubernetes-stub.ts";
 import { Pki } from "../support/tls.ts";
 import { type Finished, run, until } from "../support/tools.ts";
-import { Archive } from "./support/archive.ts";
+import { Archiver } from "../support/archiver.ts";
 import { S3Server } from "./support/s3.ts";
 import { withQuorate } from "./support/twins.ts";
 
@@ -35,7 +35,6 @@ it("kubectl quorate history reads compacted versions from the cluster's archive"
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
   const args = [`--s3-bucket=${bucket}`, `--s3-endpoint=${endpoint}`, "--s3-path-style"];
   args.push(`--s3-ca-file=${folder}/ca.crt`, `--encryption-key-file=${folder}/encryption-keys`);
-  const archive = new Archive({ args, environment });
 
   const ref = { name: "s3" };
   const setStore = (more: object): void =>
@@ -61,15 +60,15 @@ it("kubectl quorate history reads compacted versions from the cluster's archive"
   await withQuorate({ members: 1, flags }, async (cluster) => {
     const { clientUrl } = cluster.member(0);
     stub.ports.set("kv-0", Number(new URL(clientUrl).port));
-    const archiver = archive.start([clientUrl], 300_000, "--port=0");
-    context.after(() => void archiver.child.kill("SIGKILL"));
+    const archive = new Archiver(cluster, { args, environment });
+    context.after(archive.launch());
     await archive.untilRestorable();
     await using client = new Client({ endpoints: [clientUrl] });
     const { revision } = await client.kv.put("color", "red");
     await client.kv.put("color", "blue");
     await client.kv.compact(revision + 1, { physical: true });
     await until("the archive has both versions", 60_000, async () => {
-      return Number((await archive.result("status"))["revision"]) > revision;
+      return Number((await archive.tryResult("status"))["revision"]) > revision;
     });
 
     setStore({ credentialsSecretRef: ref });

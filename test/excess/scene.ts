@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { status } from "@grpc/grpc-js";
 import { processorSeconds } from "../bench/usage.ts";
 import { MemberClient, statusOf } from "../support/client.ts";
-import { Cluster, type Member } from "../support/cluster.ts";
+import { Cluster, type Member, commandOf } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { Bystander } from "./bystander.ts";
 
@@ -173,29 +173,23 @@ export async function withScene(
   options: SceneOptions,
   body: (scene: Scene) => Promise<void>,
 ): Promise<void> {
-  const before = process.env["NODE_OPTIONS"];
-  process.env["NODE_OPTIONS"] = `${before ?? ""} --import=${PRELOAD.href}`;
-  const { flags = [], command } = options;
-  const starting = Cluster.start({
+  const { flags = [], command = commandOf("quorate") } = options;
+  const nodeOptions = `${process.env["NODE_OPTIONS"] ?? ""} --import=${PRELOAD.href}`;
+  const cluster = await Cluster.start({
     product: "quorate",
     members: 1,
     flags: [...FLAGS, ...flags],
-    ...(command === undefined ? {} : { command }),
+    command: ["env", `NODE_OPTIONS=${nodeOptions}`, ...command],
   });
-  const cluster = await starting.finally(() => {
-    if (before === undefined) delete process.env["NODE_OPTIONS"];
-    else process.env["NODE_OPTIONS"] = before;
+  await cluster.use(async () => {
+    const scene = new Scene(cluster.member(0), options.readsOnly ?? false);
+    try {
+      await scene.begin();
+      await body(scene);
+    } finally {
+      await scene.end();
+    }
   });
-  const scene = new Scene(cluster.member(0), options.readsOnly ?? false);
-  let keep = true;
-  try {
-    await scene.begin();
-    await body(scene);
-    keep = false;
-  } finally {
-    await scene.end();
-    await cluster.stop({ keep });
-  }
 }
 
 /** Does `count` things, `width` at a time. */

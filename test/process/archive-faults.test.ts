@@ -15,7 +15,7 @@ import { Maintenance } from "../../src/api/gen/methods.ts";
 import type { Client } from "../../src/client/client.ts";
 import { timeText } from "../../src/base/time-text.ts";
 import { until } from "../support/tools.ts";
-import { Archiver, putMany, withArchiver } from "./archiver.ts";
+import { Archiver, putMany, withArchiver } from "../support/archiver.ts";
 import { withLibrary } from "./client/support.ts";
 import { withMembers } from "./support.ts";
 

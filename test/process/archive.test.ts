@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { LogGoneError } from "../../src/client/client.ts";
 import { commandOf } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
-import { putMany, withArchiver } from "./archiver.ts";
+import { putMany, withArchiver } from "../support/archiver.ts";
 import { withLibrary } from "./client/support.ts";
 import { changeMembers } from "./support.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { firstValueFile, flip, storeOf } from "./damage.ts";
+import { firstValueFile, flip, storeOf } from "../support/damage.ts";
 import { putMany, readAll, withClient } from "./support.ts";
 
 const PRELOAD = `--import=${import.meta.resolve("../support/bad-sector-preload.ts")}`;
@@ -19,7 +19,8 @@ async function start(context: TestContext, members: number, interval: string) {
   const member = cluster.member(0);
   const written = await withClient(member, (client) => putMany(client, "k", 20, 3_000));
   await withClient(member, (client) => client.call("Maintenance/Defragment", {}, 20_000));
-  const breakSector = () => symlinkSync(firstValueFile(storeOf(member)), `${member.dataDir}.bad`);
+  const breakSector = () =>
+    symlinkSync(firstValueFile(storeOf(member.dataDir)), `${member.dataDir}.bad`);
   return { cluster, member, written, breakSector };
 }
 

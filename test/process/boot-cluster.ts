@@ -1,10 +1,9 @@
 /** Members as the operator runs them: with boot files in a volume like that of a ConfigMap, and probes on a separate port. */
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { BootFile, BootPhase, BootReport, BootTicket } from "../../src/api/boot.ts";
-import { commandOf, freePorts, Member } from "../support/cluster.ts";
+import { Cluster, freePorts, type Member } from "../support/cluster.ts";
 import type { Fields } from "../support/client.ts";
 import { until } from "../support/tools.ts";
 import { QUICK, withClient } from "./support.ts";
@@ -18,29 +17,18 @@ export class BootCluster {
   readonly #linked = new Set<string>();
   #swaps = 0;
 
-  private constructor(count: number, ports: readonly number[]) {
-    this.folder = mkdtempSync(join(tmpdir(), "quorate-boot-"));
+  private constructor({ folder, members }: Cluster, probePorts: readonly number[]) {
+    this.folder = folder;
+    this.members = members;
     this.#bootDir = join(this.folder, "boot");
     mkdirSync(this.#bootDir);
-    this.members = Array.from({ length: count }, (_, at) => {
-      const own = ports.slice(3 * at, 3 * at + 2);
-      return new Member(`m${at}`, this.folder, own, commandOf("quorate"));
-    });
-    this.#probes = this.members.map((_, at) => `http://127.0.0.1:${ports[3 * at + 2]}`);
+    this.#probes = probePorts.map((port) => `http://127.0.0.1:${port}`);
   }
 
   /** Stops the members after `body`. Keeps data and logs if it throws. */
   static async with(count: number, body: (cluster: BootCluster) => Promise<void>): Promise<void> {
-    const cluster = new BootCluster(count, await freePorts(3 * count));
-    let keep = true;
-    try {
-      await body(cluster);
-      keep = false;
-    } finally {
-      await Promise.all(cluster.members.map((member) => member.stop("SIGKILL")));
-      if (keep) console.error(`data and logs are kept in ${cluster.folder}`);
-      else rmSync(cluster.folder, { recursive: true, force: true });
-    }
+    const cluster = await Cluster.prepare({ product: "quorate", members: count });
+    await cluster.use(async () => body(new BootCluster(cluster, await freePorts(count))));
   }
 
   member(at: number): Member {

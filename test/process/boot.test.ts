@@ -8,7 +8,7 @@ import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
 import { lockDirectory } from "../../src/backend/level.ts";
 import { until } from "../support/tools.ts";
 import { addMember, BootCluster, grow, ticket } from "./boot-cluster.ts";
-import { flip, largestTable, storeOf } from "./damage.ts";
+import { flip, largestTable, storeOf } from "../support/damage.ts";
 import { awaitCaughtUp, changeMembers, putMany, readAll, withClient } from "./support.ts";
 
 describe("a member whose last process still runs", () => {
@@ -310,7 +310,7 @@ describe("a member with data", () => {
       const { memberId } = await cluster.awaitPhase(1, "Running");
       await member.stop("SIGTERM");
       await cluster.member(0).stop("SIGTERM");
-      flip(largestTable(storeOf(member)), 5_000);
+      flip(largestTable(storeOf(member.dataDir)), 5_000);
       cluster.start(1, "--corruption-repair");
       const rebuilding = await cluster.awaitReport(1, "is being rebuilt", ({ phase, reason }) => {
         return phase === "Starting" && /^being rebuilt from its peers: .*bucket/.test(reason);

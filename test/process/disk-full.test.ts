@@ -130,13 +130,9 @@ describe("a full disk that log and store share", () => {
     using mounted = small;
     const flagsOf = (at: number) => (at === 0 ? [`--data-dir=${mounted.path}/data`] : []);
     const cluster = await Cluster.start({ product: "quorate", members, flags: QUICK, flagsOf });
-    let keep = true;
-    try {
+    await cluster.use(async () => {
       await body(cluster, mounted.path);
-      keep = false;
-    } finally {
-      await cluster.stop({ keep });
-    }
+    });
   }
 
   it("that the member has filled is freed by deletes and a compaction, also after a crash", (context) =>

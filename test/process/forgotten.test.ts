@@ -13,7 +13,7 @@ import { Peer } from "../../src/api/gen/methods.ts";
 import { encodeCondemnRequest } from "../../src/api/gen/peer.ts";
 import { Client } from "../../src/client/client.ts";
 import { surveyMembers } from "../../src/reports/members.ts";
-import { Cluster, commandOf, Member } from "../support/cluster.ts";
+import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { awaitFinding } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
@@ -266,30 +266,23 @@ describe("a member that has forgotten", () => {
     "goes on in a majority with empty disks when a peer of an earlier release returns",
     { skip: NO_RELEASED_BUILD },
     async () => {
-      const released = unpackReleasedBuild("743dfa22");
-      const cluster = await Cluster.prepare({ product: "quorate", members: 3, flags: QUICK });
-      const [{ clientUrl, peerUrl }, majority] = [cluster.member(2), cluster.members.slice(0, 2)];
-      const ports = [clientUrl, peerUrl].map((url) => Number(new URL(url).port));
-      const returning = new Member("m2", cluster.folder, ports, released.command);
-      cluster.members[2] = returning;
-      try {
-        await restartAll(cluster, cluster.members);
-        await withClient(returning, (client) => putMany(client, "only", 20));
-        await Promise.all(cluster.members.map((member) => member.stop("SIGTERM")));
-        for (const member of majority) replaceDisk(member, null);
-        await restartAll(cluster, majority);
-        const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
-        cluster.restart(returning);
-        for (const member of majority)
-          await until("they have met", 90_000, () => hasLogged(member, "another history"));
-        for (const member of majority) await member.stop("SIGTERM");
-        await restartAll(cluster, majority);
-        for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);
-        assert.equal(await returning.healthy(), false);
-      } finally {
-        await cluster.stop();
-        released.remove();
-      }
+      using released = unpackReleasedBuild("743dfa22");
+      await using cluster = await Cluster.prepare({ product: "quorate", members: 3, flags: QUICK });
+      const [returning, majority] = [cluster.member(2), cluster.members.slice(0, 2)];
+      returning.command = released.command;
+      await restartAll(cluster, cluster.members);
+      await withClient(returning, (client) => putMany(client, "only", 20));
+      await Promise.all(cluster.members.map((member) => member.stop("SIGTERM")));
+      for (const member of majority) replaceDisk(member, null);
+      await restartAll(cluster, majority);
+      const written = await withClient(cluster.member(0), (client) => putMany(client, "new", 30));
+      cluster.restart(returning);
+      for (const member of majority)
+        await until("they have met", 90_000, () => hasLogged(member, "another history"));
+      for (const member of majority) await member.stop("SIGTERM");
+      await restartAll(cluster, majority);
+      for (const member of majority) assert.deepEqual(await withClient(member, readAll), written);
+      assert.equal(await returning.healthy(), false);
     },
   );
 
@@ -316,34 +309,27 @@ describe("a member that has forgotten", () => {
     "is suspended with an empty disk by a peer of an earlier release that appears later",
     { skip: NO_RELEASED_BUILD },
     async () => {
-      const released = unpackReleasedBuild("ca9daa4");
-      const cluster = await Cluster.start({
+      using released = unpackReleasedBuild("ca9daa4");
+      await using cluster = await Cluster.start({
         product: "quorate",
         command: released.command,
         members: 2,
         flags: QUICK,
       });
-      const [peer, before] = [cluster.member(0), cluster.member(1)];
-      const ports = [before.clientUrl, before.peerUrl].map((url) => Number(new URL(url).port));
-      const wiped = new Member("m1", cluster.folder, ports, commandOf("quorate"));
-      cluster.members.push(wiped);
-      try {
-        await until("both have published their client URLs", 60_000, async () => {
-          const list = await withClient(peer, (client) => client.call("Cluster/MemberList", {}));
-          return JSON.stringify(list).includes(before.clientUrl);
-        });
-        await withClient(peer, (client) => putMany(client, "k", 1));
-        for (const member of [peer, before]) await member.stop("SIGTERM");
-        rmSync(wiped.dataDir, { recursive: true });
-        rmSync(wiped.logFile);
-        cluster.restart(wiped);
-        await until("it runs alone", 90_000, () => hasLogged(wiped, "peer is unreachable"));
-        cluster.restart(peer);
-        await awaitSidelined(wiped, SUSPENDED);
-      } finally {
-        await cluster.stop();
-        released.remove();
-      }
+      const [peer, wiped] = [cluster.member(0), cluster.member(1)];
+      await until("both have published their client URLs", 60_000, async () => {
+        const list = await withClient(peer, (client) => client.call("Cluster/MemberList", {}));
+        return JSON.stringify(list).includes(wiped.clientUrl);
+      });
+      await withClient(peer, (client) => putMany(client, "k", 1));
+      for (const member of [peer, wiped]) await member.stop("SIGTERM");
+      rmSync(wiped.dataDir, { recursive: true });
+      rmSync(wiped.logFile);
+      wiped.command = commandOf("quorate");
+      cluster.restart(wiped);
+      await until("it runs alone", 90_000, () => hasLogged(wiped, "peer is unreachable"));
+      cluster.restart(peer);
+      await awaitSidelined(wiped, SUSPENDED);
     },
   );
 });

@@ -13,7 +13,7 @@ import { HistoryCommand, outline } from "../support/history.ts";
 import { StoredHistory } from "../support/stored-archive.ts";
 import { until } from "../support/tools.ts";
 import { MachineFixture } from "../unit/src/state-machine/fixture.ts";
-import { Archiver } from "./archiver.ts";
+import { Archiver } from "../support/archiver.ts";
 import { QUICK } from "./support.ts";
 
 const NOON = Date.parse("2026-12-19T12:00:00Z");

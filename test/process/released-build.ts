@@ -21,7 +21,7 @@ function whyMissing(release: Release): string | false {
   }
 }
 
-export interface ReleasedBuild {
+export interface ReleasedBuild extends Disposable {
   /** Has the sources. */
   readonly folder: string;
   /** Starts a member. */
@@ -38,9 +38,11 @@ export function unpackReleasedBuild(release: Release, more: readonly string[] = 
   });
   execFileSync("tar", ["-x", "-C", folder], { input: archive });
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
+  const remove = (): void => rmSync(folder, { recursive: true, force: true });
   return {
     folder,
     command: [process.execPath, join(folder, "node", "main.ts")],
-    remove: () => rmSync(folder, { recursive: true, force: true }),
+    remove,
+    [Symbol.dispose]: remove,
   };
 }

@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 import { hashes } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { firstValueFile, flip, largestTable, storeOf } from "./damage.ts";
+import { firstValueFile, flip, largestTable, storeOf } from "../support/damage.ts";
 import {
   awaitCaughtUp,
   awaitLeader,
@@ -53,7 +53,7 @@ describe("a damaged member", () => {
       );
       const member = cluster.member(1);
       await member.stop("SIGTERM");
-      flip(largestTable(storeOf(member)), 5_000);
+      flip(largestTable(storeOf(member.dataDir)), 5_000);
       cluster.restart(member);
       await awaitRebuilt(cluster, member, written);
     });
@@ -69,19 +69,19 @@ describe("a damaged member", () => {
       const written = await withClient(changed, (client) => putMany(client, "k", 100, 3_000));
 
       await awaitStored(changed, written);
-      flip(firstValueFile(storeOf(changed)), 5_000);
+      flip(firstValueFile(storeOf(changed.dataDir)), 5_000);
       assert.deepEqual(await withClient(changed, readAll).catch(() => written), written);
       await awaitRebuilt(cluster, changed, written);
 
       await awaitStored(shortened, written);
       await shortened.stop("SIGTERM");
-      truncateSync(firstValueFile(storeOf(shortened)), 100_000);
+      truncateSync(firstValueFile(storeOf(shortened.dataDir)), 100_000);
       cluster.restart(shortened);
       await awaitRebuilt(cluster, shortened, written);
 
       // Only the scrub can find this.
       await awaitStored(missing, written);
-      rmSync(firstValueFile(storeOf(missing)));
+      rmSync(firstValueFile(storeOf(missing.dataDir)));
       await awaitRebuilt(cluster, missing, written);
     });
   });
@@ -92,7 +92,7 @@ describe("a damaged member", () => {
       const leader = await awaitLeader(cluster);
       const written = await withClient(leader, (client) => putMany(client, "k", 100, 3_000));
       await awaitStored(leader, written);
-      flip(firstValueFile(storeOf(leader)), 5_000);
+      flip(firstValueFile(storeOf(leader.dataDir)), 5_000);
       const added = await cluster.prepareMember();
       await changeMembers(leader, "MemberAdd", { peerURLs: [added.peerUrl] });
       cluster.join(added);
@@ -157,7 +157,7 @@ describe("a damaged member", () => {
       const member = cluster.member(0);
       await withClient(member, (client) => putMany(client, "k", 50, 200));
       await member.stop("SIGTERM");
-      flip(largestTable(storeOf(member)), 2_000);
+      flip(largestTable(storeOf(member.dataDir)), 2_000);
       cluster.restart(member);
       await until("it ends", 20_000, () => !member.running);
       assert.match(member.logTail(), /quorate: .*bucket.*: there is no peer .*restore a snapshot/);

@@ -4,8 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,7 +12,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { Client } from "../../src/client/client.ts";
 import { offlineHash, PATIENT, quorate } from "../released/programs.ts";
 import { FORMAT_1_RELEASES } from "../released/releases.ts";
-import { commandOf, freePorts, Member } from "../support/cluster.ts";
+import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { assertFormat1, awaitFormat, recordedFormat, valueFiles } from "../support/store-format.ts";
 import { run, until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, type ReleasedBuild, unpackReleasedBuild } from "./released-build.ts";
@@ -28,23 +27,22 @@ const CURRENT = commandOf("quorate");
 
 /** A member alone, and what it has acknowledged. */
 class Subject {
-  readonly folder: string = mkdtempSync(join(tmpdir(), "quorate-format-"));
+  readonly cluster: Cluster;
   readonly random: Prng = new Prng(30);
-  readonly #ports: readonly number[];
   readonly #values = new Map<string, Buffer>();
-  member: Member;
+  readonly member: Member;
   history = { hash: 0, hashRevision: 0 };
 
-  constructor(ports: readonly number[]) {
-    this.#ports = ports;
-    this.member = new Member("m", this.folder, ports, CURRENT);
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+    this.member = cluster.member(0);
   }
 
   /** Stops the member if it runs, and starts it with `command`. */
   async start(command: readonly string[], ...flags: readonly string[]): Promise<Client> {
     await this.member.stop("SIGTERM");
-    this.member = new Member("m", this.folder, this.#ports, command);
-    this.member.start(`m=${this.member.peerUrl}`, "new", [PATIENT_MEMBER, ...flags]);
+    this.member.command = command;
+    this.member.start(this.cluster.initialCluster, "new", [PATIENT_MEMBER, ...flags]);
     await this.member.awaitHealthy();
     return new Client({ endpoints: [this.member.endpoint], ...PATIENT });
   }
@@ -94,12 +92,13 @@ class Subject {
     for (let kill = 0; kill < KILLS; kill++) {
       await using client = await this.start(CURRENT, `--store-format=${format}`);
       const files = valueFiles(dataDir).join();
-      const converted = awaitFormat(clientUrl, format).then(Boolean, () => false);
+      let isConverted = false;
+      void awaitFormat(clientUrl, format).then(
+        () => (isConverted = true),
+        () => {},
+      );
       await this.write(client, CALLERS);
-      await Promise.race([
-        converted,
-        until("a change", 1e5, () => valueFiles(dataDir).join() !== files),
-      ]);
+      await until("a change", 1e5, () => isConverted || valueFiles(dataDir).join() !== files);
       await sleep(this.random.between(0, KILL_AFTER_MS_MAX));
       await this.member.stop("SIGKILL");
       if (recordedFormat(dataDir) === 1) assertFormat1(dataDir);
@@ -134,14 +133,13 @@ describe(
     before(async () => {
       builds = FORMAT_1_RELEASES.map((release) => unpackReleasedBuild(release));
       last = builds.at(-1)?.command ?? [];
-      subject = new Subject(await freePorts(2));
+      subject = new Subject(await Cluster.prepare({ product: "quorate", members: 1 }));
       await using client = await subject.start(last);
       await subject.fill(client);
     });
     after(async () => {
-      await subject.member.stop("SIGKILL");
+      await subject.cluster.stop();
       for (const build of builds) build.remove();
-      rmSync(subject.folder, { recursive: true });
     });
 
     it("keeps format 1 right after the upgrade", async () => {

@@ -17,13 +17,7 @@ export async function withMembers(
 ): Promise<void> {
   const all = [...QUICK, ...flags];
   const cluster = await Cluster.start({ product: "quorate", members, flags: all });
-  let keep = true;
-  try {
-    await body(cluster);
-    keep = false;
-  } finally {
-    await cluster.stop({ keep });
-  }
+  await cluster.use(body);
 }
 
 /** Copies the data directory while the process stands still, so that the copy shows one moment. */

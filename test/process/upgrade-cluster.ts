@@ -1,12 +1,10 @@
 /** Members that restart with another build, with the same data and ports. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 
 import type { Client } from "../../src/client/client.ts";
 import type { Release } from "../released/releases.ts";
-import { commandOf, freePorts, Member } from "../support/cluster.ts";
+import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { QUICK } from "./support.ts";
 import { unpackReleasedBuild } from "./released-build.ts";
@@ -18,10 +16,8 @@ const PLACES = 4;
 const VOTERS = 3;
 
 export class UpgradeCluster {
-  readonly folder: string = mkdtempSync(join(tmpdir(), "quorate-upgrade-"));
   readonly #commands: Readonly<Record<Build, readonly string[]>>;
-  readonly #ports: readonly number[];
-  readonly #members: Member[];
+  readonly #cluster: Cluster;
 
   /** `release` is the released build, and `current` the command that starts this one. */
   static async with(
@@ -29,54 +25,34 @@ export class UpgradeCluster {
     body: (cluster: UpgradeCluster) => Promise<void>,
     current: readonly string[] = commandOf("quorate"),
   ): Promise<void> {
-    const released = unpackReleasedBuild(release);
+    using released = unpackReleasedBuild(release);
     const commands = { released: released.command, current };
-    const cluster = new UpgradeCluster(commands, await freePorts(2 * PLACES));
-    let keep = true;
-    try {
-      await body(cluster);
-      keep = false;
-    } finally {
-      await Promise.all(cluster.#members.map((member) => member.stop("SIGKILL")));
-      released.remove();
-      if (keep) console.error(`data and logs are kept in ${cluster.folder}`);
-      else rmSync(cluster.folder, { recursive: true, force: true });
-    }
+    const cluster = await Cluster.prepare({ product: "quorate", members: PLACES });
+    await cluster.use(() => body(new UpgradeCluster(commands, cluster)));
   }
 
-  private constructor(
-    commands: Readonly<Record<Build, readonly string[]>>,
-    ports: readonly number[],
-  ) {
+  private constructor(commands: Readonly<Record<Build, readonly string[]>>, cluster: Cluster) {
     this.#commands = commands;
-    this.#ports = ports;
-    this.#members = Array.from({ length: PLACES }, (_, at) => this.#make(at, "released"));
-  }
-
-  #make(at: number, build: Build): Member {
-    const ports = this.#ports.slice(2 * at, 2 * at + 2);
-    return new Member(`m${at}`, this.folder, ports, this.#commands[build]);
+    this.#cluster = cluster;
   }
 
   member(at: number): Member {
-    const member = this.#members[at];
-    assert.ok(member !== undefined);
-    return member;
+    return this.#cluster.member(at);
   }
 
   get voters(): readonly Member[] {
-    return this.#members.slice(0, VOTERS);
+    return this.#cluster.members.slice(0, VOTERS);
   }
 
   #initial(places: number): string {
-    const some = this.#members.slice(0, places);
+    const some = this.#cluster.members.slice(0, places);
     return some.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   }
 
   /** Starts a new cluster with all voters. */
   async begin(build: Build, flags: readonly string[] = []): Promise<void> {
     for (let at = 0; at < VOTERS; at++) {
-      this.#members[at] = this.#make(at, build);
+      this.member(at).command = this.#commands[build];
       this.member(at).start(this.#initial(VOTERS), "new", [...QUICK, ...flags]);
     }
     await Promise.all(this.voters.map((member) => member.awaitHealthy(60_000)));
@@ -85,7 +61,7 @@ export class UpgradeCluster {
   /** Stops a member with SIGTERM, and starts it with this build. */
   async restart(at: number, build: Build, flags: readonly string[] = []): Promise<void> {
     await this.member(at).stop("SIGTERM");
-    this.#members[at] = this.#make(at, build);
+    this.member(at).command = this.#commands[build];
     this.member(at).start(this.#initial(VOTERS), "new", [...QUICK, ...flags]);
     await this.member(at).awaitHealthy(60_000);
   }
@@ -97,7 +73,7 @@ export class UpgradeCluster {
     key: string,
     check: (member: Member) => Promise<void> = async () => {},
   ): Promise<void> {
-    this.#members[VOTERS] = this.#make(VOTERS, build);
+    this.member(VOTERS).command = this.#commands[build];
     const member = this.member(VOTERS);
     const id = await addLearner(client, member.peerUrl);
     const start = (): void => member.start(this.#initial(PLACES), "existing", QUICK);

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { succeed } from "../support/tools.ts";
 import {
   type Archive,
   ARCHIVES,
@@ -15,7 +16,7 @@ import {
   startArchiver,
   stateOf,
 } from "./copies.ts";
-import { offlineHash, OPERATOR, quorate, startAll, succeed } from "./programs.ts";
+import { offlineHash, OPERATOR, quorate, startAll } from "./programs.ts";
 import { jsonOf, LATER_RELEASES, unpack } from "./releases.ts";
 
 /** The hash of what an archive restores. */
@@ -26,7 +27,9 @@ async function restoredHash(
 ): Promise<number> {
   const work = mkdtempSync(join(folder, "restore-"));
   const [fetched, data] = [join(work, "fetched"), join(work, "data")];
-  await succeed(OPERATOR, [
+  await succeed([
+    process.execPath,
+    OPERATOR,
     "archive",
     "fetch",
     ...archiveFlags(folder, archive),

@@ -36,6 +36,9 @@ export interface ClusterOptions {
   readonly httpApart?: boolean;
 }
 
+/** The exit code, or the signal that ended the process. Null if it never ran. */
+export type Exit = number | NodeJS.Signals | null;
+
 /** A member keeps its directory and its ports when it restarts. */
 export class Member {
   readonly name: string;
@@ -43,29 +46,34 @@ export class Member {
   readonly peerUrl: string;
   readonly dataDir: string;
   readonly logFile: string;
-  readonly #command: readonly string[];
+  /** Set it to run another build from the next start on. */
+  command: readonly string[];
   readonly #tls: Pki | null;
   /** Null if the client URL serves HTTP too. */
   readonly #httpUrl: string | null;
   #child: ChildProcess | null = null;
-  #exited: Promise<void> = Promise.resolve();
+  #exited: Promise<Exit> = Promise.resolve(null);
 
+  /** `ports` are for clients, peers, and optionally HTTP. Each is a port on 127.0.0.1, or `host:port`. */
   constructor(
     name: string,
     folder: string,
-    ports: readonly number[],
+    ports: readonly (number | string)[],
     command: readonly string[],
     tls: Pki | null = null,
   ) {
     const scheme = tls === null ? "http" : "https";
+    const [clientUrl = "", peerUrl = "", httpUrl = null] = ports.map((port) =>
+      typeof port === "number" ? `${scheme}://127.0.0.1:${port}` : `${scheme}://${port}`,
+    );
     this.name = name;
     this.#tls = tls;
-    this.clientUrl = `${scheme}://127.0.0.1:${ports[0]}`;
-    this.peerUrl = `${scheme}://127.0.0.1:${ports[1]}`;
-    this.#httpUrl = ports[2] === undefined ? null : `${scheme}://127.0.0.1:${ports[2]}`;
+    this.clientUrl = clientUrl;
+    this.peerUrl = peerUrl;
+    this.#httpUrl = httpUrl;
     this.dataDir = join(folder, name);
     this.logFile = join(folder, `${name}.log`);
-    this.#command = command;
+    this.command = command;
   }
 
   get endpoint(): string {
@@ -80,9 +88,19 @@ export class Member {
     return this.#child !== null;
   }
 
+  /** Resolves when the most recently started process has ended. */
+  get exited(): Promise<Exit> {
+    return this.#exited;
+  }
+
+  /** Does nothing if the member is down. */
+  signal(name: NodeJS.Signals): void {
+    this.#child?.kill(name);
+  }
+
   /** Does not wait until the member serves. `initialCluster` is null for a member that starts from a boot file. */
   start(initialCluster: string | null, state: "new" | "existing", flags: readonly string[]): void {
-    const [program = "", ...first] = this.#command;
+    const [program = "", ...first] = this.command;
     const log = openSync(this.logFile, "a");
     const child = spawn(
       program,
@@ -107,7 +125,7 @@ export class Member {
     this.#exited = new Promise((resolve) => {
       const gone = (): void => {
         if (this.#child === child) this.#child = null;
-        resolve();
+        resolve(child.signalCode ?? child.exitCode);
       };
       child.on("exit", gone);
       child.on("error", gone);
@@ -139,7 +157,7 @@ export class Member {
   }
 
   async awaitHealthy(timeoutMs = 90_000): Promise<void> {
-    await until(`${this.name} (${this.#command.join(" ")}) is healthy`, timeoutMs, async () => {
+    await until(`${this.name} (${this.command.join(" ")}) is healthy`, timeoutMs, async () => {
       if (!this.running) throw new Error(`${this.name} ended early:\n${this.logTail()}`);
       return this.healthy();
     });
@@ -150,7 +168,7 @@ export class Member {
   }
 }
 
-export class Cluster {
+export class Cluster implements AsyncDisposable {
   readonly product: Product;
   readonly folder: string;
   readonly members: Member[];
@@ -234,6 +252,21 @@ export class Cluster {
   join(member: Member): void {
     const initial = this.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
     member.start(initial, "existing", this.#flags);
+  }
+
+  /** Stops the cluster after `body`. Keeps data and logs if `body` throws. */
+  async use(body: (cluster: Cluster) => Promise<void>): Promise<void> {
+    let keep = true;
+    try {
+      await body(this);
+      keep = false;
+    } finally {
+      await this.stop({ keep });
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
   }
 
   /** Kills all members and deletes their files. With `keep`, prints the folder of the files instead. */

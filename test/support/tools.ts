@@ -4,7 +4,10 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { assertDeclared } from "../runner/needs.ts";
+import { killChildrenAtEnd } from "./children.ts";
 import { killTree } from "./process-tree.ts";
+
+killChildrenAtEnd();
 
 export const CACHE: string = process.env["Q8S_CACHE"] ?? join(homedir(), ".cache", "q8s");
 

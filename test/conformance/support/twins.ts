@@ -87,11 +87,5 @@ export async function withQuorate(
     members: options.members ?? 1,
     flags: [...(options.flags ?? []), "--log-level=error"],
   });
-  let keep = true;
-  try {
-    await body(cluster);
-    keep = false;
-  } finally {
-    await cluster.stop({ keep });
-  }
+  await cluster.use(body);
 }

@@ -1,4 +1,5 @@
 /** Damages the files of a member, at bytes that contain data. */
+import assert from "node:assert/strict";
 import {
   closeSync,
   existsSync,
@@ -9,14 +10,14 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { Bucket } from "../../../src/backend/buckets.ts";
-import { BackendBuffer } from "../../../src/backend/buffer.ts";
-import { openStore } from "../../../src/backend/open-store.ts";
-import { checkedPayload } from "../../../src/backend/record.ts";
-import type { Prng } from "../../../src/base/prng.ts";
-import { keyOf } from "../../../src/mvcc/record.ts";
-import { hasValidChecksum, parseHeader } from "../../../src/wal/decode.ts";
-import { BLOCK, generationOf, HEADER_SIZE, toBlocks } from "../../../src/wal/format.ts";
+import { Bucket } from "../../src/backend/buckets.ts";
+import { BackendBuffer } from "../../src/backend/buffer.ts";
+import { openStore } from "../../src/backend/open-store.ts";
+import { checkedPayload } from "../../src/backend/record.ts";
+import type { Prng } from "../../src/base/prng.ts";
+import { keyOf } from "../../src/mvcc/record.ts";
+import { hasValidChecksum, parseHeader } from "../../src/wal/decode.ts";
+import { BLOCK, generationOf, HEADER_SIZE, toBlocks } from "../../src/wal/format.ts";
 
 export const KINDS = ["table", "manifest", "current", "log"] as const;
 export type Kind = (typeof KINDS)[number];
@@ -32,6 +33,22 @@ export function storeOf(dataDir: string): string {
   const root = join(dataDir, "member");
   const pointer = join(root, "STORE");
   return join(root, existsSync(pointer) ? readFileSync(pointer, "utf8").trim() : "store.0");
+}
+
+export function largestTable(store: string): string {
+  const tables = readdirSync(store).filter((name) => name.endsWith(".ldb"));
+  const sized = tables.map((name) => ({ name, size: readFileSync(join(store, name)).length }));
+  const [first] = sized.toSorted((a, b) => b.size - a.size);
+  assert.ok(first !== undefined, "the store has a table");
+  return join(store, first.name);
+}
+
+export function firstValueFile(store: string): string {
+  const [first] = readdirSync(store)
+    .filter((name) => name.endsWith(".values"))
+    .toSorted();
+  assert.ok(first !== undefined, "the store has a value file");
+  return join(store, first);
 }
 
 /** A random byte with data in a file of this kind; null if there is no such file now. */
@@ -88,14 +105,19 @@ function logByte(directory: string, random: Prng): Place | null {
   return { kind: "log", path, offset: offset + random.between(0, size) };
 }
 
-/** Flips one bit of the byte, and returns its new value. Null if the file is gone. */
-export function flip({ path, offset }: Place, random: Prng): number | null {
+/** Inverts all bits of a byte, which must exist. */
+export function flip(path: string, offset: number): void {
+  assert.notEqual(flipBits(path, offset, 0xff), null, `${path} has a byte at ${offset}`);
+}
+
+/** Inverts the bits of `mask` in a byte, and returns its new value. Null if the byte is gone. */
+export function flipBits(path: string, offset: number, mask: number): number | null {
   if (!existsSync(path)) return null;
   const file = openSync(path, "r+");
   try {
     const byte = Buffer.alloc(1);
     if (readSync(file, byte, 0, 1, offset) === 0) return null;
-    const value = (byte[0] ?? 0) ^ (1 << random.between(0, 8));
+    const value = (byte[0] ?? 0) ^ mask;
     writeSync(file, Buffer.from([value]), 0, 1, offset);
     return value;
   } finally {
