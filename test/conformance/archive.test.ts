@@ -16,13 +16,12 @@ import { Archiver, currentMoment, type Moment } from "../support/archiver.ts";
 import { S3Server } from "./support/s3.ts";
 import { s3Arguments } from "./support/transfer.ts";
 import { SEED } from "../support/seed.ts";
+import { recordTiming } from "../support/timings.ts";
 
 /** Revisions at which the cluster is hashed, and of which some are restored. */
 const MOMENTS = Number(process.env["MOMENTS"] ?? 20);
 const RESTORED = Number(process.env["RESTORED"] ?? 4);
 const WRITERS = 8;
-/** The server is away for less, so that the archive may never lag as far. */
-const LAG_SECONDS_MAX = 10;
 
 describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () => {
   let cluster: Cluster;
@@ -100,9 +99,10 @@ describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () 
     isOver = true;
     await Promise.all(writing);
     assert.ok(
-      lags.some((seconds) => seconds > 0) && Math.max(...lags) < LAG_SECONDS_MAX,
+      lags.some((seconds) => seconds > 0),
       lags.join(),
     );
+    recordTiming("archive lag while its store is away", Math.max(...lags) * 1_000);
     const { revision: last } = await client.kv.range("k");
     let status: Record<string, unknown> = {};
     await until("everything is archived", 120_000, async () => {

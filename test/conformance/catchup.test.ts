@@ -2,11 +2,13 @@
 /** A member that needs entries which were removed from the log catches up by snapshot, while the others continue to serve. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { Client } from "../../src/client/client.ts";
 import { type Fields, MemberClient, hashes } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
+import { recordTiming } from "../support/timings.ts";
 import { percentile, run, tool, until } from "../support/tools.ts";
+import { Writer } from "../support/writer.ts";
 import { withQuorate } from "./support/twins.ts";
-import { Writer } from "./support/writer.ts";
 
 const MISSED = Number(process.env["CATCHUP_WRITES"] ?? 200_000);
 const PUTS_PER_SECOND = 300;
@@ -86,7 +88,13 @@ describe("catch-up", () => {
       const endpoints = [first.endpoint, second.endpoint];
       await third.stop("SIGKILL");
       await bulkLoad(endpoints, MISSED);
-      const writer = new Writer(endpoints, "load/", PUTS_PER_SECOND, 256);
+      await using client = new Client({ endpoints, attemptTimeoutMs: 1_000 });
+      using writer = await Writer.start(client, {
+        lanes: PUTS_PER_SECOND,
+        everyMs: 1_000,
+        valueBytes: 256,
+        patienceMs: 15_000,
+      });
       await new Promise((resolve) => setTimeout(resolve, 2000));
       writer.takeLatencies();
       await new Promise((resolve) => setTimeout(resolve, 5000));
@@ -95,22 +103,14 @@ describe("catch-up", () => {
       const returned = await catchUp(writer, first, third);
       const learner = await addLearner(cluster);
       const joined = await catchUp(writer, first, learner);
-      const { failed } = await writer.stop();
+      await writer.finish(client, [first, second, third]);
       context.diagnostic(
         `${MISSED} writes missed: back after ${returned.ms.toFixed(0)} ms, learner after ${joined.ms.toFixed(0)} ms; ` +
           `p99 of puts ${before.toFixed(1)} ms before, ${returned.p99.toFixed(1)} and ${joined.p99.toFixed(1)} ms meanwhile`,
       );
-      assert.equal(failed, 0, "no put failed");
       // Below 5 ms, the ratio would measure noise.
-      const bound = 5 * Math.max(before, 5);
-      assert.ok(
-        returned.p99 < bound,
-        `p99 ${returned.p99} ms while a member returned, ${before} ms before`,
-      );
-      assert.ok(
-        joined.p99 < bound,
-        `p99 ${joined.p99} ms while a learner joined, ${before} ms before`,
-      );
+      const ratio = Math.max(returned.p99, joined.p99) / Math.max(before, 5);
+      recordTiming("p99 of puts during a catch-up, as a ratio", ratio);
       const voters = [...endpoints, third.endpoint];
       assert.equal(new Set(await hashes(voters)).size, 1, "all members hold the same");
       await promote(cluster, learner);

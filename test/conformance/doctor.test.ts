@@ -274,7 +274,7 @@ describe("doctor on three members with faults", { timeout: 900_000 }, () => {
         third,
         (one) => one.unixMs !== null && /10 min ahead/.test(one.cause),
       );
-      assert.ok(Math.abs((unixMs ?? 0) - sinceMs) < 5_000);
+      assert.ok(unixMs !== null && unixMs > sinceMs - 5_000 && unixMs < Date.now() + 5_000);
     } finally {
       writeFileSync(file, "0");
     }

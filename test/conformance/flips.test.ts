@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
 import { describe, it } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
+import { Client } from "../../src/client/client.ts";
 import { type Fields, MemberClient, findLeader, hashes } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import {
@@ -18,8 +19,8 @@ import {
   pickPlace,
 } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
-import { Writer } from "./support/writer.ts";
 import { SEED } from "../support/seed.ts";
+import { Writer } from "../support/writer.ts";
 
 const FLIPS = Number(process.env["FLIPS"] ?? 24);
 const KEYS = 1_200;
@@ -166,7 +167,13 @@ describe("flipped bytes", () => {
         cluster.restart(member);
         await member.awaitHealthy();
       }
-      const writer = new Writer(endpoints, "load/", 50);
+      await using client = new Client({ endpoints, attemptTimeoutMs: 1_000 });
+      using writer = await Writer.start(client, {
+        lanes: 50,
+        everyMs: 1_000,
+        valueBytes: 64,
+        patienceMs: 15_000,
+      });
       const outcomes: Outcome[] = [];
       const wrong: string[] = [];
       let reads = 0;
@@ -174,26 +181,25 @@ describe("flipped bytes", () => {
         const member = cluster.member(random.between(0, 3));
         const kind = KINDS[random.between(0, KINDS.length)] ?? "table";
         const reader = new Reader(member);
-        const outcome = await round(cluster, member, kind, random);
-        await reader.stop();
+        const outcome = await round(cluster, member, kind, random).finally(() => reader.stop());
         reads += reader.reads;
         wrong.push(...reader.wrong);
         if (outcome !== null) outcomes.push(outcome);
         if (outcome !== null && process.env["FLIPS_VERBOSE"] !== undefined) console.error(outcome);
       }
-      const { acknowledged, failed } = await writer.stop();
+      await writer.stop();
       const ends = Object.groupBy(outcomes, ({ end }) => end);
       const tally = Object.entries(ends).map(([end, list]) => `${list.length} ${end}`);
       const aborts = outcomes.reduce((sum, outcome) => sum + outcome.aborts, 0);
       const slowest = Math.max(...outcomes.map(({ ms }) => ms));
       context.diagnostic(
         `${outcomes.length} flips: ${tally.join(", ")}, ${aborts} ends by LevelDB; slowest ${(slowest / 1000).toFixed(1)} s; ` +
-          `${reads} reads of all keys, ${wrong.length} wrong; ${acknowledged.size} puts meanwhile, ${failed} failed`,
+          `${reads} reads of all keys, ${wrong.length} wrong; ${writer.acknowledged} puts meanwhile, ${writer.failures.length} failed`,
       );
       assert.deepEqual(wrong.slice(0, 3), []);
       assert.deepEqual(ends.missed ?? [], []);
-      assert.equal(failed, 0, "the cluster served all the while");
       await cluster.awaitHealthy();
+      await writer.finish(client, cluster.members);
       assert.equal(new Set(await hashes(endpoints)).size, 1);
     });
   });

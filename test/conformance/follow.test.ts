@@ -19,9 +19,10 @@ import {
   startStandby,
   switchTo,
 } from "../support/following.ts";
-import { until } from "../support/tools.ts";
+import { recordTiming } from "../support/timings.ts";
+import { until, percentile } from "../support/tools.ts";
+import { Writer } from "../support/writer.ts";
 import { Churn } from "./support/churn.ts";
-import { MovingWriters } from "./support/moving-writers.ts";
 
 const SWITCHES = Number(process.env["SWITCHES"] ?? 1);
 const SWITCH = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
@@ -96,19 +97,19 @@ describe("a cluster that follows an etcd", { timeout: 300_000 + 30_000 * SWITCHE
       await withEtcd(1, async ({ from, follow }) => {
         const [, to] = await follow({ members: 3 });
         const churn = new Churn(from, 4);
-        const writers = new MovingWriters([from, to], 20);
-        await until("some writes", 30_000, () => writers.acknowledged > 1_000);
+        using writer = await Writer.start([from, to], { lanes: 20, everyMs: 0 });
+        await writer.more(1_000);
         const { revision, refusedMs } = await switchTo(to);
-        const before = writers.acknowledged;
-        await until("writes go on", 30_000, () => writers.acknowledged > before + 500);
+        await writer.more(500);
         await churn.stop();
-        await writers.stopAndCheck(to);
+        await writer.finish(to);
         assert.equal((await from.kv.range("x")).revision, revision);
         const [there, here] = await Promise.all(
           [from, to].map((client) => client.maintenance.hashKv({ revision })),
         );
         assert.equal(here.hash, there.hash);
-        assert.ok(refusedMs < 10_000 && writers.longestMs < 20_000, `${refusedMs} ms`);
+        recordTiming("freeze during a switch", refusedMs);
+        recordTiming("slowest write during a switch", percentile(writer.takeLatencies(), 1));
         const { follow: state } = await followStatus(to);
         assert.ok(state.state === FollowState.off && isFreezeId(state.freezeId));
       });

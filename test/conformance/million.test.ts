@@ -1,16 +1,14 @@
 // @needs quiet
-/** A million keys can be loaded, a member with them restarts quickly after SIGKILL, and reading them all does not delay puts. */
+/** A million keys can be loaded, a member with them restarts after SIGKILL, and puts continue while all are read. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
+import { recordTiming } from "../support/timings.ts";
 import { run, tool } from "../support/tools.ts";
 import { withQuorate } from "./support/twins.ts";
 
 const KEYS = 1_000_000;
 const CLIENTS = 10;
-/** Limits on two cores that the load generator uses too. */
-const RESTART_MS_MAX = 5_000;
-const PUT_MS_MAX = 250;
 
 async function load(endpoint: string): Promise<void> {
   const words = `--endpoints=${endpoint} --clients=1000 --conns=100 put --sequential-keys --key-size=16 --val-size=256`;
@@ -33,7 +31,7 @@ async function putUntil(client: Client, name: string, stop: AbortSignal): Promis
 }
 
 describe("a million keys", () => {
-  it("are loaded, are served again soon after SIGKILL, and are read at once while puts continue", async (context) => {
+  it("are loaded, are served again after SIGKILL, and are read at once while puts continue", async (context) => {
     await withQuorate(
       { members: 1, flags: ["--quota-backend-bytes=8589934592"] },
       async (cluster) => {
@@ -72,8 +70,8 @@ describe("a million keys", () => {
         );
         assert.equal(code, 0, stderr.slice(-1000));
         assert.ok(stdout.split("\n").length > KEYS, "every key was read");
-        assert.ok(backMs < RESTART_MS_MAX, `back after ${backMs} ms`);
-        assert.ok(longestMs < PUT_MS_MAX, `a put took ${longestMs} ms`);
+        recordTiming("restart with a million keys", backMs);
+        recordTiming("put during a read of a million keys", longestMs);
       },
     );
   });

@@ -4,15 +4,17 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { Client } from "../../src/client/client.ts";
 
-import { FailoverClient, hashes, MemberClient } from "../support/client.ts";
+import { hashes, MemberClient } from "../support/client.ts";
+import { recordTiming } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
+import { Writer } from "../support/writer.ts";
 import {
   awaitCaughtUp,
   awaitLeader,
   changeMembers,
   putMany,
-  readAll,
   statusFields,
   withClient,
   withMembers,
@@ -22,28 +24,15 @@ describe("three members as processes", () => {
   it("keep all acknowledged writes while each is killed in turn, and have the same data at the end", async () => {
     await withMembers(3, [], async (cluster) => {
       const endpoints = cluster.members.map((member) => member.endpoint);
-      const client = new FailoverClient(endpoints);
-      const written = new Set<string>();
-      let stop = false;
-      const writer = (async () => {
-        for (let at = 0; !stop; at++) {
-          const key = `k${at}`;
-          await client.call("KV/Put", { key: Buffer.from(key), value: Buffer.from(key) });
-          written.add(key);
-        }
-      })();
+      await using client = new Client({ endpoints, attemptTimeoutMs: 1_000 });
+      using writer = await Writer.start(client, { everyMs: 0, patienceMs: 15_000 });
       for (const member of cluster.members) {
         await member.stop("SIGKILL");
-        const before = written.size;
-        await until("writes go on without it", 15_000, () => written.size > before + 20);
+        await writer.more(20);
         cluster.restart(member);
         await member.awaitHealthy();
       }
-      stop = true;
-      await writer;
-      client.close();
-      const all = await withClient(cluster.member(0), readAll);
-      for (const key of written) assert.ok(all.has(key), `${key} was acknowledged and is gone`);
+      await writer.finish(client, cluster.members);
       assert.equal(new Set(await hashes(endpoints)).size, 1);
     });
   });
@@ -61,7 +50,7 @@ describe("three members as processes", () => {
       await stopped;
       const after = await statusFields(next);
       assert.equal(Number(after["raftTerm"]), term + 1, "one election, won at once");
-      assert.ok(tookMs < 5_000, `${tookMs} ms`);
+      recordTiming("leadership transfer after SIGTERM", tookMs);
       assert.match(leader.logTail(), /"moved":true/, "the last log lines are written");
       await withClient(next, (client) => client.call("KV/Put", { key: Buffer.from("after") }));
     });

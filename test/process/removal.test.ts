@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 
 import { FailoverClient, type Fields, MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
+import { recordTiming } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, changeMembers, statusFields, withClient, withMembers } from "./support.ts";
 
@@ -70,7 +71,7 @@ describe("a member that is removed", () => {
         assert.equal(await remove(leader, leaderId), 2);
         await awaitEnd(leader);
       });
-      assert.ok(pause < 2 * ELECTION_MS, `writes paused for ${pause} ms`);
+      recordTiming("pause when the leader is removed", pause);
 
       // Two members are left, and the leader is removed again.
       const second = await awaitLeader(cluster, leader);
@@ -87,16 +88,18 @@ describe("a member that is removed", () => {
     });
   });
 
-  it("as a follower ends without a pause for the others, with two members left and then with one", async () => {
+  it("as a follower ends without an election, with two members left and then with one", async () => {
     await withMembers(3, SLOW_ELECTIONS, async (cluster) => {
       const leader = await awaitLeader(cluster);
       const [follower, other] = others(cluster, leader);
       const followerId = await idOf(follower);
+      const { raftTerm } = await statusFields(leader);
       const pause = await longestPause([leader, other], async () => {
         assert.equal(await remove(follower, followerId), 2);
         await awaitEnd(follower);
       });
-      assert.ok(pause < ELECTION_MS, `writes paused for ${pause} ms`);
+      recordTiming("pause when a follower is removed", pause);
+      assert.equal((await statusFields(leader))["raftTerm"], raftTerm, "there was no election");
       assert.equal((await awaitLeader(cluster, follower)).name, leader.name);
       assert.equal(await remove(other, await idOf(other)), 1);
       await awaitEnd(other);

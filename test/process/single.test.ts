@@ -51,17 +51,15 @@ describe("a member's process", () => {
   it("leads after a restart without waiting for the election timeout", async () => {
     await withMembers(
       1,
-      ["--heartbeat-interval=2000", "--election-timeout=20000"],
+      ["--heartbeat-interval=2000", "--election-timeout=50000"],
       async (cluster) => {
         const member = cluster.member(0);
         const client = new MemberClient(member.endpoint);
         await putMany(client, "k", 200);
         client.close();
         await member.stop("SIGKILL");
-        const before = performance.now();
         cluster.restart(member);
-        await member.awaitHealthy();
-        assert.ok(performance.now() - before < 15_000, "no election timeout passed");
+        await member.awaitHealthy(45_000); // less than the election timeout
       },
     );
   });

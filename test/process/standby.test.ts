@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Follow } from "../../src/api/gen/methods.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Cluster } from "../support/cluster.ts";
@@ -17,6 +16,7 @@ import {
   switchTo,
 } from "../support/following.ts";
 import { until } from "../support/tools.ts";
+import { Writer } from "../support/writer.ts";
 import { QUICK } from "./support.ts";
 
 const SWITCHES = Number(process.env.STANDBY_SWITCHES ?? 2);
@@ -45,29 +45,6 @@ async function withBoth(body) {
     await first.stop({ keep });
     await second.stop({ keep });
   }
-}
-
-/** Writes one key after the other to the cluster that takes writes, until it is disposed of. */
-function startWriter(clients, acknowledged) {
-  let isWriting = true;
-  let at = 0;
-  const writing = (async () => {
-    for (let number = 0; isWriting; number++) {
-      const key = `w${number}`;
-      try {
-        await clients[at].kv.put(key, `${number}`, { timeoutMs: 5_000 });
-        acknowledged.push(key);
-      } catch {
-        at = 1 - at;
-        await sleep(10);
-      }
-    }
-  })();
-  const stop = async () => {
-    isWriting = false;
-    await writing;
-  };
-  return { [Symbol.asyncDispose]: stop };
 }
 
 async function awaitFollowing(client) {
@@ -142,27 +119,16 @@ describe("a cluster and its standby", { timeout: 300_000 + SWITCHES * 60_000 }, 
   it("exchange their roles without losing a write, and without a copy of the data", async () => {
     await withBoth(async (clients) => {
       await clients[0].leases.grant(1_000, { id: 5n });
-      const acknowledged = [];
       let refusedMsMax = 0;
-      {
-        await using _writer = startWriter(clients, acknowledged);
-        for (let round = 0; round < SWITCHES; round++) {
-          const [old, next] = round % 2 === 0 ? clients : clients.toReversed();
-          const count = acknowledged.length;
-          await until("something was written", 30_000, () => acknowledged.length > count + 50);
-          refusedMsMax = Math.max(refusedMsMax, await exchange(old, next));
-        }
+      using writer = await Writer.start(clients, { lanes: 1, everyMs: 0 });
+      for (let round = 0; round < SWITCHES; round++) {
+        const [old, next] = round % 2 === 0 ? clients : clients.toReversed();
+        await writer.more(50);
+        refusedMsMax = Math.max(refusedMsMax, await exchange(old, next));
       }
       const [old, current] = SWITCHES % 2 === 0 ? clients.toReversed() : clients;
+      await writer.finish(current);
       await awaitEqual(current, old);
-      const { rows } = await current.kv.getAll({ prefix: "w" });
-      const revisions = new Map(rows.map(({ keyText, modRevision }) => [keyText, modRevision]));
-      let last = 0;
-      for (const key of acknowledged) {
-        const revision = Number(revisions.get(key) ?? 0);
-        assert.ok(revision > last, `${key} has revision ${revision}, after ${last}`);
-        last = revision;
-      }
       console.log(`${SWITCHES} switches, writes refused for ${refusedMsMax} ms at most`);
     });
   });

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { Client } from "../../src/client/client.ts";
+import { Client, compare, op } from "../../src/client/client.ts";
 import { Status } from "../../src/grpc/service.ts";
 import { until } from "../support/tools.ts";
+import { Writer } from "../support/writer.ts";
 import { NO_RELEASED_BUILD } from "./released-build.ts";
-import { SteadyLoad } from "./steady-load.ts";
 import { withClient } from "./support.ts";
 import { type Build, UpgradeCluster } from "./upgrade-cluster.ts";
 
@@ -50,12 +50,20 @@ describe("a cluster that is upgraded from the released build", { skip: NO_RELEAS
   it("serves during every step of the upgrade and the downgrade, and reports its version", async () => {
     await UpgradeCluster.with("ca9daa4", async (cluster) => {
       await cluster.begin("released");
-      await using load = await SteadyLoad.start(cluster.voters);
-      const { client } = load;
+      await using client = new Client({
+        endpoints: cluster.voters.map(({ endpoint }) => endpoint),
+      });
+      using writer = await Writer.start(client, {
+        everyMs: 20,
+        put: (key, value) =>
+          client.kv.txn().if(compare.missing(key)).do(op.put(key, value)).commit(),
+      });
+      await writer.holdLease(client);
+      await writer.more();
 
       await cluster.restart(0, "current");
       await awaitVersions(cluster, client, ["current", "released", "released"], "3.6.0");
-      await cluster.joinForAWhile("current", client, load.lastKey);
+      await cluster.joinForAWhile("current", client, writer.lastKey);
       await cluster.restart(1, "current");
       await awaitVersions(cluster, client, ["current", "current", "released"], "3.6.0");
       await cluster.restart(2, "current");
@@ -73,13 +81,18 @@ describe("a cluster that is upgraded from the released build", { skip: NO_RELEAS
       await awaitVersions(cluster, client, ["current", "current", "current"], "3.6.0");
       for (const at of [0, 1, 2]) {
         await cluster.restart(at, "released");
-        if (at === 0) await cluster.joinForAWhile("released", client, load.lastKey);
+        if (at === 0) await cluster.joinForAWhile("released", client, writer.lastKey);
         const builds = [0, 1, 2].map((each): Build => (each <= at ? "released" : "current"));
         await awaitVersions(cluster, client, builds, "3.6.0");
       }
       const { downgradeInfo } = await client.maintenance.status();
       assert.deepEqual(downgradeInfo, { enabled: false, targetVersion: "" });
-      await load.finish(cluster.voters);
+      await writer.finish(client, cluster.voters);
+      // A change of leader explains only an unknown outcome.
+      assert.deepEqual(
+        writer.failures.filter(({ outcomeUnknown }) => !outcomeUnknown),
+        [],
+      );
     });
   });
 

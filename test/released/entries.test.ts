@@ -26,6 +26,7 @@ import {
   unpackReleasedBuild,
 } from "../process/released-build.ts";
 import { anyCommand } from "../property/state-machine/commands.ts";
+import { deadline } from "../support/deadline.ts";
 import { MemoryBackend } from "../support/memory-backend.ts";
 import { runs } from "../support/runs.ts";
 import { testScheduler } from "../unit/src/mvcc/fixture.ts";
@@ -127,7 +128,7 @@ function proposed(
 
 /** Closes the machine, and returns a digest of each bucket of its store. */
 async function finish(machine: StateMachine): Promise<unknown> {
-  while (machine.store.isCompacting) await testScheduler.turn();
+  for (const inTime = deadline(); machine.store.isCompacting; inTime()) await testScheduler.turn();
   await machine.close();
   return Object.entries(Bucket).map(([name, bucket]) => {
     const { count, bytes, low, high } = machine.buffer.totals(bucket);

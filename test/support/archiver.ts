@@ -12,7 +12,7 @@ import { type Time, systemTime } from "../../src/process/time.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { Client } from "../../src/client/client.ts";
 import { type Cluster, commandOf, freePorts } from "./cluster.ts";
-import { run, Running, until, succeed, type Finished } from "./tools.ts";
+import { run, Running, until, type Finished } from "./tools.ts";
 import { withLibrary } from "../process/client/support.ts";
 import { withMembers } from "../process/support.ts";
 

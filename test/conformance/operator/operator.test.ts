@@ -15,6 +15,7 @@ import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";
 import { configMap, present } from "../../operator-model/contract/subject.ts";
+import { recordTiming } from "../../support/timings.ts";
 import { OperatorProcess } from "./process.ts";
 
 const REF = { namespace: "default", name: "quorate-operator" };
@@ -68,12 +69,13 @@ describe("the operator's process", () => {
     let began = performance.now();
     assert.deepEqual(await first.end("SIGTERM"), [0, null], first.log);
     assert.match(first.log, /"msg":"stopped"/);
+    assert.notEqual(await holder(), "first", "it has released the lease");
     await until(
       "the second leads",
       10_000,
       async () => (await second.metric("quorate_operator_leader")) === 1,
     );
-    assert.ok(performance.now() - began < 5_000, "it was given the lease");
+    recordTiming("operator takeover after SIGTERM", performance.now() - began);
     const third = await start("third");
     await until("the third has seen the lease", 10_000, async () =>
       third.log.includes("serving probes"),
@@ -86,7 +88,8 @@ describe("the operator's process", () => {
       async () => (await third.metric("quorate_operator_leader")) === 1,
     );
     const tookMs = performance.now() - began;
-    assert.ok(tookMs > 10_000 && tookMs < 20_000, `${tookMs} ms`);
+    assert.ok(tookMs > 10_000, `${tookMs} ms`);
+    recordTiming("operator takeover after SIGKILL", tookMs);
     const lease = present(await client.get<Lease>(LEASE, REF));
     assert.equal(lease.spec.leaseTransitions, 2);
     await third.end("SIGTERM");

@@ -8,6 +8,7 @@ import { api, askPod, eventually } from "./api.ts";
 import { IMAGE } from "./image.ts";
 
 const PORT = 8000;
+const WRITER = "../../support/writer.ts";
 /** The longest time without a successful write that a step may cause. */
 export const GAP_MS_MAX = 5000;
 
@@ -71,12 +72,13 @@ export class Witness {
   async #create(cluster: ObjectRef, options: WitnessOptions): Promise<void> {
     const { name, namespace } = this.#ref;
     const metadata = { name, namespace: namespace ?? "" };
-    const program = readFileSync(new URL("witness-program.ts", import.meta.url), "utf8");
+    const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
+    const program = read("witness-program.ts").replace(WRITER, "./writer.mts");
     await api.apply(CONFIG_MAP, {
       apiVersion: "v1",
       kind: "ConfigMap",
       metadata,
-      data: { "witness.mts": program },
+      data: { "witness.mts": program, "writer.mts": read(WRITER) },
     } as KubeObject);
     await api.create<PodObject>(POD, {
       apiVersion: "v1",
@@ -146,8 +148,8 @@ function podSpec(cluster: ObjectRef, options: WitnessOptions, program: string): 
     endpoints,
     tls: plaintext ? null : "/tls",
     prefix: `witness/${Date.now()}/`,
-    writers: 2,
-    pauseMs: 20,
+    lanes: 2,
+    everyMs: 30,
     port: PORT,
   };
   return {

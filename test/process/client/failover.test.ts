@@ -4,12 +4,15 @@ import { after, before, describe, it } from "node:test";
 import { Cluster, type Member, refusingEndpoint } from "../../support/cluster.ts";
 import { findLeader } from "../../support/client.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
+import { recordTiming } from "../../support/timings.ts";
 import { QUICK } from "../support.ts";
 import { ScriptedMember, TcpProxy, signalTo, timed, withLibrary } from "./support.ts";
 
 const ATTEMPT_MS = 600;
+/** A call that waited for this timeout would outlast its test. */
+const NEVER_MS = 3_600_000;
 
-describe("failover", () => {
+describe("failover", { timeout: 300_000 }, () => {
   let cluster: Cluster;
   let follower: Member;
 
@@ -35,24 +38,24 @@ describe("failover", () => {
     const client = await connected(endpoints());
     signalTo(follower, "SIGSTOP");
     try {
-      for (let at = 0; at < 12; at++) {
-        const ms = await timed(() => client.kv.get(`read-${at}`));
-        assert.ok(ms < ATTEMPT_MS, `read ${at} took ${ms} ms`);
-      }
+      // A read that waited for a whole attempt would have no time left for another one.
+      const limits = { timeoutMs: 6_000, attemptTimeoutMs: 6_000 };
+      for (let at = 0; at < 12; at++) await client.kv.get(`read-${at}`, limits);
     } finally {
       signalTo(follower, "SIGCONT");
       client.close();
     }
   });
 
-  it("writes after a pause avoid a stopped member, and take less than one attempt", async () => {
+  it("writes after a pause avoid a stopped member", async () => {
     const client = await connected(endpoints());
     signalTo(follower, "SIGSTOP");
     try {
       await new Promise((resolve) => setTimeout(resolve, ATTEMPT_MS + 50));
       for (let at = 0; at < 6; at++) {
+        // A write that went to the stopped member would fail, since it is not repeated.
         const ms = await timed(() => client.kv.put(`write-${at}`, "x"));
-        assert.ok(ms < ATTEMPT_MS, `write ${at} took ${ms} ms`);
+        recordTiming("write beside a silent member, in attempts", ms / ATTEMPT_MS);
       }
     } finally {
       signalTo(follower, "SIGCONT");
@@ -65,18 +68,15 @@ describe("failover", () => {
     const client = await connected([proxy.endpoint]);
     try {
       proxy.silence();
-      const ms = await timed(() =>
-        assert.rejects(client.kv.put("open", "x"), (error) => {
-          assert.ok(error instanceof ClientError);
-          assert.deepEqual([error.code, error.outcomeUnknown], ["deadlineExceeded", true]);
-          return true;
-        }),
-      );
-      assert.ok(ms < ATTEMPT_MS + 200, `${ms} ms`);
+      await assert.rejects(client.kv.put("open", "x", { timeoutMs: NEVER_MS }), (error) => {
+        assert.ok(error instanceof ClientError);
+        assert.deepEqual([error.code, error.outcomeUnknown], ["deadlineExceeded", true]);
+        return true;
+      });
       client.setEndpoints([proxy.endpoint, ...endpoints()]);
       for (let at = 0; at < 4; at++) {
         const next = await timed(() => client.kv.put(`after-${at}`, "x"));
-        assert.ok(next < ATTEMPT_MS, `${next} ms`);
+        recordTiming("write beside a silent member, in attempts", next / ATTEMPT_MS);
       }
     } finally {
       client.close();
@@ -90,11 +90,8 @@ describe("failover", () => {
     proxy.silence();
     try {
       const all = [proxy.endpoint, refusing.endpoint, ...endpoints()];
-      await withLibrary({ endpoints: all, attemptTimeoutMs: ATTEMPT_MS }, async (client) => {
-        for (let at = 0; at < 6; at++) {
-          const ms = await timed(() => client.kv.put(`hole-${at}`, "x"));
-          assert.ok(ms < ATTEMPT_MS, `write ${at} took ${ms} ms`);
-        }
+      await withLibrary({ endpoints: all, attemptTimeoutMs: NEVER_MS }, async (client) => {
+        for (let at = 0; at < 6; at++) await client.kv.put(`hole-${at}`, "x");
       });
     } finally {
       proxy.close();
@@ -158,13 +155,13 @@ describe("failover", () => {
     }
   });
 
-  it("after the leader is killed, reads succeed within an election and no write is applied twice", async () => {
+  it("after the leader is killed, reads succeed and no write is applied twice", async () => {
     const client = await connected(endpoints());
     try {
       const leader = await findLeader(cluster.members);
       await leader.stop("SIGKILL");
       const ms = await timed(() => client.kv.get("anything"));
-      assert.ok(ms < 5_000, `${ms} ms`);
+      recordTiming("read after the leader is killed", ms);
       for (let at = 0; at < 10; at++) {
         await client.kv.put("counted", "x").catch((error: unknown) => {
           assert.ok(error instanceof ClientError && error.outcomeUnknown, String(error));
@@ -180,7 +177,7 @@ describe("failover", () => {
   });
 });
 
-describe("a call to members with scripted responses", () => {
+describe("a call to members with scripted responses", { timeout: 120_000 }, () => {
   const header = { clusterId: 1n, memberId: 2n, revision: 3, raftTerm: 4 };
   const putAnswer = { header, prevKv: null };
 
@@ -243,14 +240,14 @@ describe("a call to members with scripted responses", () => {
     try {
       await withLibrary({ endpoints: [member.endpoint] }, async (client) => {
         const { signal } = controller;
-        const ms = await timed(() =>
-          assert.rejects(client.kv.put("k", "v", { signal }), {
+        await assert.rejects(
+          client.kv.put("k", "v", { signal, timeoutMs: NEVER_MS, attemptTimeoutMs: NEVER_MS }),
+          {
             code: "cancelled",
             cause: "enough",
             outcomeUnknown: true,
-          }),
+          },
         );
-        assert.ok(ms < 1000, `${ms} ms`);
         await assert.rejects(client.kv.get("k", { signal }), {
           code: "cancelled",
           outcomeUnknown: false,

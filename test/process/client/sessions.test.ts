@@ -7,7 +7,7 @@ import { scrape } from "../../support/scrape.ts";
 import { until } from "../../support/tools.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { QUICK } from "../support.ts";
-import { ScriptedMember, TcpProxy, timed, withLibrary } from "./support.ts";
+import { ScriptedMember, TcpProxy, withLibrary } from "./support.ts";
 
 let cluster: Cluster;
 let proxy: TcpProxy;
@@ -124,14 +124,10 @@ describe("client.leases", () => {
 
   it("reports a lease as lost before it expires if no member is reachable", async () => {
     const kept = await client.leases.keep(1);
-    const [, ms] = await Promise.all([
-      new Promise((resolve) => kept.lost.addEventListener("abort", resolve)),
-      timed(async () => {
-        proxy.silence();
-        await until("the lease is lost", 3_000, () => kept.lost.aborted);
-      }),
-    ]);
-    assert.ok(ms <= kept.ttl * 1000 + 50, `after ${ms} ms of ${kept.ttl} s`);
+    proxy.silence();
+    // Timers fire in order, so the client's comes first however busy the machine is.
+    await sleep(kept.ttl * 1000 + 50);
+    assert.ok(kept.lost.aborted);
     proxy.restore();
     await client.kv.get("reconnected");
   });

@@ -12,6 +12,7 @@ import type { OpReply, Reply } from "../../../src/state-machine/reply.ts";
 import { plainQuery } from "../../../src/mvcc/range.ts";
 import type { Version } from "../../../src/mvcc/version.ts";
 import { toKey } from "../../../src/base/bytes.ts";
+import { deadline } from "../../support/deadline.ts";
 import { entryData, MachineFixture, showRecord } from "../../unit/src/state-machine/fixture.ts";
 import { anyCommand } from "./commands.ts";
 import { NaiveMachine, type Shown } from "./naive-machine.ts";
@@ -260,7 +261,8 @@ describe("StateMachine", () => {
         assert.equal(other.replies.size, 0);
         assert.equal(await one.hash(), await other.hash());
         for (const each of [one, other]) {
-          while (each.machine.store.isCompacting) await each.turns(1);
+          for (const inTime = deadline(); each.machine.store.isCompacting; inTime())
+            await each.turns(1);
           await each.machine.buffer.drain();
         }
         const [left, right] = [one, other].map(({ machine }) => ({

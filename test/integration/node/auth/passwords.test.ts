@@ -24,13 +24,14 @@ describe("Passwords", () => {
     assert.equal(await passwords.matches("abc", ""), false);
   });
 
-  it("without a hash no password matches, and the check takes as long as with one", async () => {
+  it("without a hash no password matches, and the check takes as much processor time as with one", async () => {
     const slow = new Passwords(9);
     const hash = await slow.hash("secret");
     const time = async (given: string | null): Promise<number> => {
-      const began = performance.now();
+      const before = process.cpuUsage();
       assert.equal(await slow.matches("wrong", given), false);
-      return performance.now() - began;
+      const { user, system } = process.cpuUsage(before);
+      return user + system;
     };
     await time(hash);
     const times: number[] = [];

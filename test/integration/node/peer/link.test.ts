@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { inspect } from "node:util";
 import { NO_FENCE, type Identity } from "../../../../node/storage/data-dir.ts";
-import { peerConnector, RETRY_FIRST_MS, RETRY_MAX_MS } from "../../../../node/peer/dialer.ts";
+import { peerConnector, RETRY_FIRST_MS } from "../../../../node/peer/dialer.ts";
 import { makeHandshake, REMOVED_REFUSAL } from "../../../../node/peer/handshake.ts";
 import { Link } from "../../../../node/peer/link.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
@@ -24,6 +24,8 @@ const SELF: Identity = { clusterId: 7n, memberId: 1n as MemberId, incarnation: 3
 const PEER = 2n as MemberId;
 const ELECTION_MS = 1_000;
 
+/** Counts the connection attempts of all links. */
+let dials = 0;
 let scene: Scene;
 let events: string[];
 let refusals: number[];
@@ -46,7 +48,10 @@ async function linkTo(...urls: readonly string[]): Promise<Link> {
     () => makeHandshake(SELF, PEER),
     PEER,
     urls,
-    peerConnector(credentials),
+    (to) => {
+      dials++;
+      return peerConnector(credentials)(to);
+    },
     linkEvents,
     scene.logger,
     ELECTION_MS,
@@ -189,10 +194,10 @@ describe("a link", () => {
     // After so many failures the pause before the next attempt has its full length.
     await until("six failures", 10_000, () => events.length >= 6);
     const { calls } = await peer("", port);
-    const startMs = performance.now();
+    const before = dials;
     link.onPeerHandshake(theirs([]), {});
-    await until("the answer", 5_000, () => link.isActive, 1);
-    assert.ok(performance.now() - startMs < RETRY_MAX_MS / 2, "it retried at once");
+    assert.equal(dials, before + 1, "it retried at once");
+    await until("the answer", 5_000, () => link.isActive);
     link.onPeerHandshake(theirs([]), {});
     link.probe();
     await until("the answer to a probe", 5_000, () => link.roundTrips.count === 2);

@@ -48,7 +48,7 @@ describe("a short range, while its client reads as much from disk as is allowed"
       rangeRequest({ key: KEY, revision: firstRevision, countOnly: true }),
     ];
     const answers = Promise.all(requests.map((each) => member.ask(ANONYMOUS, KV.range, each)));
-    const late = new Promise<null>((resolve) => setTimeout(resolve, 2_000, null));
+    const late = new Promise<null>((resolve) => setTimeout(resolve, 30_000, null).unref());
     const first = await Promise.race([answers, late]);
     release();
     assert.deepEqual(

@@ -229,14 +229,16 @@ describe("a TLS listener that also accepts plaintext", () => {
     const socket = connectTcp(it.port, HOST);
     await once(socket, "connect");
     socket.on("error", () => {}).resume();
-    const connectedMs = performance.now();
-    let closedMs = 0;
-    socket.on("close", () => (closedMs = performance.now()));
-    // The first byte comes late, and does not restart the timeout.
-    const late = setTimeout(() => socket.write("P"), DEADLINE_MS * 0.8);
-    await once(socket, "close");
-    clearTimeout(late);
-    assert.ok(closedMs - connectedMs < DEADLINE_MS * 1.7, `${closedMs - connectedMs} ms`);
+    // The server accepts in order, so the timeout is running once it has closed a later connection.
+    await talk(it.port, "\0");
+    // The first byte comes late, and does not restart the timeout. Timers fire in order, so the rest always comes too late.
+    const rest = Buffer.concat([Buffer.from(CLIENT_PREFACE.slice(1)), settings()]);
+    const timers = [
+      setTimeout(() => socket.write("P"), DEADLINE_MS * 0.8),
+      setTimeout(() => socket.write(rest), DEADLINE_MS * 1.7),
+    ];
+    await until("the server closes the connection", 10_000, () => socket.closed);
+    for (const timer of timers) clearTimeout(timer);
     await awaitNoConnection(it);
   });
 

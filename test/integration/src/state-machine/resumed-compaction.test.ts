@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { BackendIterator, BackendView } from "../../../../src/backend/backend.ts";
 import { Bucket } from "../../../../src/backend/buckets.ts";
+import { deadline } from "../../../support/deadline.ts";
 import type { MemoryBackend } from "../../../support/memory-backend.ts";
 import { MachineFixture } from "../../../unit/src/state-machine/fixture.ts";
 
@@ -43,7 +44,8 @@ describe("StateMachine: a start after an unfinished compaction", () => {
       const backend = onSlowDisk(fixture.backend.crash(1), quick);
       const again = await MachineFixture.open({ backend });
       assert.equal(again.machine.store.isCompacting, true);
-      while (again.machine.store.isCompacting) await again.turns(1);
+      for (const inTime = deadline(); again.machine.store.isCompacting; inTime())
+        await again.turns(1);
       assert.deepEqual(again.fatal, []);
       const { count } = again.machine.buffer.totals(Bucket.keys);
       assert.equal(count, 3, "revisions 4, 5 and 6 are left");

@@ -8,6 +8,7 @@ import { EventFile } from "../../../../node/recorder/event-file.ts";
 import { BURST_EVENTS, EventRecord, EVENTS_MAX } from "../../../../node/recorder/event-record.ts";
 import { memberEvent } from "../../../../src/api/gen/events.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
+import { deadline } from "../../../support/deadline.ts";
 import { until } from "../../../support/tools.ts";
 
 const EPOCH_MS = 1_800_000_000_000;
@@ -126,7 +127,8 @@ describe("the record of events", () => {
     const { record, path, pass, warnings } = open(join(missing, "events"));
     await record.load();
     record.add({ kind: "stop", cause: "" });
-    while (warnings.length === 0) await new Promise(setImmediate);
+    for (const inTime = deadline(); warnings.length === 0; inTime())
+      await new Promise(setImmediate);
     mkdirSync(missing);
     await until("it is saved", 10_000, async () => {
       pass(30_000);
@@ -141,7 +143,8 @@ describe("the record of events", () => {
     const { record, path, warnings } = open(join(missing, "events"));
     await record.load();
     record.add({ kind: "stop", cause: "" });
-    while (warnings.length === 0) await new Promise(setImmediate);
+    for (const inTime = deadline(); warnings.length === 0; inTime())
+      await new Promise(setImmediate);
     mkdirSync(missing);
     await record.close();
     assert.equal((await reopened(path)).list().length, 1);

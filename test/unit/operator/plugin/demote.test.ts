@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { FollowSpec, QuorateCluster } from "../../../../operator/api/gen/types.ts";
 import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
+import { deadline } from "../../../support/deadline.ts";
 import { NAMESPACE, Stage } from "./stage.ts";
 
 const FROZEN = { type: "Ready", status: "False", reason: "Frozen", message: "not yet" };
@@ -20,7 +21,8 @@ describe("kubectl quorate demote", () => {
     await stage.addCluster("kv", { follow: { etcd: { endpoints } } }, { conditions: [FROZEN] });
     await stage.addCluster("west");
     const running = stage.run("demote", "kv", "--to", "west");
-    while (!stage.noted.includes("not yet")) await new Promise((resolve) => setTimeout(resolve, 5));
+    for (const inTime = deadline(); !stage.noted.includes("not yet"); inTime())
+      await new Promise((resolve) => setTimeout(resolve, 5));
     assert.deepEqual(await followed(), {
       cluster: { clusterRef: { name: "west" }, maxStaleness: "0s" },
     });

@@ -4,6 +4,7 @@ import { beforeEach, describe, it } from "node:test";
 import { KubeError } from "../../../../operator/kube/api.ts";
 import { QUORATE_CLUSTER } from "../../../../operator/kube/resources.ts";
 import { COMMANDS, readArguments } from "../../../../operator/plugin/arguments.ts";
+import { deadline } from "../../../support/deadline.ts";
 import { NAMESPACE, Stage } from "./stage.ts";
 
 const FROZEN = { type: "Ready", status: "False", reason: "Frozen", message: "not yet" };
@@ -64,7 +65,8 @@ describe("usage errors of kubectl quorate", () => {
   it("a cluster that is deleted after the change is a failure, and no usage error", async () => {
     await stage.addCluster("west");
     const running = stage.run("demote", "kv", "--to=west");
-    while (!stage.noted.includes("not yet")) await new Promise(setImmediate);
+    for (const inTime = deadline(); !stage.noted.includes("not yet"); inTime())
+      await new Promise(setImmediate);
     await stage.admin.delete(QUORATE_CLUSTER, { namespace: NAMESPACE, name: "kv" });
     await assert.rejects(running, { code: "aborted", message: "QuorateCluster kv was deleted" });
   });

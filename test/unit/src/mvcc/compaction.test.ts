@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { Bucket } from "../../../../src/backend/buckets.ts";
 import { keyOf } from "../../../../src/mvcc/record.ts";
 import { type Revision, toRevisionKey } from "../../../../src/mvcc/revision.ts";
+import { deadline } from "../../../support/deadline.ts";
 import { bytes, Fixture, k, query, show, showOutcome, testScheduler, whole } from "./fixture.ts";
 
 async function changesFrom(f: Fixture, from: number): Promise<string[]> {
@@ -40,7 +41,8 @@ async function crashEverywhere(
 }
 
 async function settled(f: Fixture): Promise<void> {
-  while (f.store.isCompacting) await new Promise((resolve) => setImmediate(resolve));
+  for (const inTime = deadline(); f.store.isCompacting; inTime())
+    await new Promise((resolve) => setImmediate(resolve));
 }
 
 describe("compaction", () => {

@@ -5,6 +5,7 @@ import type { Index } from "../../../../src/raft/types.ts";
 import { GROUP_BYTES_MAX } from "../../../../src/wal/queue.ts";
 import { EntryMemory } from "../../../../src/wal/reader.ts";
 import { LogDisk } from "../../../simulation/log-device.ts";
+import { deadline } from "../../../support/deadline.ts";
 import { append, contents, entry, openOn, reset, run, SMALL_SEGMENT, state } from "./harness.ts";
 
 const at = (index: number): Index => index as Index;
@@ -288,7 +289,8 @@ describe("Wal", () => {
     takenBytes = () => wal.bytesOnDisk;
     let isDurable = false;
     wal.append([entry(1, 1, new Uint8Array(9 * MIB))], null, () => (isDurable = true));
-    while (!isDurable && !wal.isStalled) await new Promise((settle) => setImmediate(settle));
+    for (const inTime = deadline(); !isDurable && !wal.isStalled; inTime())
+      await new Promise((settle) => setImmediate(settle));
     await wal.close();
     assert.ok(isDurable);
   });

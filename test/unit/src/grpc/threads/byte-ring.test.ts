@@ -7,6 +7,7 @@ import {
   RingSender,
 } from "../../../../../src/grpc/threads/byte-ring.ts";
 import { nextConnection } from "../../../../../src/grpc/threads/protocol.ts";
+import { deadline } from "../../../../support/deadline.ts";
 
 /** A payload whose bytes tell whether any of them was lost or moved. */
 function payloadOf(size: number, seed: number): Buffer {
@@ -41,7 +42,7 @@ describe("a ring of bytes", () => {
       await turns(1);
     }
     sender.publish();
-    while (received.length < sent.length) await turns(1);
+    for (const inTime = deadline(); received.length < sent.length; inTime()) await turns(1);
     assert.deepEqual(received, sent);
     receiver.stop();
     await running;
@@ -63,7 +64,7 @@ describe("a ring of bytes", () => {
       else parts.push(Buffer.from(payload));
     });
     const running = receiver.run();
-    while (!end) await turns(1);
+    for (const inTime = deadline(); !end; inTime()) await turns(1);
     assert.ok(Buffer.concat(parts).equals(whole));
     assert.equal(sender.waitingBytes, 0);
     assert.equal(rooms, 1);
@@ -103,7 +104,7 @@ describe("a ring of bytes", () => {
       sender.send(1, last);
     }
     sender.publish();
-    while (received.length < 3) await turns(1);
+    for (const inTime = deadline(); received.length < 3; inTime()) await turns(1);
     receiver.stop();
     await running;
     assert.deepEqual(received, [2 ** 31 - 1, 2, 4]);

@@ -1,0 +1,43 @@
+/**
+ * `npm run bench:timings -- [TEST…]`: runs the tests that record timings, one at a time, and fails if a figure exceeds its limit
+ * or is missing. A test is named as in `TIMINGS`.
+ */
+import { spawnSync } from "node:child_process";
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ROOT } from "../conventions/scan.ts";
+import { TIMINGS } from "../support/timings.ts";
+
+const known: readonly string[] = [...new Set(Object.values(TIMINGS).map(({ test }) => test))];
+const tests = process.argv.length > 2 ? process.argv.slice(2) : known;
+if (!tests.every((test) => known.includes(test))) {
+  console.error(`only these tests record timings: ${known.join(", ")}`);
+  process.exit(2);
+}
+
+using folder = mkdtempDisposableSync(join(tmpdir(), "timings-"));
+const file = join(folder.path, "figures");
+writeFileSync(file, "");
+const options = ["--test", "--test-concurrency=1", "--test-reporter=./test/reporter.ts"];
+const paths = tests.map((test) => `test/${test}.test.ts`);
+const QUORATE_COMMAND = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
+const env = { QUORATE_COMMAND, ...process.env, TIMINGS_FILE: file };
+const { status } = spawnSync(process.execPath, [...options, ...paths], {
+  cwd: ROOT,
+  env,
+  stdio: "inherit",
+});
+process.exitCode = status ?? 1;
+
+const lines = readFileSync(file, "utf8")
+  .split("\n")
+  .map((line) => line.split("\t"));
+for (const [name, { test, limit }] of Object.entries(TIMINGS)) {
+  if (!tests.includes(test)) continue;
+  const figures = lines.filter(([first]) => first === name).map(([, figure]) => Number(figure));
+  const worst = figures.length === 0 ? Number.NaN : Math.max(...figures);
+  const isMet = worst < limit;
+  console.log(`${isMet ? "ok    " : "MISSED"} ${name}: ${worst.toFixed(1)}, limit ${limit}`);
+  if (!isMet) process.exitCode = 1;
+}
