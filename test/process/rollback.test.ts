@@ -8,7 +8,7 @@ import { Client, op, toBytes } from "../../src/client/client.ts";
 import { RELEASES } from "../released/releases.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD } from "./released-build.ts";
-import { UpgradeCluster } from "./upgrade-cluster.ts";
+import { UpgradeCluster, ADDS_AT_ONCE } from "./upgrade-cluster.ts";
 
 const ROOT = { name: "root", password: "r" };
 /** May write the key `k`, and read nothing. */
@@ -44,7 +44,7 @@ async function writeBy37Rules(root: Client, writer: Client, value: string): Prom
 async function upgrade(cluster: UpgradeCluster, root: Client): Promise<void> {
   await cluster.joinForAWhile("current", root, "k");
   for (const at of [0, 1, 2]) {
-    await cluster.restart(at, "current");
+    await cluster.restart(at, "current", [ADDS_AT_ONCE]);
     await root.kv.put("upgraded", `${at}`);
   }
   await cluster.joinForAWhile("released", root, "k");
@@ -67,7 +67,7 @@ describe("members that go back without a downgrade", { skip: NO_RELEASED_BUILD }
       await UpgradeCluster.with(release, async (cluster) => {
         // upgrade.test.ts has the upgrade from the first release. So here that one meets data which this build has created.
         const isUpgraded = release !== "ca9daa4";
-        if (isUpgraded) await cluster.begin("released");
+        if (isUpgraded) await cluster.begin("released", [ADDS_AT_ONCE]);
         else await cluster.begin("current", ["--store-format=1"]);
         const first = { endpoints: [cluster.member(0).endpoint], ...PATIENT };
         await using anybody = new Client(first);

@@ -10,7 +10,7 @@ import type { Member } from "../support/cluster.ts";
 import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD } from "./released-build.ts";
-import { UpgradeCluster } from "./upgrade-cluster.ts";
+import { UpgradeCluster, ADDS_AT_ONCE } from "./upgrade-cluster.ts";
 
 const PRELOAD = fileURLToPath(new URL("quick-settle.ts", import.meta.url));
 const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
@@ -54,7 +54,7 @@ async function makeLeader(cluster: UpgradeCluster, client: Client, target: Membe
 
 /** Two of three members are upgraded, and one of them at once to format 2. A member that joins now can still go back. */
 async function upgradeHalf(cluster: UpgradeCluster, client: Client): Promise<void> {
-  await cluster.restart(0, "current", ["--store-format=2"]);
+  await cluster.restart(0, "current", ["--store-format=2", ADDS_AT_ONCE]);
   await cluster.restart(1, "current");
   await awaitFormat(cluster.member(0).clientUrl, 2);
   await cluster.joinForAWhile("current", client, "k0", async (joined) => {

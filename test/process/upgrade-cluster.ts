@@ -15,6 +15,9 @@ export type Build = "released" | "current";
 const PLACES = 4;
 const VOTERS = 3;
 
+/** A member with this flag accepts a new one without first being connected to its peers for five seconds. */
+export const ADDS_AT_ONCE = "--strict-reconfig-check=false";
+
 export class UpgradeCluster {
   readonly #commands: Readonly<Record<Build, readonly string[]>>;
   readonly #cluster: Cluster;
