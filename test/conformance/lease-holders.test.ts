@@ -9,7 +9,7 @@ import { signalTo } from "../process/client/support.ts";
 import { LeaseUsers, LOOPBACK, TTL } from "../process/lease-users.ts";
 import { unpackReleasedBuild } from "../process/released-build.ts";
 import { awaitLeader, QUICK } from "../process/support.ts";
-import { Cluster, type ClusterOptions, Member } from "../support/cluster.ts";
+import { Cluster, type ClusterOptions, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { Running, tool, until } from "../support/tools.ts";
 import { scratch } from "../unit/node/cli/offline/fixture.ts";

@@ -228,17 +228,21 @@ describe("a TLS listener that also accepts plaintext", () => {
     const it = await start({ handshakeTimeoutMs: DEADLINE_MS });
     const socket = connectTcp(it.port, HOST);
     await once(socket, "connect");
-    socket.on("error", () => {}).resume();
+    socket
+      .setNoDelay()
+      .on("error", () => {})
+      .resume();
     // The server accepts in order, so the timeout is running once it has closed a later connection.
-    await talk(it.port, "\0");
+    await talk(it.port, "\0".repeat(60));
     // The first byte comes late, and does not restart the timeout. Timers fire in order, so the rest always comes too late.
     const rest = Buffer.concat([Buffer.from(CLIENT_PREFACE.slice(1)), settings()]);
     const timers = [
       setTimeout(() => socket.write("P"), DEADLINE_MS * 0.8),
-      setTimeout(() => socket.write(rest), DEADLINE_MS * 1.7),
+      setTimeout(() => socket.write(rest), DEADLINE_MS * 1.2),
     ];
     await until("the server closes the connection", 10_000, () => socket.closed);
     for (const timer of timers) clearTimeout(timer);
+    assert.equal(socket.bytesRead, 0, "the server has not answered");
     await awaitNoConnection(it);
   });
 
