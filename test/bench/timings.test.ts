@@ -1,0 +1,17 @@
+// @needs quiet, etcd, control-plane, s3
+// @long 1
+/** `npm run bench:timings`, on the last build. The short form measures only the client library. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { it } from "node:test";
+import { run } from "../support/tools.ts";
+
+it("no timing exceeds its limit", async () => {
+  const tests = process.env["TEST_LONG"] === undefined ? ["process/client/failover"] : [];
+  // The tests run in their short forms, and `node --test` runs no files if it finds itself inside a test.
+  const env = ["env", "-u", "TEST_LONG", "-u", "NODE_TEST_CONTEXT"];
+  const bench = [...env, process.execPath, join(import.meta.dirname, "timings.ts"), ...tests];
+  const { code, stdout, stderr } = await run(bench, { timeoutMs: 3_000_000 });
+  console.log(stdout);
+  assert.equal(code, 0, stdout + stderr);
+});
