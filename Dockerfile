@@ -1,5 +1,5 @@
 # One image for the member (`quorate`), the operator (`quorate-operator`) and the plugin (`kubectl-quorate`).
-#   docker build --build-arg VERSION=$(node -p 'require("./package.json").version') -t quorate .
+#   docker build --load --build-arg REVISION=$(git rev-parse HEAD) -t quorate .
 # Where npm needs a registry, a certificate or a token of its own: --secret id=npmrc,src=$HOME/.npmrc. It is in no layer.
 # A file of CAs is a second secret, id=ca, which that configuration names as cafile=/run/secrets/ca.
 FROM docker.io/library/node:24-bookworm-slim AS build
@@ -11,7 +11,8 @@ COPY tsconfig.json ./
 COPY src src
 COPY node node
 COPY operator operator
-RUN npm run build && rm -r dist/node dist/operator && find dist -name '*.map' -delete && find dist -name '*.d.ts' -delete
+ARG REVISION=
+RUN QUORATE_REVISION=$REVISION npm run build && rm -r dist/node dist/operator && find dist -name '*.map' -delete && find dist -name '*.d.ts' -delete
 
 FROM docker.io/library/node:24-bookworm-slim AS assemble
 WORKDIR /opt/quorate

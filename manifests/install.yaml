@@ -1,6 +1,6 @@
 # Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name: replace it in both places, as docs/kubernetes.md shows.
-# Checksum of the templates: 5e7b8c363c61d732
+# Checksum of the templates: 2aa89c95fde7ecdc
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -16,7 +16,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 automountServiceAccountToken: false
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -2766,7 +2766,7 @@ spec:
                       x-kubernetes-list-type: set
                   type: object
                 version:
-                  description: "Version of Quorate; absent: the operator's version when the cluster was created. It rises by one minor version at a time."
+                  description: "Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was created. It rises by one minor version at a time."
                   maxLength: 64
                   type: string
                   x-kubernetes-validations:
@@ -2875,6 +2875,10 @@ spec:
                 clusterID:
                   description: "Id of the cluster, hexadecimal: 64 bits do not fit a JSON number."
                   maxLength: 16
+                  type: string
+                commit:
+                  description: Commit of the running members' build; absent while they differ.
+                  maxLength: 253
                   type: string
                 conditions:
                   description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
@@ -3001,6 +3005,10 @@ spec:
                   items:
                     description: A pod and its member.
                     properties:
+                      commit:
+                        description: Commit of its build. Members of 0.1.0 do not report one.
+                        maxLength: 253
+                        type: string
                       dbSize:
                         anyOf:
                           - type: integer
@@ -3154,6 +3162,10 @@ spec:
                   description: Labels of the pods, for /scale.
                   maxLength: 512
                   type: string
+                storeFormat:
+                  description: Highest store format of the members; absent unless all report theirs.
+                  format: int32
+                  type: integer
                 targetVersion:
                   description: Desired version of the members.
                   maxLength: 253
@@ -3965,7 +3977,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 rules:
   - apiGroups:
       - quorate.io
@@ -4217,7 +4229,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -4252,7 +4264,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups:
@@ -4276,7 +4288,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4294,7 +4306,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 rules:
   - apiGroups:
       - coordination.k8s.io
@@ -4320,7 +4332,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -4338,7 +4350,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.2.0
 spec:
   replicas: 2
   selector:
@@ -4363,7 +4375,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/quorate/quorate:0.1.0
+          image: ghcr.io/quorate/quorate:0.2.0
           imagePullPolicy: IfNotPresent
           command:
             - quorate-operator
@@ -4383,7 +4395,7 @@ spec:
                 fieldRef:
                   fieldPath: metadata.namespace
             - name: OPERATOR_IMAGE
-              value: ghcr.io/quorate/quorate:0.1.0
+              value: ghcr.io/quorate/quorate:0.2.0
           ports:
             - name: metrics
               containerPort: 8080

@@ -21,7 +21,7 @@ export class Metrics {
   readonly #leader: Gauge;
   readonly #eventsDropped: Counter;
 
-  constructor(version: string) {
+  constructor(version: string, commit = "unknown") {
     const registers = [this.registry];
     const name = (rest: string): string => `quorate_operator_${rest}`;
     this.#reconciles = new Counter({
@@ -81,11 +81,11 @@ export class Metrics {
     });
     const build = new Gauge({
       name: name("build_info"),
-      help: "Always 1. The label is the version of the operator.",
-      labelNames: ["version"],
+      help: "Always 1. The labels are the version and the commit of the operator.",
+      labelNames: ["version", "commit"],
       registers,
     });
-    build.set({ version }, 1);
+    build.set({ version, commit }, 1);
     collectDefaultMetrics({ register: this.registry });
   }
 

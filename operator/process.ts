@@ -5,6 +5,7 @@ import type { Logger } from "../src/base/ports.ts";
 import { Prng } from "../src/base/prng.ts";
 import { columnsOf, fitText } from "../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../src/base/version.ts";
+import { ownCommit } from "../src/process/commit.ts";
 import {
   type OperatorConfig,
   helpText,
@@ -31,7 +32,9 @@ export async function main(args: readonly string[]): Promise<void> {
     return;
   }
   if (args.includes("--version")) {
-    process.stdout.write(`quorate-operator ${QUORATE_VERSION}\nnode ${process.version}\n`);
+    process.stdout.write(
+      `quorate-operator ${QUORATE_VERSION}\nnode ${process.version}\ncommit ${ownCommit()}\n`,
+    );
     return;
   }
   try {
@@ -51,7 +54,7 @@ async function run(config: OperatorConfig, credentials: Credentials): Promise<vo
   const exit = exitWithError(logger);
   process.on("uncaughtException", (thrown) => exit("fatal error, exiting", thrown));
   process.on("unhandledRejection", (thrown) => exit("fatal error, exiting", thrown));
-  const metrics = new Metrics(QUORATE_VERSION);
+  const metrics = new Metrics(QUORATE_VERSION, ownCommit());
   const api = new KubeClient({
     credentials,
     time: systemTime,

@@ -107,7 +107,7 @@ spec:
                 version:
                   type: string
                   maxLength: 64
-                  description: "Version of Quorate; absent: the operator's version when the cluster was created. It rises by one minor version at a time."
+                  description: "Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was created. It rises by one minor version at a time."
                   x-kubernetes-validations:
                     - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                       message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
@@ -1691,6 +1691,14 @@ spec:
                   type: string
                   maxLength: 253
                   description: Lowest version of a running member.
+                commit:
+                  type: string
+                  maxLength: 253
+                  description: Commit of the running members' build; absent while they differ.
+                storeFormat:
+                  type: integer
+                  format: int32
+                  description: Highest store format of the members; absent unless all report theirs.
                 targetVersion:
                   type: string
                   maxLength: 253
@@ -1840,6 +1848,10 @@ spec:
                         type: string
                         maxLength: 253
                         description: Version of its build.
+                      commit:
+                        type: string
+                        maxLength: 253
+                        description: Commit of its build. Members of 0.1.0 do not report one.
                       node:
                         type: string
                         maxLength: 253

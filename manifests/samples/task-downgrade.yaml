@@ -1,4 +1,5 @@
-# Allows a downgrade to the previous minor version. Then set spec.version of the cluster to it.
+# Allows a downgrade to the previous minor version if the operator cannot tell whether it reads the data.
+# Then set spec.version of the cluster to it.
 apiVersion: quorate.io/v1alpha1
 kind: QuorateTask
 metadata:

@@ -16,6 +16,11 @@ export function isRecent(version) {
   return Number.parseInt(version, 10) >= OLDEST;
 }
 
+/** Whether there is a Node to fetch for this system. */
+export function isBundled() {
+  return NAME in createRequire(import.meta.url)("./bundled/package.json").optionalDependencies;
+}
+
 /** The path of a recent Node. Fetches one the first time, if it may. The message of an error says why there is none. */
 export function bundledNode(mayFetch = true) {
   const require = createRequire(join(here, "bundled/package.json"));

@@ -56,7 +56,7 @@ const MEMBER = {
   "strict-reconfig-check": owned(boolean(true, "refuse membership changes that would cost the quorum"), "strictReconfigCheck"),
   "max-learners": owned(integer(1, "learners that the cluster may have at one time", { min: 0 }), "maxLearners"),
   "store-format": free(
-    choice(["auto", "1", "2"], "auto", "1 (older releases read it), 2 (faster), or auto: 2 from 30 minutes after an upgrade"),
+    choice(["auto", "1", "2"], "auto", "1 (all releases read it), 2 (faster), or auto: 2 from 30 minutes after an upgrade"),
     "storeFormat",
   ),
   "unsafe-no-fsync": owned(boolean(false, "do not wait for the disk: loses data when the machine stops")),

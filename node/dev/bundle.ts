@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { ownCommit } from "../../src/process/commit.ts";
 import { bundlePage } from "../console/bundle-page.ts";
 
 const OUTPUT = "dist/bin";
@@ -42,6 +43,8 @@ const { metafile } = await build({
   banner: {
     js: 'const require = process.getBuiltinModule("module").createRequire(import.meta.url);',
   },
+  // The build of an image has no .git, so it is told the commit.
+  define: { BUNDLED_COMMIT: JSON.stringify(process.env["QUORATE_REVISION"] || ownCommit()) },
   outdir: OUTPUT,
   metafile: true,
   logLevel: "warning",

@@ -1,8 +1,10 @@
 /** The answer to `/boot`: how far the member has started. It is available before the member runs and after it has stopped. */
 import type { BootPhase, BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
+import type { Formats } from "../../src/base/releases.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { lookupFaultOf } from "../../src/client/lookups.ts";
 import type { IndexSize } from "../../src/mvcc/index-size.ts";
+import { ownCommit } from "../../src/process/commit.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { buildMemoryReport, type MemoryBudgets } from "../config/memory.ts";
 import type { Identity } from "../storage/data-dir.ts";
@@ -32,6 +34,7 @@ export interface LiveMember {
   readonly links: { refusal(): string };
   readonly admission: { readonly problem: string | null };
   leader(): bigint;
+  neededFormats(): Formats;
 }
 
 export interface TlsSides {
@@ -45,6 +48,7 @@ export class BootStatus {
   /** The namespace from which pod or disk were copied; null if they were not. */
   copyOf: string | null = null;
   readonly #name: string;
+  readonly #commit: string = ownCommit();
   readonly #tls: TlsSides;
   #phase: BootPhase = "Starting";
   #reason = "the process is starting";
@@ -110,6 +114,7 @@ export class BootStatus {
       reason: this.reason,
       name: this.#name,
       version: QUORATE_VERSION,
+      commit: this.#commit,
       memberId: identity?.memberId.toString(16) ?? null,
       clusterId: identity?.clusterId.toString(16) ?? null,
       incarnation: identity?.fenceIncarnation ?? null,
@@ -119,7 +124,7 @@ export class BootStatus {
       ...(refusal === "" ? {} : { refusal }),
       ...(this.copyOf === null ? {} : { copyOf: this.copyOf }),
       tls: { client: this.#tls.client.material.inUse, peer: this.#tls.peer.material.inUse },
-      ...(member === null ? {} : { memory: memoryOf(member) }),
+      ...(member === null ? {} : { memory: memoryOf(member), needs: member.neededFormats() }),
     };
   }
 }

@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { Backend } from "../../src/backend/backend.ts";
+import type { Formats } from "../../src/base/releases.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { systemTime } from "../../src/process/time.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -52,6 +53,7 @@ import { DiskReads } from "../rpc/disk-reads.ts";
 import { ResponseBudget } from "../rpc/response-budget.ts";
 import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
+import { neededProtocol } from "../consensus/entry-rules.ts";
 import { FormatKeeper } from "./store-format.ts";
 import { PeriodicTasks } from "./periodic-tasks.ts";
 import { EventRecord } from "../recorder/event-record.ts";
@@ -263,6 +265,10 @@ export class Member implements Replica {
 
   isLearner(): boolean {
     return this.#machine.members.get(this.identity.memberId)?.isLearner ?? true;
+  }
+
+  neededFormats(): Formats {
+    return { store: this.storeFormat.format, protocol: neededProtocol(this) };
   }
 
   leader(): MemberId {

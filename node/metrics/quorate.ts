@@ -9,6 +9,7 @@ import { expose, exposeLabeled, type Sample, prefixed } from "../../src/process/
 import { lacksDiskSpace } from "../member/disk-watch.ts";
 import type { Member } from "../member/member.ts";
 import type { SlowRequests } from "../stats/slow-requests.ts";
+import { ownCommit } from "../../src/process/commit.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import type { Transfers } from "../stats/transfer-stats.ts";
 
@@ -94,6 +95,14 @@ function exposeLoop(registry: Registry, { member, slow }: QuorateParts): void {
     "Always 1. The labels are the versions of Quorate and of Node.",
     ["node", "version"],
     () => [[{ node: process.versions.node, version: QUORATE_VERSION }, 1]],
+  );
+  exposeLabeled(
+    registry,
+    "gauge",
+    "quorate_build_info",
+    "Always 1. The labels are the commit and the version of this build.",
+    ["commit", "version"],
+    () => [[{ commit: ownCommit(), version: QUORATE_VERSION }, 1]],
   );
   const { gauge, counter, histogram } = prefixed(registry, "quorate_");
   histogram(

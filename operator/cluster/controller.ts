@@ -13,7 +13,7 @@ import {
   STATEFUL_SET,
 } from "../kube/resources.ts";
 import type { QuorateBackup, QuorateTask } from "../api/gen/types.ts";
-import { ownImage } from "../runtime/config.ts";
+import { ownImage, ownTag } from "../runtime/config.ts";
 import type { ControllerDefinition } from "../runtime/context.ts";
 import { OBJECT_FAILS } from "../runtime/failures.ts";
 import type { KubeObject, Resource } from "../kube/api.ts";
@@ -79,7 +79,7 @@ export function clusterController(restores: BackupPorts): ControllerDefinition {
         gauges,
         setbacks: new Map(),
         defaults: {
-          version,
+          version: ownTag(config, version),
           repository: config.repository,
           image: ownImage(config, version),
           layoutRevision: NEWEST_LAYOUT,

@@ -6,6 +6,7 @@ import { buildImage, findBuilder, imageIn } from "./image.ts";
 import { NAMESPACE } from "./install-manifest.ts";
 import { Kubectl, type Target } from "./kubectl.ts";
 import {
+  ALL_OPERATORS,
   OF_SAMPLE,
   OPERATOR,
   SAMPLE,
@@ -20,6 +21,8 @@ import {
 import { checkVersion, chooseStorage, platformFlags } from "./prerequisites.ts";
 import { type Command, Failure, say, show, typed } from "./programs.ts";
 import { type Deployment, Progress, isReady, isRolledOut } from "./progress.ts";
+import { buildTag } from "./tag.ts";
+import { offerMemberUpgrades, offerOperatorUpgrade } from "./upgrade.ts";
 
 export interface DeployOptions extends Target {
   readonly registry?: string;
@@ -39,21 +42,34 @@ export async function deploy(options: DeployOptions): Promise<void> {
     `Deploying to the context ${kubectl.name} (${kubectl.server}), namespace ${kubectl.namespace}.`,
   );
   const delivery = chooseDelivery(kubectl, options.registry);
-  const image = imageIn(delivery.repository);
   checkVersion(kubectl);
-  const { namespace, objects } = operatorObjects(delivery.repository);
-  const shell = shellDeployment(kubectl.namespace, image);
+  const platform = platformFlags(kubectl);
+  const image = imageIn(delivery.repository, buildTag(platform));
+  const provideImage = (): void => {
+    const builder = findBuilder(options.builder);
+    say(`\nBuilding ${image.name} with ${builder}. The first build takes some minutes.`);
+    buildImage(builder, image.name, platform);
+    delivery.deliver(builder, image.name);
+  };
+  const operators = kubectl.get<Deployment>(ALL_OPERATORS);
+  if (operators.length > 0 && !operators.some(isOurs)) {
+    provideImage();
+    for (const operator of operators) offerOperatorUpgrade(kubectl, operator, image);
+    offerMemberUpgrades(kubectl, image);
+    throw new Failure(
+      "The image is ready, but nothing is upgraded yet: Quorate was installed here in another way. Follow the steps above.",
+    );
+  }
+  const { namespace, objects } = operatorObjects(image);
+  const shell = shellDeployment(kubectl.namespace, image.name);
   const existing = findExisting(kubectl, objects, shell);
   const storage =
     existing.sample === undefined ? chooseStorage(kubectl, options["storage-class"]) : null;
   const hasData = kubectl.get(["persistentvolumeclaims", OF_SAMPLE]).length > 0;
-  const progress = new Progress(kubectl, image, delivery.advice);
+  const progress = new Progress(kubectl, image.name, delivery.advice);
 
-  if (needsInstallation(existing, image)) {
-    const builder = findBuilder(options.builder);
-    say(`\nBuilding ${image} with ${builder}. The first build takes some minutes.`);
-    buildImage(builder, image, platformFlags(kubectl));
-    delivery.deliver(builder, image);
+  if (needsInstallation(existing, image.name)) {
+    provideImage();
     say(`\nInstalling the operator in the namespace ${NAMESPACE}.`);
     createMissing(kubectl, namespace);
     kubectl.send(["apply", "--server-side"], objects);
@@ -74,6 +90,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
   kubectl.send(["apply", "--server-side"], [shell]);
   await progress.deployment(SHELL, kubectl.namespace);
   greet(kubectl, !hasData, existing.sample?.spec.auth !== undefined);
+  offerMemberUpgrades(kubectl, image);
 }
 
 /** Throws if an object that this command would write was made in another way. */
@@ -106,7 +123,7 @@ function findExisting(
   };
 }
 
-/** A second build under the same tag would reach running pods at their next restart, so what works is not built again. */
+/** The same tag means the same sources, so what works is not built again. */
 function needsInstallation({ operator, sample }: Existing, image: string): boolean {
   if (operator === undefined) return true;
   const running = operator.spec.template.spec.containers[0]?.image;
@@ -115,9 +132,7 @@ function needsInstallation({ operator, sample }: Existing, image: string): boole
   else if (!isRolledOut(operator) || (sample !== undefined && !isReady(sample)))
     say(`An earlier run is not ready, so ${image} is built and replaced.`);
   else {
-    say(
-      `The operator already runs ${image}, which is not built again. For changed sources, see docs/kubernetes.md.`,
-    );
+    say(`The operator already runs ${image}, which is not built again.`);
     return false;
   }
   return true;

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { getCACertificates } from "node:tls";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
+import { ownCommit } from "../../src/process/commit.ts";
 import { type Command, Failure, capture, isInstalled, show, withFolder } from "./programs.ts";
 
 export const BUILDERS = ["docker", "podman", "buildah"] as const;
@@ -19,9 +20,14 @@ export function repositoryIn(registry: string): string {
   );
 }
 
-/** The tag is the version, because the operator takes the tag of its members from their version. */
-export function imageIn(repository: string): string {
-  return `${repository}:${QUORATE_VERSION}`;
+export interface Image {
+  readonly repository: string;
+  readonly tag: string;
+  readonly name: string;
+}
+
+export function imageIn(repository: string, tag: string): Image {
+  return { repository, tag, name: `${repository}:${tag}` };
 }
 
 /** The first builder that works: docker may be installed without a running engine. */
@@ -51,9 +57,13 @@ export function buildImage(builder: Builder, image: string, flags: readonly stri
       writeFileSync(join(folder, id), text, { mode: 0o600 });
       return `--secret=id=${id},src=${join(folder, id)}`;
     });
-    // docker caches layers and keeps a base image without being asked.
-    const caching = builder === "docker" ? [] : ["--layers", "--pull=missing"];
-    const inputs = [...secrets, `--build-arg=VERSION=${QUORATE_VERSION}`];
+    // docker caches layers and keeps a base image without being asked, but some of its drivers leave the result in their cache.
+    const caching = builder === "docker" ? ["--load"] : ["--layers", "--pull=missing"];
+    const inputs = [
+      ...secrets,
+      `--build-arg=VERSION=${QUORATE_VERSION}`,
+      `--build-arg=REVISION=${ownCommit()}`,
+    ];
     show(
       [builder, "build", ...caching, ...inputs, ...flags, `--tag=${image}`, "."],
       `The build needs to reach docker.io and your npm registry${builder === "docker" ? ", and docker needs its buildx plugin" : ""}.`,

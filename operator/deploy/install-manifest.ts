@@ -3,13 +3,16 @@ import { createHash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseAllDocuments, stringify } from "yaml";
+import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { DEFAULT_REPOSITORY } from "../runtime/config.ts";
 import { RULE_SETS } from "./chart-files.ts";
+import type { Image } from "./image.ts";
 
 /** Path from the repository's root. */
 export const INSTALL_PATH = "manifests/install.yaml";
 export const NAMESPACE = "quorate-system";
 export const CHART_PATH = "charts/quorate-operator";
+export const DEFAULT_IMAGE: string = `${DEFAULT_REPOSITORY}:${QUORATE_VERSION}`;
 const HELM_ONLY: ReadonlySet<string> = new Set(["app.kubernetes.io/managed-by", "helm.sh/chart"]);
 /** A line of the install manifest and of the chart's values. */
 const UNPUBLISHED = /^ *# No image is published under the default name.*\n/gm;
@@ -90,9 +93,13 @@ function checksumLine(root: string): string {
   return `# Checksum of the templates: ${hash.digest("hex").slice(0, 16)}\n`;
 }
 
-/** The install manifest or the chart's values, for the image in another repository. */
-export function withRepository(text: string, repository: string): string {
-  return text.replaceAll(UNPUBLISHED, "").replaceAll(DEFAULT_REPOSITORY, repository);
+/** The install manifest or the chart's values, for another image. */
+export function withImage(text: string, { name, repository, tag }: Image): string {
+  return text
+    .replaceAll(UNPUBLISHED, "")
+    .replaceAll(DEFAULT_IMAGE, name)
+    .replace(`repository: ${DEFAULT_REPOSITORY}`, `repository: ${repository}`)
+    .replace('tag: ""', `tag: "${tag === QUORATE_VERSION ? "" : tag}"`);
 }
 
 function namespace(): Rendered & { apiVersion: string } {

@@ -5,7 +5,8 @@ import { parse, parseAllDocuments } from "yaml";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { CLUSTER_LABEL, clusterNames } from "../cluster/model/names.ts";
 import type { KubeObject } from "../kube/api.ts";
-import { INSTALL_PATH, withRepository } from "./install-manifest.ts";
+import type { Image } from "./image.ts";
+import { INSTALL_PATH, withImage } from "./install-manifest.ts";
 import { ROOT } from "./programs.ts";
 
 const SAMPLE_PATH = "manifests/samples/cluster-smallest.yaml";
@@ -14,7 +15,13 @@ export const SAMPLE = "kv";
 export const OF_SAMPLE: string = `--selector=${CLUSTER_LABEL}=${SAMPLE}`;
 export const SHELL: string = `${SAMPLE}-shell`;
 export const OPERATOR = "quorate-operator";
-const MANAGED_BY = "app.kubernetes.io/managed-by";
+/** Arguments of `kubectl get`. */
+export const ALL_OPERATORS: readonly string[] = [
+  "deployments",
+  "--all-namespaces",
+  `--selector=app.kubernetes.io/name=${OPERATOR}`,
+];
+export const MANAGED_BY = "app.kubernetes.io/managed-by";
 const MANAGER = "quorate-deploy";
 const TLS_DIR = "/etc/kv-tls";
 
@@ -36,14 +43,14 @@ function labeled<T extends KubeObject>(object: T): T {
 }
 
 /** The objects of the install manifest, with its namespace apart: others may use that too. */
-export function operatorObjects(repository?: string): {
+export function operatorObjects(image?: Image): {
   namespace: KubeObject[];
   objects: KubeObject[];
 } {
   const text = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
-  const all = parseAllDocuments(
-    repository === undefined ? text : withRepository(text, repository),
-  ).map((document) => document.toJS() as KubeObject);
+  const all = parseAllDocuments(image === undefined ? text : withImage(text, image)).map(
+    (document) => document.toJS() as KubeObject,
+  );
   return {
     namespace: all.filter(({ kind }) => kind === "Namespace"),
     objects: all.filter(({ kind }) => kind !== "Namespace").map(labeled),

@@ -11,19 +11,23 @@ import {
 } from "node:fs";
 import { join, resolve } from "node:path";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
-import { buildImage, findBuilder, imageIn, repositoryIn, saveImage } from "./image.ts";
-import { CHART_PATH, INSTALL_PATH, withRepository } from "./install-manifest.ts";
+import { askGit } from "../../src/process/commit.ts";
+import { type Image, buildImage, findBuilder, imageIn, repositoryIn, saveImage } from "./image.ts";
+import { CHART_PATH, INSTALL_PATH, withImage } from "./install-manifest.ts";
 import {
   Failure,
   ROOT,
   capture,
-  isInstalled,
   requireProgram,
   say,
   show,
   typed,
   withFolder,
 } from "./programs.ts";
+import { releaseTag } from "./tag.ts";
+
+/** The development dependencies whose code is part of the build. */
+const BUNDLED = ["@kubernetes/client-node", "d3-hierarchy", "preact", "uplot"];
 
 export interface ReleaseOptions {
   readonly registry?: string;
@@ -36,8 +40,7 @@ export function release(options: ReleaseOptions): void {
     throw new Failure(
       "Name the registry that will have the image: npm run release -- --registry=HOST/PATH",
     );
-  const repository = repositoryIn(options.registry);
-  const image = imageIn(repository);
+  const image = imageIn(repositoryIn(options.registry), releaseTag());
   // npm runs scripts in the root of the package.
   const output = resolve(process.env["INIT_CWD"] ?? "", options.output ?? join(ROOT, "release"));
   if (existsSync(output) && readdirSync(output).length > 0)
@@ -46,42 +49,52 @@ export function release(options: ReleaseOptions): void {
   const builder = findBuilder(options.builder);
   const fileOf = (ending: string): string => join(output, `quorate-${QUORATE_VERSION}${ending}`);
 
-  buildImage(builder, image, revisionFlags());
+  if (image.tag !== QUORATE_VERSION)
+    say(
+      `These are not the unchanged sources of the Git tag v${QUORATE_VERSION}, so the image gets the tag ${image.tag}.`,
+    );
+  const created = askGit("log", "-1", "--format=%cI").trim();
+  buildImage(builder, image.name, [`--build-arg=CREATED=${created}`]);
   mkdirSync(output, { recursive: true });
-  saveImage(builder, image, fileOf("-image.tar"));
-  packageChart(repository, output);
+  saveImage(builder, image.name, fileOf("-image.tar"));
+  packageChart(image, output);
   const manifest = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
-  writeFileSync(join(output, "install.yaml"), withRepository(manifest, repository));
+  writeFileSync(join(output, "install.yaml"), withImage(manifest, image));
   // The build deletes nothing, so files of earlier builds would be packed.
   rmSync(join(ROOT, "dist"), { recursive: true, force: true });
   show(["npm", "pack", "--loglevel=warn", `--pack-destination=${output}`], "Run `npm ci` first.");
   show(["npm", "run", "pack:client", "--", `--pack-destination=${output}`], "Run `npm ci` first.");
-  const sbom = capture([
-    "npm",
-    "sbom",
-    "--sbom-format=cyclonedx",
-    "--omit=dev",
-    "--package-lock-only",
-  ]);
-  writeFileSync(fileOf(".cdx.json"), sbom);
+  writeBillOfMaterials(fileOf(".cdx.json"));
   const sums = checksums(output);
   writeFileSync(join(output, "SHA256SUMS"), sums);
-  say(`\n${output} has:\n${sums}\nTo publish the image: ${typed([builder, "push", image])}`);
+  say(`\n${output} has:\n${sums}\nTo publish the image: ${typed([builder, "push", image.name])}`);
 }
 
-/** The commit for the image's labels, if this is a clone. */
-function revisionFlags(): string[] {
-  if (!existsSync(join(ROOT, ".git")) || !isInstalled("git")) return [];
-  const commit = capture(["git", "describe", "--always", "--abbrev=40", "--exclude=*", "--dirty"]);
-  const date = capture(["git", "log", "-1", "--format=%cI"]);
-  return [`--build-arg=REVISION=${commit.trim()}`, `--build-arg=CREATED=${date.trim()}`];
+/** npm leaves out development dependencies, so it gets a copy of the package in which the bundled ones are ordinary. */
+function writeBillOfMaterials(file: string): void {
+  const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<
+    "dependencies" | "devDependencies",
+    Record<string, string | undefined>
+  >;
+  for (const name of BUNDLED) {
+    manifest.dependencies[name] = manifest.devDependencies[name];
+    manifest.devDependencies[name] = undefined;
+  }
+  withFolder((folder) => {
+    const copy = join(folder, "quorate");
+    for (const path of ["package-lock.json", "node/bin/bundled/package.json"])
+      cpSync(join(ROOT, path), join(copy, path));
+    writeFileSync(join(copy, "package.json"), JSON.stringify(manifest));
+    const flags = ["--sbom-format=cyclonedx", "--omit=dev", "--package-lock-only"];
+    writeFileSync(file, capture(["npm", "sbom", `--prefix=${copy}`, ...flags]));
+  });
 }
 
-function packageChart(repository: string, output: string): void {
+function packageChart(image: Image, output: string): void {
   withFolder((folder) => {
     cpSync(join(ROOT, CHART_PATH), folder, { recursive: true });
     const values = join(folder, "values.yaml");
-    writeFileSync(values, withRepository(readFileSync(values, "utf8"), repository));
+    writeFileSync(values, withImage(readFileSync(values, "utf8"), image));
     show(
       ["helm", "package", folder, `--destination=${output}`],
       `Check the chart with \`helm lint ${CHART_PATH}\`.`,

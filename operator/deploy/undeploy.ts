@@ -4,8 +4,8 @@ import type { KubeObject } from "../kube/api.ts";
 import { NAMESPACE } from "./install-manifest.ts";
 import { Kubectl, type Target } from "./kubectl.ts";
 import {
+  ALL_OPERATORS,
   OF_SAMPLE,
-  OPERATOR,
   SAMPLE,
   SHELL,
   isDefinition,
@@ -51,11 +51,7 @@ function removeOperator(
     return say("The operator stays, because it was installed in another way.");
   // Deleting a definition deletes all resources of its kind, and breaks other operators.
   const resources = kinds.length === 0 ? [] : kubectl.get([kinds.join(","), "--all-namespaces"]);
-  const operators = kubectl.get([
-    "deployments",
-    "--all-namespaces",
-    `--selector=app.kubernetes.io/name=${OPERATOR}`,
-  ]);
+  const operators = kubectl.get(ALL_OPERATORS);
   const users = [...resources, ...operators.filter((operator) => !isOurs(operator))];
   if (users.length > 0)
     return say(

@@ -4,6 +4,7 @@ import { constants } from "node:os";
 import { QuorateError } from "../../src/base/errors.ts";
 import { columnsOf, fitText } from "../../src/base/terminal-text.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
+import { ownCommit } from "../../src/process/commit.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
 import { systemTime } from "../../src/process/time.ts";
 import { helpText, passedHelp, readArguments, splitPassed } from "./arguments.ts";
@@ -21,7 +22,8 @@ if (words.length === 0 || words[0] === "help" || own.includes("--help") || own.i
   const passed = splitPassed(words.slice(words[0] === "help" ? 1 : 0));
   const text = passed === null ? helpText() : await passedHelp(passed);
   process.stdout.write(fitText(text, columnsOf(process.stdout)));
-} else if (own.includes("--version")) process.stdout.write(`kubectl-quorate ${QUORATE_VERSION}\n`);
+} else if (own.includes("--version"))
+  process.stdout.write(`kubectl-quorate ${QUORATE_VERSION} (commit ${ownCommit()})\n`);
 else await main();
 
 async function main(): Promise<void> {

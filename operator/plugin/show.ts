@@ -152,8 +152,9 @@ function operationText(
 }
 
 function versionText({ status }: QuorateCluster): string {
-  const { version = "unknown", targetVersion = version } = status ?? {};
-  return version === targetVersion ? version : `${version}, updating to ${targetVersion}`;
+  const { version = "unknown", targetVersion = version, commit } = status ?? {};
+  const build = commit === undefined ? version : `${version} (commit ${commit})`;
+  return version === targetVersion ? build : `${build}, updating to ${targetVersion}`;
 }
 
 function memberTable(members: readonly MemberStatus[], width: number | null): string {

@@ -1,4 +1,5 @@
 /** The operator's flags. Each may also be set by an environment variable `QUORATE_OPERATOR_<NAME>`. */
+import { versionInTag } from "../../src/base/version.ts";
 import { hostname } from "node:os";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Dialect, PLAIN, readFlags, scanEnvironment, scanFlags } from "../../src/process/flag-parser.ts";
@@ -152,4 +153,11 @@ export function repositoryOf(image: string): string {
 /** The image with the operator's program, for Jobs. */
 export function ownImage({ operatorImage, repository }: OperatorConfig, version: string): string {
   return operatorImage ?? `${repository}:${version}`;
+}
+
+/** The tag under which the default repository of members has the operator's own build. */
+export function ownTag({ operatorImage, repository }: OperatorConfig, version: string): string {
+  const [name = ""] = (operatorImage ?? "").split("@");
+  const tag = name.startsWith(`${repository}:`) ? name.slice(repository.length + 1) : version;
+  return versionInTag(tag) === version ? tag : version;
 }

@@ -3,6 +3,7 @@
  * member reports its state as JSON at `/boot`. docs/architecture.md explains the terms. 64-bit ids are lowercase hexadecimal
  * strings.
  */
+import type { Formats } from "../base/releases.ts";
 
 /** What a ticket permits. */
 export type BootMode =
@@ -64,6 +65,10 @@ export interface BootReport {
   readonly reason: string;
   readonly name: string;
   readonly version: string;
+  /** Absent in the reports of 0.1.0. */
+  readonly commit?: string;
+  /** What a release must read to run on this member's data. Absent unless the member is running, and in the reports of 0.1.0. */
+  readonly needs?: Formats;
   readonly memberId: string | null;
   readonly clusterId: string | null;
   readonly incarnation: number | null;

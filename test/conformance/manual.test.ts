@@ -41,6 +41,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   "npm test": "is a stage of .ci/run",
   "npm run": "are stages of .ci/run, and measurements of many minutes",
   "test/cluster/build": "is a stage of .ci/run, and needs the network",
+  helm: "test/e2e/support/upgrade.ts types these",
   docker: "needs Docker's daemon",
   grpcurl: "is not built by test/cluster/build; the unit test of reflection sends its requests",
 };

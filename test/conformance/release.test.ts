@@ -31,7 +31,8 @@ const SOURCES = [
   "charts",
   "manifests",
 ];
-const IMAGE = `registry.example/team/quorate:${VERSION}`;
+/** The copy has no Git tag. */
+const IMAGE = new RegExp(`^registry.example/team/quorate:${VERSION}-[0-9a-f-]+$`);
 
 describe("npm run release", () => {
   const copy = mkdtempSync(join(tmpdir(), "release-"));
@@ -96,8 +97,10 @@ describe("npm run release", () => {
   it("names the image of the given registry, and no other", async () => {
     const chart = join(output, `quorate-operator-${VERSION}.tgz`);
     const { stdout } = await helm("template", chart, "--kube-version=1.36");
-    for (const text of [stdout, read("install.yaml"), read(`quorate-${VERSION}-image.tar`)]) {
-      assert.ok(text.includes(IMAGE));
+    const image = read(`quorate-${VERSION}-image.tar`).trim();
+    assert.match(image, IMAGE);
+    for (const text of [stdout, read("install.yaml")]) {
+      assert.deepEqual(new Set(text.match(/[\w./]+\/quorate:[\w.-]+/g)), new Set([image]));
       assert.doesNotMatch(text, /ghcr\.io|No image is published/);
     }
   });

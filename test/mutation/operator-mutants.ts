@@ -373,8 +373,8 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [
       [
         "operator/cluster/plan/spec-acceptance.ts",
-        "generation, before, skew)",
-        "generation, before, null)",
+        "const skew = refuseVersionSkew(view, to);",
+        "const skew = null;",
       ],
     ],
     rule: /versions: /,

@@ -31,7 +31,7 @@ class Stage {
       resolvConf: "",
       namespace: null,
     });
-    const metrics = new Metrics("1.2.3");
+    const metrics = new Metrics("1.2.3", "abc");
     const operator = new Operator({
       config,
       api: this.fake.as(instance),
@@ -178,7 +178,7 @@ describe("the operator", () => {
       value(/^quorate_operator_reconciles_total\{controller="echo",result="error"\} (\d+)$/m) >= 1,
     );
     assert.equal(value(/^quorate_operator_queue_depth\{controller="echo"\} (\d+)$/m), 0);
-    assert.equal(value(/^quorate_operator_build_info\{version="1.2.3"\} (\d+)$/m), 1);
+    assert.equal(value(/^quorate_operator_build_info\{version="1.2.3",commit="abc"\} (\d+)$/m), 1);
     assert.match(body, /^process_cpu_seconds_total /m);
   });
 

@@ -378,6 +378,18 @@ export const needlessRecovery: Problem = asked(
   THREE,
 );
 export const replacedOnlyVoter: Problem = asked({ replaceMember: { member: "kv-0" } });
+/** An upgrade with this store format, and then the version of a release that has only format 1. */
+export function returned(format: string): Problem {
+  return {
+    spec: { version: "0.1.0" },
+    later: async (sandbox) => {
+      sandbox.edit({ version: "0.2.0", server: { extraArgs: { "store-format": format } } });
+      await sandbox.time.until("upgraded", 10 * MINUTE, () => sandbox.isSettled(1));
+      sandbox.edit({ version: "0.1.0" });
+    },
+  };
+}
+
 export const allowedDowngrade: Problem = asked({ downgrade: { version: "1.3.0" } });
 
 export const repeatedTask: Problem = {

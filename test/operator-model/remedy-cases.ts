@@ -285,6 +285,24 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
         follow: (sandbox) => sandbox.task("down", { downgrade: { version: "1.3.0" } }),
       },
     ],
+    convertStores: [
+      {
+        problem: problems.returned("2"),
+        about: ["1"],
+        follow: async (sandbox) => {
+          sandbox.edit({ server: { extraArgs: { "store-format": "1" } } });
+          await sandbox.time.until(
+            "converted",
+            10 * MINUTE,
+            () => sandbox.cluster.status?.storeFormat === 1,
+          );
+          await edit({ server: { extraArgs: null } })(sandbox);
+        },
+      },
+    ],
+    removeFormatFlag: [
+      { problem: problems.returned("1"), follow: edit({ server: { extraArgs: null } }) },
+    ],
     setVersion: [{ problem: problems.allowedDowngrade, follow: edit({ version: "1.3.0" }) }],
     useLayout: [
       {

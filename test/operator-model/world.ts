@@ -27,6 +27,7 @@ import {
   unboundStatus,
   versionOf,
 } from "./pod-status.ts";
+import { Releases } from "./releases.ts";
 import { reaches } from "./reach.ts";
 import { type Spoken, isAt, spokenBy, urlOf } from "./spoken.ts";
 import { isCondemned, leaveOnly } from "./soundness.ts";
@@ -85,6 +86,7 @@ export class World {
   noticesCopies = true;
   /** Members add no learner in the first seconds of their connections. */
   areConnectionsNew = false;
+  readonly releases: Releases = new Releases();
   /** Versions that do not start, with their last log output. */
   readonly broken: Map<string, string> = new Map();
   /** Versions that peers reject, with the reason. */
@@ -204,7 +206,7 @@ export class World {
     const { identity } = disk;
     const refusal = disk.sidelined ?? this.refused.get(process.version);
     const original = copyOf(this, process);
-    return {
+    return this.releases.adapt({
       phase: process.phase,
       reason: refusal ?? process.reason,
       ...(refusal === undefined ? {} : { refusal }),
@@ -222,7 +224,7 @@ export class World {
         process.phase === "Running" && refusal === undefined ? (lineage?.leader ?? null) : null,
       ...memoryReport(this.podOf(pod), this.memoryBytes),
       tls: process.spoken.hasCertificates ? this.tls.report(pod, this.time.now()) : NO_TLS,
-    };
+    });
   }
 
   #kubelets(): void {
@@ -290,6 +292,7 @@ export class World {
     if (spoken.hasCertificates && !this.tls.mount(name, this.time.now())) return null;
     const claimUid = claim.metadata.uid ?? "";
     if (!this.disks.has(claimUid)) this.disks.set(claimUid, emptyDisk());
+    this.releases.onStart(pod);
     const process: Process = {
       pod: name,
       podUid: uid,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { ROOT } from "../conventions/scan.ts";
 import { StandIns } from "../support/stand-ins.ts";
-import { succeed, tool } from "../support/tools.ts";
+import { run, succeed, tool } from "../support/tools.ts";
 
 for (const name of ["deploy", "undeploy", "release"])
   it(`npm run ${name} installs the dependencies until that has succeeded once`, async () => {
@@ -19,5 +19,22 @@ for (const name of ["deploy", "undeploy", "release"])
     writeFileSync(join(folder, "node_modules/.package-lock.json"), "{}");
     await succeed(command, { env: { PATH: folder } });
     const own = `node operator/deploy/commands.ts ${name}`;
-    assert.deepEqual(standIns.calls(), ["npm ci", own, own]);
+    const check = "node node/bin/check-node.js";
+    assert.deepEqual(standIns.calls(), [check, "npm ci", own, check, own]);
   });
+
+it("an old Node is named as the problem where no other can be fetched", async () => {
+  const check = (platform: string, node: string): ReturnType<typeof run> => {
+    const pretend = `Object.defineProperties(process, { platform: { value: "${platform}" }, versions: { value: { node: "${node}" } } })`;
+    return run([
+      process.execPath,
+      `--import=data:text/javascript,${pretend}`,
+      join(ROOT, "node/bin/check-node.js"),
+    ]);
+  };
+  const { code, stderr } = await check("darwin", "20.19.0");
+  assert.equal(code, 2);
+  assert.match(stderr, /needs Node 24 or newer/);
+  assert.equal((await check("darwin", "24.0.0")).code, 0);
+  assert.equal((await check("linux", "20.19.0")).code, 0);
+});

@@ -1,3 +1,4 @@
+import { ownCommit } from "../../../src/process/commit.ts";
 import {
   CLUSTER_VERSION,
   ETCD_VERSION,
@@ -13,12 +14,19 @@ export const COMMAND = command({
   run(flags, io) {
     const format = formatOf(flags);
     const node = process.version;
+    const commit = ownCommit();
     if (format === "simple") io.stdout.write(versionText());
     else {
       printResult(io, format, {
-        header: ["quorate", "etcd API", "cluster", "node"],
-        rows: [[QUORATE_VERSION, ETCD_VERSION, CLUSTER_VERSION, node]],
-        json: { quorate: QUORATE_VERSION, etcd: ETCD_VERSION, cluster: CLUSTER_VERSION, node },
+        header: ["quorate", "etcd API", "cluster", "node", "commit"],
+        rows: [[QUORATE_VERSION, ETCD_VERSION, CLUSTER_VERSION, node, commit]],
+        json: {
+          quorate: QUORATE_VERSION,
+          etcd: ETCD_VERSION,
+          cluster: CLUSTER_VERSION,
+          node,
+          commit,
+        },
       });
     }
   },

@@ -513,8 +513,8 @@ export interface QuorateClusterSpec {
    */
   readonly replicas?: number;
   /**
-   * Version of Quorate; absent: the operator's version when the cluster was created. It rises by one minor version
-   * at a time.
+   * Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was
+   * created. It rises by one minor version at a time.
    */
   readonly version?: string;
   /** Where the image of the members comes from. Its tag is the version. */
@@ -929,8 +929,8 @@ export interface DefaultedClusterSpec {
    */
   readonly replicas: number;
   /**
-   * Version of Quorate; absent: the operator's version when the cluster was created. It rises by one minor version
-   * at a time.
+   * Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was
+   * created. It rises by one minor version at a time.
    */
   readonly version?: string;
   /** Where the image of the members comes from. Its tag is the version. */
@@ -1046,6 +1046,8 @@ export interface MemberStatus {
   readonly leader: boolean;
   /** Version of its build. */
   readonly version?: string | undefined;
+  /** Commit of its build. Members of 0.1.0 do not report one. */
+  readonly commit?: string | undefined;
   /** Node that its pod runs on. */
   readonly node?: string | undefined;
   /** Zone of that node. */
@@ -1163,6 +1165,10 @@ export interface QuorateClusterStatus {
   readonly selector?: string | undefined;
   /** Lowest version of a running member. */
   readonly version?: string | undefined;
+  /** Commit of the running members' build; absent while they differ. */
+  readonly commit?: string | undefined;
+  /** Highest store format of the members; absent unless all report theirs. */
+  readonly storeFormat?: number | undefined;
   /** Desired version of the members. */
   readonly targetVersion?: string | undefined;
   /** Desired image of the members. */

@@ -68,7 +68,7 @@ export const CLUSTER_SPEC: ObjectNode = object(
       { value: 3, minimum: 0, maximum: 7 },
     ),
     version: string(
-      "Version of Quorate; absent: the operator's version when the cluster was created. It rises by one minor version at a time.",
+      "Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was created. It rises by one minor version at a time.",
       { maxLength: 64, pattern: QUORATE_VERSION },
     ),
     image,

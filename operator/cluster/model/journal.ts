@@ -13,6 +13,7 @@ import type { Scheme, Transport } from "./transport.ts";
 
 /** Settings that a newer operator does not change: they follow the spec, not the operator's defaults. */
 export interface PinnedSettings {
+  /** The image's tag: a version, or one of its builds. */
   readonly version: string;
   /** The image without a tag. Used if the spec names none. */
   readonly repository: string;
@@ -295,6 +296,8 @@ export interface Journal {
   readonly rootPassword: string | null;
   /** The version that a QuorateTask has allowed to go down to; null if none. */
   readonly downgradeTo: string | null;
+  /** Which of the builds named 0.1.0 this image held when the cluster left it. Absent if that was not seen. */
+  readonly upgradedFrom?: { readonly image: string; readonly commit: string };
   /** Older versions that may have written each member's disk last, without the pinned minor version. Absent if there are none. */
   readonly versionsLeft?: Readonly<Record<string, readonly string[]>>;
   /** The last handled value of the annotation `quorate.io/rotate-authority`; null if there was none. */

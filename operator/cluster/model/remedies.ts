@@ -50,6 +50,9 @@ export const REMEDIES = {
     `try again with another value of the annotation ${annotation}`,
   goToVersion: (minor: string): string => `go to ${minor} first`,
   allowDowngrade: (): string => "create a QuorateTask downgrade to it first",
+  convertStores: (format: string): string =>
+    `set store-format to "${format}" in spec.server.extraArgs`,
+  removeFormatFlag: (): string => "remove it from spec.server.extraArgs",
   setVersion: (): string => "set spec.version to it",
   useLayout: (layouts: string): string => `use ${layouts}`,
   correctTimeZone: (): string => "correct the name, until then no window opens",

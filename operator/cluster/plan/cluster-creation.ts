@@ -1,6 +1,7 @@
 /** Creates the journal of a cluster, before anything else is written. */
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
+import { wantedTag } from "./image-tag.ts";
 import { acceptSpec } from "./spec-acceptance.ts";
 import { type ObservedState, specOf } from "../model/observed-state.ts";
 import type { Journal, PinnedSettings } from "../model/journal.ts";
@@ -27,8 +28,12 @@ export function planClusterCreation(observed: ObservedState): Action {
   if (size === 0) return { kind: "settled" };
   const unfinished = planUnfinishedCopy(observed);
   if (unfinished !== null) return unfinished;
-  const before = { pinned: initialSettings(observed), downgradeTo: null };
-  const { accepted, pinned: settings } = acceptSpec(spec, generation, before, null);
+  const { accepted, pinned: settings } = acceptSpec(
+    spec,
+    generation,
+    initialSettings(observed),
+    null,
+  );
   const volume = smallestVolume(observed.claims.values());
   const source = { spec, pinned: settings };
   const pinned = withQuota(source, volume, templateQuota(observed.statefulSet));
@@ -77,7 +82,7 @@ function initialSettings(observed: ObservedState): PinnedSettings {
   const { cluster, defaults, served } = observed;
   const assignsIds = served.has(SECURITY_CONTEXT_CONSTRAINTS.kind);
   return {
-    version: cluster.spec.version ?? defaults.version,
+    version: wantedTag(specOf(cluster), defaults, null) ?? defaults.version,
     repository: defaults.repository,
     layoutRevision: cluster.spec.layoutRevision ?? defaults.layoutRevision,
     clusterDomain: defaults.clusterDomain,

@@ -1,11 +1,11 @@
 /**
  * Goes back after a failed rollout. While the spec asks for the template that failed, new pods get the last good one, in which
- * the majority runs: those that restart for another reason, and the pod that failed. A pod on whose disk a newer minor version
- * has written stays as it is, since the older version may not read it.
+ * the majority runs: those that restart for another reason, and the pod that failed. A pod stays as it is if the older
+ * version may not read its disk.
  */
 import type { Action } from "../model/action.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
-import { buildTemplate, imageOf } from "../objects/stateful-set.ts";
+import { buildTemplate } from "../objects/stateful-set.ts";
 import {
   type FailedRollout,
   type Journal,
@@ -13,7 +13,7 @@ import {
   type TemplateSource,
   rollbackSource,
 } from "../model/journal.ts";
-import { APPLIED_ANNOTATION, CONTAINER } from "../model/names.ts";
+import { APPLIED_ANNOTATION } from "../model/names.ts";
 import { type Pod, isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
 import { begin, finish, write } from "../model/step.ts";
@@ -28,6 +28,7 @@ import {
   updateRevision,
   containerOf,
 } from "../model/cluster-view.ts";
+import { buildOf, releasesIn, whyUnreadable } from "./formats.ts";
 import { endOf, saysDamage } from "./pod-diagnosis.ts";
 import { majorMinorOf } from "./version-skew.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -169,14 +170,20 @@ export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
   return { ...lastGood, upgradedDisks };
 }
 
-/** Whether the last good version can certainly read this member's disk, because no newer minor version has run on it. */
-function canGoBack({ journal }: ClusterView, { name, pod, boot }: MemberSlot): boolean {
+/**
+ * Whether the last good version can read this member's disk. Known releases keep their formats during an upgrade, and report it
+ * if they were told otherwise. An unknown newer minor version may have written anything.
+ */
+function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
+  const { name, pod, boot } = slot;
   const { lastGood } = journal;
   if (lastGood === null || lastGood.upgradedDisks.includes(name)) return false;
   if (pod !== null && boot === null && hasNotRun(pod)) return true;
   const [before, after] = [buildOf(lastGood), buildOf(wantedSource(journal))];
   if (before.image === after.image) return true;
   const version = boot?.version ?? after.version;
+  if ([before, { ...after, version }].every((build) => releasesIn(journal, build).length > 0))
+    return whyUnreadable(journal, lastGood, [slot]) === null;
   return before.version !== null && version !== null && !isNewerMinor(version, before.version);
 }
 
@@ -191,26 +198,6 @@ function hasNotRun(pod: Pod): boolean {
 /** The template that the spec asks for, even after it failed. */
 function wantedSource({ accepted, pinned }: Journal): TemplateSource {
   return { spec: accepted.spec, pinned };
-}
-
-/** The member's image, and its version; null if `spec.podTemplate` names the image. */
-function buildOf({ spec, pinned }: TemplateSource): {
-  readonly image: string;
-  readonly version: string | null;
-} {
-  const containers = spec.podTemplate?.spec?.["containers"];
-  const given: unknown = Array.isArray(containers)
-    ? containers.find((each: unknown) => fieldOf(each, "name") === CONTAINER)
-    : undefined;
-  const image = fieldOf(given, "image");
-  return typeof image === "string"
-    ? { image, version: null }
-    : { image: imageOf(spec, pinned), version: pinned.version };
-}
-
-function fieldOf(value: unknown, key: string): unknown {
-  if (value === null || typeof value !== "object") return undefined;
-  return (value as Readonly<Record<string, unknown>>)[key];
 }
 
 function isNewerMinor(version: string, than: string): boolean {

@@ -21,7 +21,8 @@ import {
   isDown,
 } from "../model/cluster-view.ts";
 import { resizableRevision, resizableSlots } from "../objects/resizes.ts";
-import type { Operation } from "../model/journal.ts";
+import { type Operation, templateSource } from "../model/journal.ts";
+import { whyUnreadable } from "./formats.ts";
 import {
   cannotStart,
   deleteDown,
@@ -120,6 +121,10 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
   // It began outside a window, which only restarts need.
   if (operation.resizeFrom !== undefined && !mayRestartNow(view))
     return finish(view, "Abandoned", `${next.name} must restart, in the next update window`);
+  // A store may have been converted since the spec was accepted, for example while the rollout waited for its window.
+  const unreadable = whyUnreadable(view.journal, templateSource(view.journal), [next]);
+  if (unreadable !== null)
+    return planRolloutFailure(view, next, unreadable) ?? stalled("RollFailed", unreadable);
   const reason = reasonToWait(view, next);
   if (reason !== null) return reason;
   const podUid = assertDefined(next.pod, "an outdated slot has a pod").metadata.uid ?? "";

@@ -1,10 +1,13 @@
 /** Whether a changed spec is accepted now, and which part of it is refused. */
+import { versionInTag } from "../../../src/base/version.ts";
 import type { Action } from "../model/action.ts";
 import { defaultTls } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { isTimeZone } from "../../api/time-zone.ts";
-import type { AcceptedSpec, Journal, PinnedSettings } from "../model/journal.ts";
+import type { AcceptedSpec, Journal, PinnedSettings, TemplateSource } from "../model/journal.ts";
 import { LAYOUTS } from "../objects/layout.ts";
+import { buildBeforeUpgrade, isReadable, whyFlagRejected, whyUnreadable } from "./formats.ts";
+import { wantedTag } from "./image-tag.ts";
 import { cannotStart } from "./pod-diagnosis.ts";
 import { rolloutStateFor, pinnedBefore } from "./rollout-rollback.ts";
 import { write } from "../model/step.ts";
@@ -31,12 +34,19 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   const generation = observed.cluster.metadata.generation ?? 0;
   const isKnown = generation === journal.accepted.generation;
   if ((isKnown && journal.accepted.refusal === null) || !mayAccept(view)) return null;
-  const spec = withCurrentTls(specOf(observed.cluster), journal);
+  const asked = withCurrentTls(specOf(observed.cluster), journal);
+  const tag = wantedTag(asked, observed.defaults, journal);
   // If no pod has the failed version any more, the new version is compared with the one before it.
-  const from = spec.version === journal.pinned.version ? null : pinnedBefore(view);
-  const before = { pinned: from ?? journal.pinned, downgradeTo: journal.downgradeTo };
-  const skew = refuseVersionSkew(view, spec.version ?? before.pinned.version);
-  const { accepted, pinned: settings } = acceptSpec(spec, generation, before, skew);
+  const from = (tag === journal.pinned.version ? null : pinnedBefore(view)) ?? journal.pinned;
+  const wanted = { ...from, version: tag ?? from.version };
+  const refusal = refuseChange(view, from.version, { spec: asked, pinned: wanted });
+  const spec = refusal === null ? asked : withCurrentRepository(asked, journal);
+  const { accepted, pinned: settings } = acceptSpec(
+    spec,
+    generation,
+    refusal === null ? wanted : from,
+    refusal,
+  );
   const pinned = withPossibleQuota(view, { spec, pinned: settings });
   if (isKnown && accepted.refusal === journal.accepted.refusal) return null;
   // The permission is for one downgrade, from the minor version of that time.
@@ -48,6 +58,7 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
     accepted,
     ...rolloutStateFor(view, { spec, pinned }),
     ...olderVersionsOnDisk(view, pinned.version),
+    ...(pinned.version === journal.pinned.version ? {} : buildBeforeUpgrade(view)),
     ...(isSpent ? { downgradeTo: null } : {}),
   });
 }
@@ -64,18 +75,40 @@ function withCurrentTls(
   return { ...spec, tls: accepted.spec.tls ?? defaultTls() };
 }
 
-/** The accepted spec and the pinned settings. `versionRefusal`: why its version cannot be accepted yet; null if it can. */
+/** The repository of a refused version may not have the current one. */
+function withCurrentRepository(
+  spec: DefaultedClusterSpec,
+  { accepted }: Journal,
+): DefaultedClusterSpec {
+  const { image } = accepted.spec;
+  return image.repository === spec.image.repository ? spec : { ...spec, image };
+}
+
+/** Formats decide where they are known, and no task overrides them. Otherwise the version numbers decide. */
+function refuseChange(view: ClusterView, from: string, target: TemplateSource): string | null {
+  const { journal, slots } = view;
+  const to = target.pinned.version;
+  const skew = refuseVersionSkew(view, to);
+  if (to === from) return skew;
+  const isAllowed = isReadable(view, target) || journal.downgradeTo === versionInTag(to);
+  return (
+    whyUnreadable(journal, target, slots) ??
+    whyFlagRejected(journal, target) ??
+    refuseVersion(from, to, isAllowed ? to : journal.downgradeTo) ??
+    skew
+  );
+}
+
+/** The accepted spec and the pinned settings. `versionRefusal`: why `pinned` does not have the spec's version; null if it has. */
 export function acceptSpec(
   spec: DefaultedClusterSpec,
   generation: number,
-  { pinned, downgradeTo }: Pick<Journal, "pinned" | "downgradeTo">,
+  pinned: PinnedSettings,
   versionRefusal: string | null,
 ): { readonly pinned: PinnedSettings; readonly accepted: AcceptedSpec } {
-  const wanted = spec.version ?? pinned.version;
   const layout = spec.layoutRevision ?? pinned.layoutRevision;
-  const refusedVersion = refuseVersion(pinned.version, wanted, downgradeTo) ?? versionRefusal;
   const refusals = [
-    refusedVersion,
+    versionRefusal,
     LAYOUTS.has(layout)
       ? null
       : `spec.layoutRevision ${layout} is unknown to this operator: ${REMEDIES.useLayout([...LAYOUTS].join(" or "))}`,
@@ -83,11 +116,9 @@ export function acceptSpec(
       ? null
       : `spec.update.timeZone ${spec.update.timeZone} is not a known time zone: ${REMEDIES.correctTimeZone()}`,
   ].filter((refusal) => refusal !== null);
-  const version = refusedVersion === null ? wanted : pinned.version;
   return {
     pinned: {
       ...pinned,
-      version,
       layoutRevision: LAYOUTS.has(layout) ? layout : pinned.layoutRevision,
     },
     accepted: { generation, spec, refusal: refusals.length === 0 ? null : refusals.join("; ") },

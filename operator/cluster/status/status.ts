@@ -1,4 +1,5 @@
 /** The status of a QuorateCluster. */
+import { versionInTag } from "../../../src/base/version.ts";
 import type { MemberStatus, OperationStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
 import type { Action } from "../model/action.ts";
@@ -56,7 +57,8 @@ export function buildStatus(
     incarnation: journal.incarnation,
     updatedReplicas: updatedPods(view),
     ...(versions[0] === undefined ? {} : { version: versions[0] }),
-    targetVersion: journal.pinned.version,
+    ...buildOf(view.slots),
+    targetVersion: versionInTag(journal.pinned.version),
     image: imageOf(spec, journal.pinned),
     layoutRevision: journal.pinned.layoutRevision,
     ...(view.leader === null ? {} : { leader: view.leader.name }),
@@ -127,6 +129,7 @@ function memberStatus(view: ClusterView, slot: MemberSlot): MemberStatus {
     ...(ready ? {} : { reason: describePod(view, slot) }),
     leader: view.leader?.name === name,
     ...(boot === null ? {} : { version: boot.version }),
+    ...(boot?.commit === undefined ? {} : { commit: boot.commit }),
     ...(node === undefined ? {} : { node }),
     ...(zone === undefined ? {} : { zone }),
     ...(claim?.metadata.uid === undefined ? {} : { pvcUID: claim.metadata.uid }),
@@ -175,5 +178,17 @@ function backupOf({ backups }: ObservedState): Pick<QuorateClusterStatus, "backu
       ...(completedAt === undefined ? {} : { lastSuccess: completedAt }),
       ...(revision === undefined ? {} : { revision }),
     },
+  };
+}
+
+function buildOf(slots: readonly MemberSlot[]): { commit?: string; storeFormat?: number } {
+  const [commit, ...others] = new Set(
+    slots.flatMap(({ boot }) => (boot === null ? [] : [boot.commit])),
+  );
+  const formats = slots.flatMap(({ boot }) => boot?.needs?.store ?? []);
+  const isComplete = formats.length > 0 && formats.length === slots.length;
+  return {
+    ...(commit === undefined || others.length > 0 ? {} : { commit }),
+    ...(isComplete ? { storeFormat: Math.max(...formats) } : {}),
   };
 }

@@ -8,6 +8,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { parse, stringify } from "yaml";
+import { buildTag } from "../../../operator/deploy/tag.ts";
+import { ownCommit } from "../../../src/process/commit.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { ROOT } from "../../conventions/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
@@ -15,10 +17,10 @@ import { StandIns } from "../../support/stand-ins.ts";
 import { Running, succeed, tool, until } from "../../support/tools.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 
-const LOCAL = `localhost/quorate:${QUORATE_VERSION}`;
-const PUSHED = `registry.example/team/quorate:${QUORATE_VERSION}`;
+const LOCAL = `localhost/quorate:${buildTag()}`;
+const PUSHED = `registry.example/team/quorate:${buildTag(["--platform=linux/s390x"])}`;
 const REGISTRY = "--registry=registry.example/team";
-const INPUTS = `--secret=id=npmrc,src=TMP/npmrc --secret=id=ca,src=TMP/ca --build-arg=VERSION=${QUORATE_VERSION}`;
+const INPUTS = `--secret=id=npmrc,src=TMP/npmrc --secret=id=ca,src=TMP/ca --build-arg=VERSION=${QUORATE_VERSION} --build-arg=REVISION=${ownCommit()}`;
 const [WORKS, FAILS] = ["exit 0", "echo 'no engine' >&2; exit 1"];
 const MINIKUBE = [{ name: "context_info", extension: { provider: "minikube.sigs.k8s.io" } }];
 const WAIT_MS_MAX = 120_000;
@@ -69,7 +71,7 @@ async function npmRun(
   scripts: Readonly<Record<string, string>> = {},
   meanwhile: (running: Running) => Promise<void> = async () => {},
 ): Promise<Outcome> {
-  using standIns = new StandIns(scripts, ["kubectl", "node", "npm", "sh"]);
+  using standIns = new StandIns(scripts, ["git", "kubectl", "node", "npm", "sh"]);
   const env = { PATH: standIns.folder, KUBECONFIG: kubeconfig };
   const running = new Running(["npm", "--prefix", ROOT, "run", ...words.split(" ")], {
     env,
@@ -177,7 +179,7 @@ describe("npm run deploy", () => {
     });
     assert.deepEqual(kind.calls, [
       "docker info",
-      `docker build ${INPUTS} --tag=${LOCAL} .`,
+      `docker build --load ${INPUTS} --tag=${LOCAL} .`,
       `docker save --output=TMP/image.tar ${LOCAL}`,
       "kind load image-archive --name=dev TMP/image.tar",
     ]);
@@ -217,7 +219,7 @@ describe("npm run deploy", () => {
       failToPull,
     );
     assert.deepEqual(calls.slice(1), [
-      `docker build ${INPUTS} --platform=linux/s390x --tag=${PUSHED} .`,
+      `docker build --load ${INPUTS} --platform=linux/s390x --tag=${PUSHED} .`,
       `docker push ${PUSHED}`,
     ]);
     assert.equal(code, 1);
@@ -251,9 +253,30 @@ describe("npm run deploy", () => {
     await kubectl("delete quoratecluster kv");
   });
 
-  it("leaves alone an operator that was installed in another way, and so does its undo", async () => {
+  it("only prints the commands that upgrade an installation from the manifest, and its undo leaves that alone", async () => {
     await kubectl(`apply --server-side --filename=${join(ROOT, "manifests/install.yaml")}`);
-    await assertRejected(`deploy -- ${REGISTRY}`, /installed here in another way/);
+    await kubectl(`create --filename=${join(ROOT, "manifests/samples/cluster-smallest.yaml")}`);
+    await kubectl(
+      'patch qc kv --subresource=status --type=merge --patch={"status":{"image":"old.example/quorate:0.1.0"}}',
+    );
+    const images = async (): Promise<string[]> =>
+      (await kubectl("get deployments --all-namespaces --output=yaml")).match(
+        /\S+\/quorate:\S+/g,
+      ) ?? [];
+    const earlier = await images();
+    const offer = await npmRun(`deploy -- ${REGISTRY}`, { docker: WORKS });
+    assert.deepEqual(
+      [offer.code, offer.calls.at(-1), await images()],
+      [1, `docker push ${PUSHED}`, earlier],
+    );
+    using programs = new StandIns({}, ["kubectl", "sed", "sh"]);
+    for (const line of offer.output.match(/^ {2}(sed|kubectl .* patch) .*/gm) ?? [])
+      await succeed(["sh", "-c", line], { env: { KUBECONFIG: kubeconfig, PATH: programs.folder } });
+    assert.deepEqual(await images(), [PUSHED, PUSHED]);
+    assert.equal(
+      await kubectl("get qc kv -o jsonpath={.spec.image.repository}:{.spec.version}"),
+      PUSHED,
+    );
     const { output } = await npmRun("undeploy");
     assert.match(output, /The operator stays, because it was installed in another way/);
     assert.doesNotMatch(output, /deleted/);

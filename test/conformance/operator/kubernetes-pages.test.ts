@@ -26,7 +26,8 @@ kubectl() {
     *) ${tool("kubectl")} --kubeconfig=${kubeconfig} "$@" ;;
   esac
 }
-${BLOCKS.flatMap((block) => block.match(/^REPOSITORY=.*/m) ?? []).join("\n")}
+git() { echo 0a1b2c3d; }
+${BLOCKS.flatMap((block) => block.match(/^(REPOSITORY|TAG)=.*/gm) ?? []).join("\n")}
 docker() { :; }
 helm() { :; }
 npx() { :; }
@@ -73,7 +74,7 @@ describe("the pages about Kubernetes", { timeout: 180_000 }, () => {
 
   it("install the reader's image, for the operator and for its members", async () => {
     const { stdout } = await server.kubectl("get", "deployments", "--all-namespaces", "-o", "yaml");
-    const image = `registry.example/team/quorate:${QUORATE_VERSION}`;
+    const image = `registry.example/team/quorate:${QUORATE_VERSION}-0a1b2c3d`;
     assert.deepEqual(stdout.match(/\S+\/quorate:\S+/g), [image, image]);
   });
 });

@@ -55,5 +55,6 @@ describe("commands", () => {
     const { code, stdout, stderr } = await command(["version"]);
     assert.deepEqual([code, stderr], [0, ""]);
     assert.match(stdout, new RegExp(`^quorate ${QUORATE_VERSION}\n`));
+    assert.match(stdout, /\nnode v.*\ncommit ([0-9a-f]{40}(-dirty)?|unknown)\n$/);
   });
 });

@@ -1,0 +1,103 @@
+/** Whether a release can read the members' data, by the formats that it knows and those that the members report. */
+import {
+  type Formats,
+  KNOWN_RELEASES,
+  type Release,
+  releasesOf,
+} from "../../../src/base/releases.ts";
+import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
+import { type Journal, type TemplateSource, templateSource } from "../model/journal.ts";
+import { CONTAINER } from "../model/names.ts";
+import { REMEDIES } from "../model/remedies.ts";
+import { listOf } from "../objects/overlay.ts";
+import { imageOf } from "../objects/stateful-set.ts";
+
+const FIRST_VERSION = "0.1.0";
+const FORMAT_FLAG = "store-format";
+
+export interface Build {
+  readonly image: string;
+  /** Null if `spec.podTemplate` names the image. */
+  readonly version: string | null;
+}
+
+export function buildOf({ spec, pinned }: TemplateSource): Build {
+  const containers = listOf(spec.podTemplate?.spec?.["containers"]);
+  const image = containers.find(({ name }) => name === CONTAINER)?.["image"];
+  return typeof image === "string"
+    ? { image, version: null }
+    : { image: imageOf(spec, pinned), version: pinned.version };
+}
+
+/** The releases that the image may hold, oldest first; none if this operator does not know its version. */
+export function releasesIn(
+  { upgradedFrom }: Journal,
+  { image, version }: Build,
+): readonly Release[] {
+  const all = releasesOf(version ?? "");
+  return upgradedFrom?.image === image
+    ? all.filter(({ commit }) => commit === upgradedFrom.commit)
+    : all;
+}
+
+/** Records which build of 0.1.0 the members run while they can still be asked. If they differ, the oldest counts. */
+export function buildBeforeUpgrade({ journal, slots }: ClusterView): Pick<Journal, "upgradedFrom"> {
+  const { image, version } = buildOf(templateSource(journal));
+  if (version !== FIRST_VERSION) return {};
+  const seen = new Set(slots.map(commitOfFirstVersion));
+  const commit = KNOWN_RELEASES.find((release) => seen.has(release.commit ?? ""))?.commit;
+  return commit === undefined ? {} : { upgradedFrom: { image, commit } };
+}
+
+function commitOfFirstVersion({ boot, state }: MemberSlot): string | null {
+  // A member that starts or stops reports neither a leader nor its memory.
+  if (boot?.version !== FIRST_VERSION || boot.leader === null || state === null) return null;
+  if (boot.memory !== undefined) return "743dfa22";
+  return state.version.startsWith("3.6.") ? "ca9daa4" : "9eda67a4";
+}
+
+/** Why `target` certainly cannot run on the data of one of `slots`; null if it may. */
+export function whyUnreadable(
+  journal: Journal,
+  target: TemplateSource,
+  slots: readonly MemberSlot[],
+): string | null {
+  const build = buildOf(target);
+  const reads = releasesIn(journal, build).at(-1)?.reads;
+  if (reads === undefined) return null;
+  for (const { name, boot } of slots) {
+    const { store, protocol } = boot?.needs ?? reads;
+    if (protocol > reads.protocol)
+      return `${build.image} speaks peer protocol ${reads.protocol}, but the log of ${name} has entries that need ${protocol}`;
+    if (store > reads.store)
+      return `${build.image} cannot read store format ${store}, which ${name} has: ${REMEDIES.convertStores(String(reads.store))}`;
+  }
+  return null;
+}
+
+/** A release with only one store format has no flag to choose it. */
+export function whyFlagRejected(journal: Journal, target: TemplateSource): string | null {
+  const build = buildOf(target);
+  const lacksFlag = releasesIn(journal, build).at(-1)?.reads.store === 1;
+  return lacksFlag && target.spec.server.extraArgs?.[FORMAT_FLAG] !== undefined
+    ? `${build.image} does not know the flag ${FORMAT_FLAG}: ${REMEDIES.removeFormatFlag()}`
+    : null;
+}
+
+/** Whether `target` certainly reads the data of all members. A member that does not answer may have any format of its release. */
+export function isReadable({ journal, slots }: ClusterView, target: TemplateSource): boolean {
+  const { accepted, pinned, lastGood } = journal;
+  const build = buildOf(target);
+  const reads = releasesIn(journal, build)[0]?.reads;
+  const writes = releasesIn(journal, buildOf({ spec: accepted.spec, pinned })).at(-1)?.writes;
+  if (reads === undefined || writes === undefined) return false;
+  // Members keep their formats until well after an upgrade has succeeded.
+  const isRollback =
+    lastGood?.upgradedDisks.length === 0 && buildOf(lastGood).image === build.image;
+  const assumed = isRollback ? reads : writes;
+  const fits = ({ store, protocol }: Formats): boolean =>
+    store <= reads.store && protocol <= reads.protocol;
+  return slots.length === 0
+    ? fits(assumed)
+    : slots.every(({ boot }) => fits(boot?.needs ?? assumed));
+}

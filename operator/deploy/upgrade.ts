@@ -1,0 +1,64 @@
+/** The commands that upgrade what `npm run deploy` does not change: members, and operators that were installed in another way. */
+import { join } from "node:path";
+import type { QuorateCluster } from "../api/gen/types.ts";
+import { repositoryOf } from "../runtime/config.ts";
+import type { Image } from "./image.ts";
+import { CHART_PATH, DEFAULT_IMAGE, INSTALL_PATH, NAMESPACE } from "./install-manifest.ts";
+import type { Kubectl } from "./kubectl.ts";
+import { MANAGED_BY, OPERATOR, nameOf } from "./objects.ts";
+import { ROOT, say, typed } from "./programs.ts";
+import type { Deployment } from "./progress.ts";
+
+export function offerOperatorUpgrade(kubectl: Kubectl, operator: Deployment, image: Image): void {
+  const commands = operatorCommands(kubectl, operator, image);
+  if (commands !== null)
+    return offer(`To upgrade the ${nameOf(operator)}, which restarts no member:`, commands);
+  say(
+    `\nAnother tool manages the ${nameOf(operator)}. Give it the chart or manifest of this checkout, and the image ${image.name}.`,
+  );
+}
+
+function operatorCommands(
+  kubectl: Kubectl,
+  { metadata }: Deployment,
+  image: Image,
+): string[] | null {
+  const { name, namespace, annotations = {}, labels = {} } = metadata;
+  const release = annotations["meta.helm.sh/release-name"];
+  if (release !== undefined) {
+    const where = [`--kube-context=${kubectl.name}`, `--namespace=${namespace}`];
+    // A digest would win over the tag. With --reuse-values, the defaults of the new chart would be missing.
+    const values = `--set-string=image.repository=${image.repository},image.tag=${image.tag},image.digest=`;
+    const flags = [...where, "--reset-then-reuse-values", values, "--wait"];
+    return [typed(["helm", "upgrade", release, join(ROOT, CHART_PATH), ...flags])];
+  }
+  if (name !== OPERATOR || namespace !== NAMESPACE || MANAGED_BY in labels) return null;
+  const edit = typed(["sed", `s|${DEFAULT_IMAGE}|${image.name}|`, join(ROOT, INSTALL_PATH)]);
+  // After `kubectl set image`, the image belongs to another field manager.
+  const apply = ["apply", "--server-side", "--force-conflicts", "--filename=-"];
+  return [
+    `${edit} | ${typed(kubectl.command(apply, NAMESPACE))}`,
+    typed(kubectl.command(["rollout", "status", `deployment/${OPERATOR}`], NAMESPACE)),
+  ];
+}
+
+export function offerMemberUpgrades(kubectl: Kubectl, { name, repository, tag }: Image): void {
+  const clusters = kubectl.get<QuorateCluster>(["quorateclusters", "--all-namespaces"]);
+  const commands = clusters.flatMap(({ metadata, status }) => {
+    if (status?.image === undefined || status.image === name) return [];
+    const image = repositoryOf(status.image) === repository ? undefined : { repository };
+    const patch = `--patch=${JSON.stringify({ spec: { version: tag, image } })}`;
+    return typed(
+      kubectl.command(["patch", "qc", metadata.name, "--type=merge", patch], metadata.namespace),
+    );
+  });
+  if (commands.length > 0)
+    offer(
+      "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):",
+      commands,
+    );
+}
+
+function offer(purpose: string, commands: readonly string[]): void {
+  say(`\n${purpose}\n\n${commands.map((command) => `  ${command}`).join("\n")}`);
+}

@@ -1,0 +1,46 @@
+/** What each release reads and writes. Formats change only with the minor version: see test/released/formats.test.ts. */
+
+/** A release can run on a member's data if it has at least these. */
+export interface Formats {
+  readonly store: number;
+  /** The peer protocol, which also stands for the kinds of log entries. */
+  readonly protocol: number;
+}
+
+export interface Release {
+  /** `major.minor`. */
+  readonly series: string;
+  /** Tells the three builds of 0.1.0 apart. */
+  readonly commit?: string;
+  readonly reads: Formats;
+  /** The most that its data can need. */
+  readonly writes: Formats;
+}
+
+/** Oldest first. */
+export const KNOWN_RELEASES: readonly Release[] = [
+  {
+    series: "0.1",
+    commit: "ca9daa4",
+    reads: { store: 1, protocol: 1 },
+    writes: { store: 1, protocol: 1 },
+  },
+  {
+    series: "0.1",
+    commit: "9eda67a4",
+    reads: { store: 1, protocol: 2 },
+    writes: { store: 1, protocol: 2 },
+  },
+  {
+    series: "0.1",
+    commit: "743dfa22",
+    reads: { store: 2, protocol: 4 },
+    writes: { store: 2, protocol: 3 },
+  },
+  { series: "0.2", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
+];
+
+/** The releases that a program with this version may be, oldest first; none if it is newer than this one. */
+export function releasesOf(version: string): readonly Release[] {
+  return KNOWN_RELEASES.filter(({ series }) => version.startsWith(`${series}.`));
+}

@@ -1,0 +1,55 @@
+/** The operator tells from a minor version what a release reads, so formats must not change within one. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { ENTRY_RULES } from "../../node/consensus/entry-rules.ts";
+import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
+import { releasesOf } from "../../src/base/releases.ts";
+import { QUORATE_VERSION } from "../../src/base/version.ts";
+import { CommandField } from "../../src/state-machine/command.ts";
+import { readTree } from "../conventions/scan.ts";
+
+/** Never edit an entry. Raise the minor version, and add one. */
+const RECORDED: Readonly<Record<string, readonly string[]>> = {
+  "0.2": [
+    "checkpoint.ts: CHECKPOINT_FORMAT = 1",
+    "data-dir.ts: FORMATS = { log: 1, store: 2, snapshot: 1 }",
+    'event-file.ts: MAGIC = Buffer.from("QEVENTS1", "latin1")',
+    "format.ts: MAGIC = 0x4c415751",
+    "format.ts: MAGIC = 0xed0cdaed",
+    "format.ts: VERSION = 1",
+    "format.ts: VERSION = 2",
+    "format.ts: VOTE_MAGIC = 0x544f5651",
+    "handshake.ts: PROTOCOL_MAX = 5",
+    "handshake.ts: PROTOCOL_MIN = 1",
+    "lease-record.ts: VERSION = 1",
+    "sealing.ts: VERSION = 1",
+    "segment.ts: MAGIC = 0x514c4f47",
+    "segment.ts: VERSION = 1",
+    "snapshot-format.ts: SNAPSHOT_FORMAT = 1",
+    "state.ts: VERSION = 1",
+    "table.ts: MAGIC = 0xdb4775248b80fb57n",
+    "usage-file.ts: VERSION = 1",
+    "commands: 4,5,6,7,8,9,10,11,16,17,18,19,20,21,22,23,24,32,33,35,36,39,40,41,42,43,46,47,48",
+  ],
+};
+
+const DECLARATION =
+  /^(?:export )?const ((?:(?:\w+_)?(?:FORMATS?|MAGIC)|VERSION|PROTOCOL_M(?:IN|AX)) = (?:\d|\{|Buffer).*?)(?: as const)?;$/gm;
+
+/** The sources are searched, so that a new format is found without being listed. */
+const DECLARED = readTree(["src", "node"], /(?<!\.d)\.ts$/).flatMap(({ path, text }) =>
+  [...text.matchAll(DECLARATION)].map(([, constant]) => `${path.split("/").at(-1)}: ${constant}`),
+);
+const [own] = releasesOf(QUORATE_VERSION);
+
+it("formats, peer protocols, and kinds of log entries are those of this minor version", () => {
+  const found = [...DECLARED.toSorted(), `commands: ${Object.values(CommandField).join()}`];
+  assert.deepEqual(found, RECORDED[own?.series ?? ""]);
+});
+
+it("the table of releases says what this release reads and writes", () => {
+  const store = Number(/FORMATS = .*store: (\d+)/.exec(DECLARED.join("\n"))?.[1]);
+  const protocol = Math.max(...Object.values(ENTRY_RULES).map((rule) => rule.protocol));
+  assert.deepEqual(own?.reads, { store, protocol: PROTOCOL_MAX });
+  assert.deepEqual(own?.writes, { store, protocol });
+});
