@@ -9,32 +9,30 @@ import {
   NAMESPACE as NAMESPACES,
   PERSISTENT_VOLUME_CLAIM,
   POD_DISRUPTION_BUDGET,
-  QUORATE_CLUSTER,
   QUORATE_USER,
   SECRET,
 } from "../../operator/kube/resources.ts";
 import type { QuorateUser } from "../../operator/api/gen/types.ts";
 import type { KubeObject } from "../../operator/kube/api.ts";
+import { buildTag } from "../../operator/deploy/tag.ts";
 import { ROOT } from "../conventions/scan.ts";
 import { succeed, tool } from "../support/tools.ts";
 import { api, eventually } from "./support/api.ts";
 import { runInPod, runWithSecret } from "./support/application.ts";
 import { ClusterUnderTest } from "./support/cluster.ts";
-import { IMAGE } from "./support/image.ts";
+import { NO_REGISTRY, REGISTRY } from "./support/image.ts";
 import {
   OPERATOR_NAMESPACE,
   createNamespace,
   helm,
   installOperator,
   operatorPods,
+  uninstallOperator,
 } from "./support/operator.ts";
 import { Witness } from "./support/witness.ts";
 
 const READY_MS_MAX = 60_000;
 const NAMESPACE = "e2e-install";
-const REGISTRY = process.env["QUORATE_E2E_REGISTRY"];
-const NO_REGISTRY =
-  REGISTRY === undefined && "QUORATE_E2E_REGISTRY names no registry that the nodes can pull from";
 const DEPLOY = [
   "deploy",
   "--",
@@ -56,30 +54,12 @@ function offered(output: string): string[] {
   return output.match(/(?<=^ {2})kubectl .*/gm) ?? [];
 }
 
-/** Removes the installation of earlier tests. */
-async function uninstall(): Promise<void> {
-  await helm(
-    "uninstall",
-    "quorate-operator",
-    "--namespace",
-    OPERATOR_NAMESPACE,
-    "--ignore-not-found",
-  );
-  if (await api.serves(QUORATE_CLUSTER))
-    assert.deepEqual(
-      (await api.list(QUORATE_CLUSTER, { namespace: null })).items,
-      [],
-      "they would go with their definition",
-    );
-  await kubectl("delete", "--ignore-not-found", `--filename=${join(ROOT, "manifests/crd")}`);
-}
-
 describe("npm run deploy", { skip: NO_REGISTRY }, () => {
   const cluster = new ClusterUnderTest({ namespace: NAMESPACE, name: "kv" });
   let output = "";
 
   before(async () => {
-    await uninstall();
+    await uninstallOperator();
     await createNamespace(NAMESPACE);
   });
   after(async () => await api.delete(NAMESPACES, { namespace: null, name: NAMESPACE }));
@@ -118,7 +98,7 @@ describe("npm run deploy", { skip: NO_REGISTRY }, () => {
     const readyMs =
       Date.parse(ready?.lastTransitionTime ?? "") - Date.parse(metadata.creationTimestamp ?? "");
     assert.ok(ready?.status === "True" && readyMs <= READY_MS_MAX, `ready after ${readyMs} ms`);
-    assert.equal(status?.image, `${REGISTRY}/team/quorate:${IMAGE.tag}`);
+    assert.equal(status?.image, `${REGISTRY}/team/quorate:${buildTag()}`);
     const roles = status?.members?.map(({ role, ready }) => ({ role, ready }));
     assert.deepEqual(
       roles,

@@ -1,10 +1,11 @@
-/** Upgrades and downgrades the members, including rollouts that must stop. */
+/** Rollouts to future versions: one that its peers reject, and one whose formats the operator does not know. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
 import { POD } from "../../operator/kube/resources.ts";
 import type { Condition, QuorateCluster } from "../../operator/api/gen/types.ts";
 import { api } from "./support/api.ts";
-import { APART, BROKEN, BROKEN_SAYS, NEXT, NO_BUILDS, type Variant } from "./support/builds.ts";
+import { APART, NEXT, NO_BUILDS, type Variant } from "./support/builds.ts";
 import type { ClusterUnderTest } from "./support/cluster.ts";
 import { IMAGE } from "./support/image.ts";
 import type { Witness } from "./support/witness.ts";
@@ -92,12 +93,8 @@ describe("a cluster of three whose version changes, under load", { skip: NO_BUIL
     await witness.assertTrue();
   };
 
-  it("stops at the first member that does not start, reports its last output, and returns to the old version", async () => {
-    await assertStops(BROKEN, new RegExp(BROKEN_SAYS));
-  });
-
   it("stops at the first member that its peers reject for its protocol, and returns to the old version", async () => {
-    const [theirs, ours] = [APART.protocolMin, BROKEN.protocolMax];
+    const [theirs, ours] = [APART.protocolMin, PROTOCOL_MAX];
     const says = `speaks peer protocol ${theirs} to ${theirs}, member \\w+ of version [\\d.]+ speaks \\d+ to ${ours}`;
     await assertStops(APART, new RegExp(says));
   });

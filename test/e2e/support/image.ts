@@ -30,3 +30,7 @@ function fromEnvironment(): ImageName {
 
 /** Throws if QUORATE_IMAGE is missing. */
 export const IMAGE: ImageName = fromEnvironment();
+
+export const REGISTRY: string | undefined = process.env["QUORATE_E2E_REGISTRY"];
+export const NO_REGISTRY: string | false =
+  REGISTRY === undefined && "QUORATE_E2E_REGISTRY names no registry that the nodes can pull from";

@@ -1,26 +1,27 @@
 /** Installs the operator under test with its chart. */
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import { ROOT } from "../../conventions/scan.ts";
 import { type Finished, run, tool } from "../../support/tools.ts";
-import { LEASE, NAMESPACE as NAMESPACES, POD } from "../../../operator/kube/resources.ts";
+import {
+  LEASE,
+  NAMESPACE as NAMESPACES,
+  POD,
+  QUORATE_CLUSTER,
+} from "../../../operator/kube/resources.ts";
 import type { KubeObject } from "../../../operator/kube/api.ts";
+import { isDefinition, operatorObjects } from "../../../operator/deploy/objects.ts";
 import { api, eventually } from "./api.ts";
 import { IMAGE, type ImageName } from "./image.ts";
+import { kubectl } from "./kubectl.ts";
 
 export const OPERATOR_NAMESPACE = "quorate-system";
 const RELEASE = "quorate-operator";
 
 /** Installs or upgrades the release and waits for its Deployment. */
 export async function installOperator(...values: string[]): Promise<void> {
-  await installFrom(join(ROOT, "charts/quorate-operator"), IMAGE, ...values);
-}
-
-/** The same, from the chart in another directory. */
-export async function installFrom(
-  chart: string,
-  { repository, tag }: ImageName,
-  ...values: string[]
-): Promise<void> {
+  const chart = join(ROOT, "charts/quorate-operator");
+  const { repository, tag } = IMAGE;
   await createNamespace(OPERATOR_NAMESPACE);
   const set = [`image.repository=${repository}`, `image.tag=${tag}`, ...values];
   const flags = ["--namespace", OPERATOR_NAMESPACE, "--wait", "--timeout=120s"];
@@ -33,6 +34,25 @@ export async function installFrom(
     ...set.map((value) => `--set=${value}`),
   );
   if (code !== 0) throw new Error(`helm: ${stderr}\n${await operatorLogs()}`);
+}
+
+/** Removes the operator and its definitions, however they were installed. */
+export async function uninstallOperator(): Promise<void> {
+  if (await api.serves(QUORATE_CLUSTER)) {
+    const { items } = await api.list(QUORATE_CLUSTER, { namespace: null });
+    assert.deepEqual(items, [], "they would go with their definition");
+  }
+  const { objects } = operatorObjects();
+  const remove = (items: readonly KubeObject[]): Promise<string> =>
+    kubectl(["delete", "--ignore-not-found", "--filename=-"], {
+      apiVersion: "v1",
+      kind: "List",
+      items,
+    });
+  // The definitions go first, while the operator still removes finalizers.
+  await remove(objects.filter(isDefinition));
+  await helm("uninstall", RELEASE, "--namespace", OPERATOR_NAMESPACE, "--ignore-not-found");
+  await remove(objects);
 }
 
 export async function helm(...args: string[]): Promise<Finished> {
