@@ -1,6 +1,6 @@
 /** Snapshots of a member: saved and restored, and clients that stop reading or disconnect. */
 import assert from "node:assert/strict";
-import { existsSync, mkdtempDisposableSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { globSync, mkdtempDisposableSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -53,7 +53,7 @@ describe("a snapshot of a member", () => {
       const written = await withClient(source, (client) => putMany(client, "k", KEYS, VALUE_BYTES));
       const saved = await command(["snapshot", "save", file, `--endpoints=${source.endpoint}`]);
       assert.equal(saved.code, 0, saved.stderr);
-      assert.equal(existsSync(`${file}.part`), false);
+      assert.deepEqual(globSync(`${file}*`), [file]);
       const { hash } = await withClient(source, (client) => client.call("Maintenance/Hash", {}));
       assert.equal(hash, await hashOfFile(file), "Hash is that of the saved database");
 
@@ -155,7 +155,7 @@ describe("a snapshot of a member", () => {
         assert.match(stderr, reason);
         assert.match(stderr, /^quorate snapshot: [^\n]+\n$/);
         assert.doesNotMatch(stderr, /secret|wrong|pw/);
-        assert.equal(existsSync(file) || existsSync(`${file}.part`), false);
+        assert.deepEqual(globSync(`${file}*`), []);
       }
       const { code, stderr } = await save(trusted, ...own, "--user=root", "--password=pw");
       assert.equal(code, 0, stderr);

@@ -1,4 +1,5 @@
 /** The download of `quorate snapshot save` and `quorate ctl snapshot save`. */
+import { randomBytes } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
 import { checkedSnapshot, DIGEST_BYTES } from "../../../src/backup/transfer/streams.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -35,6 +36,7 @@ export async function saveSnapshot(
   const write = async (file: FileHandle): Promise<void> => {
     for await (const bytes of checkedSnapshot(receive(), path)) await file.writeFile(bytes);
   };
-  await replaceFile(path, write, { draft: `${path}.part` });
+  // A scheduled backup may start while the one before it still runs.
+  await replaceFile(path, write, { draft: `${path}.${randomBytes(4).toString("hex")}.part` });
   return { bytes: receivedBytes - DIGEST_BYTES, version };
 }

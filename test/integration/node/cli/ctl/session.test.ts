@@ -100,7 +100,14 @@ describe("quorate ctl", () => {
   it("syncs a snapshot and its name before it reports success", async () => {
     const path = join(folder, "s.db");
     const synced = await syncsOf(() => expectOutput(`snapshot save ${path}`, /^Snapshot saved/));
-    assert.deepEqual(synced, ["s.db.part", ["s.db"]]);
+    assert.match(String(synced[0]), /^s\.db\.\w+\.part$/);
+    assert.deepEqual(synced.slice(1), [["s.db"]]);
+  });
+
+  it("saves to one path from several commands at once", async () => {
+    const save = () => expectOutput(`snapshot save ${join(folder, "s.db")}`, /^Snapshot saved/);
+    await Promise.all([save(), save(), save()]);
+    assert.deepEqual(readdirSync(folder), ["s.db"]);
   });
 
   it("watches until a signal arrives", async () => {
