@@ -15,8 +15,9 @@ export function wantedTag(
 ): string | undefined {
   if (version === undefined) return undefined;
   const repository = image.repository ?? journal?.pinned.repository ?? defaults.repository;
+  // Only an edit from the whole tag to the bare version asks for another build. Any other version in that spec was refused.
   const isSame = ({ spec, pinned }: TemplateSource): boolean =>
-    (spec.version ?? version) === version &&
+    (spec.version !== pinned.version || spec.version === version) &&
     versionInTag(pinned.version) === version &&
     (spec.image.repository ?? pinned.repository) === repository;
   const earlier =
