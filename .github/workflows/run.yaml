@@ -37,8 +37,10 @@ jobs:
             /var/tmp/programs/bin
             /var/tmp/programs/src/azurite
             /var/tmp/programs/src/python
-          key: programs-${{ github.run_id }}
-          restore-keys: programs-
+          key: programs-${{ inputs.arguments }}-${{ github.run_id }}
+          restore-keys: |
+            programs-${{ inputs.arguments }}-
+            programs-
       - name: Test
         shell: bash
         env:
