@@ -1,4 +1,3 @@
-// @needs quiet
 /** The leader is killed repeatedly under load, and no acknowledged write is lost. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

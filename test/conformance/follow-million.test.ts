@@ -1,4 +1,3 @@
-// @needs quiet
 /**
  * A million keys move from a running etcd to three members of Quorate, while clients write. Prints how long they were refused.
  */

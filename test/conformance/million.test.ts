@@ -1,4 +1,3 @@
-// @needs quiet
 /** A million keys can be loaded, a member with them restarts after SIGKILL, and puts continue while all are read. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

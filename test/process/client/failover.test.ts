@@ -47,6 +47,20 @@ describe("failover", { timeout: 300_000 }, () => {
     }
   });
 
+  it("reads go on beside a stopped member", async () => {
+    const client = await connected(endpoints());
+    signalTo(follower, "SIGSTOP");
+    try {
+      for (let at = 0; at < 12; at++) {
+        const ms = await timed(() => client.kv.get(`read-${at}`));
+        recordTiming("read beside a silent member, in attempts", ms / ATTEMPT_MS);
+      }
+    } finally {
+      signalTo(follower, "SIGCONT");
+      client.close();
+    }
+  });
+
   it("writes after a pause avoid a stopped member", async () => {
     const client = await connected(endpoints());
     signalTo(follower, "SIGSTOP");
@@ -91,7 +105,10 @@ describe("failover", { timeout: 300_000 }, () => {
     try {
       const all = [proxy.endpoint, refusing.endpoint, ...endpoints()];
       await withLibrary({ endpoints: all, attemptTimeoutMs: NEVER_MS }, async (client) => {
-        for (let at = 0; at < 6; at++) await client.kv.put(`hole-${at}`, "x");
+        for (let at = 0; at < 6; at++) {
+          const ms = await timed(() => client.kv.put(`hole-${at}`, "x"));
+          recordTiming("write beside a silent member, in attempts", ms / ATTEMPT_MS);
+        }
       });
     } finally {
       proxy.close();
