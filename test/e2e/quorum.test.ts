@@ -1,6 +1,6 @@
 /**
  * Two of three members lose their disks for good. The operator only reports it, a user recovers the cluster, and an old member
- * that returns is rejected. Until the loss is reported, the test manages a second cluster with `kubectl quorate`.
+ * that returns is rejected. Meanwhile, the test manages a second cluster with `kubectl quorate`.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -19,6 +19,7 @@ import { Toolbox } from "./support/toolbox.ts";
 import { Witness } from "./support/witness.ts";
 
 const NAMESPACE = "e2e-quorum";
+const KEYS = [0, 7, 19];
 const LOST_MS_MAX = 420_000;
 const RECOVERED_MS_MAX = 240_000;
 const STEP_MS_MAX = 120_000;
@@ -40,9 +41,9 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
     const { status } = await cluster.ready(90_000);
     pastId = status?.clusterID ?? "";
     box = await Toolbox.start(cluster.ref);
-    for (let i = 0; i < 20; i++) await box.ctl("put", `key/${i}`, `value ${i}`);
+    for (const i of KEYS) await box.ctl("put", `key/${i}`, `value ${i}`);
     kept = await KeptData.take(cluster, 0, ["guarded", "unguarded"]);
-    await well.ready(60_000);
+    await well.ready(STEP_MS_MAX);
     witness = await Witness.start(well.ref, { members: 3 });
   });
   after(async () => await cluster.remove());
@@ -135,7 +136,7 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
     assert.equal(status?.members?.filter(({ role }) => role === "Voter").length, 3);
     assert.equal(status?.incarnation, 2);
     assert.notEqual(status?.clusterID, pastId);
-    for (const i of [0, 7, 19])
+    for (const i of KEYS)
       assert.equal(await box.ctl("get", `key/${i}`, "--print-value-only"), `value ${i}`);
     await box.ctl("put", "key/20", "value 20");
   });

@@ -7,9 +7,9 @@ import { PLACING, objectsOf } from "../operator-model/contract/placing.ts";
 import { until } from "../support/tools.ts";
 import { api, eventually } from "./support/api.ts";
 import { completed, makeBackup } from "./support/backups.ts";
-import { ClusterUnderTest, nodeNames, nodeOtherThan } from "./support/cluster.ts";
+import { ClusterUnderTest, type PodObject, nodeNames, nodeOtherThan } from "./support/cluster.ts";
 import { NO_NODES, harm } from "./support/nodes.ts";
-import { installOperator } from "./support/operator.ts";
+import { installOperator, operatorPods } from "./support/operator.ts";
 import { Toolbox, createClaim } from "./support/toolbox.ts";
 import { Witness } from "./support/witness.ts";
 
@@ -100,7 +100,8 @@ describe("a restore from a claim on another node", () => {
 
   it("lets the other members serve again if its node fails", { skip: NO_NODES }, async () => {
     const [ids, failing] = [await cluster.ids(), await cluster.nodeOf("kv-0")];
-    await installOperator(`nodeSelector.kubernetes\\.io/hostname=${node}`);
+    if (((await operatorPods()) as PodObject[]).some(({ spec }) => spec.nodeName === failing))
+      await installOperator(`nodeSelector.kubernetes\\.io/hostname=${node}`);
     await stopFor("stranded");
     await harm("kill", failing);
     try {
