@@ -5,10 +5,9 @@ import { findCondition } from "../../operator/api/conditions.ts";
 import type {
   QuorateBackup,
   QuorateBackupSchedule,
-  QuorateCluster,
   QuorateTask,
 } from "../../operator/api/gen/types.ts";
-import type { KubeObject, ObjectRef } from "../../operator/kube/api.ts";
+import type { ObjectRef } from "../../operator/kube/api.ts";
 import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,
@@ -22,6 +21,7 @@ import { until } from "../support/tools.ts";
 import { api, eventually } from "./support/api.ts";
 import { backupNames, completed, makeBackup, makeSchedule } from "./support/backups.ts";
 import { ClusterUnderTest, type PodObject, nodeOtherThan } from "./support/cluster.ts";
+import { loseDisk } from "./support/disks.ts";
 import { IMAGE } from "./support/image.ts";
 import { kubectl } from "./support/kubectl.ts";
 import { NO_NODES, harm } from "./support/nodes.ts";
@@ -42,14 +42,6 @@ const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((name) => require("
 const options = { host, port: 2379, path: "/v3/maintenance/alarm", method: "POST", ca, cert, key };
 require("node:https").request(options, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1))
   .end(JSON.stringify({ action: "ACTIVATE", alarm: "CORRUPT", memberID: BigInt("0x" + id).toString() }));`;
-
-/** Waits for a condition of the current spec whose "REASON: MESSAGE" matches. */
-async function says(cluster: ClusterUnderTest, pattern: RegExp): Promise<void> {
-  const matches = ({ status, metadata }: QuorateCluster): boolean =>
-    status?.observedGeneration === metadata.generation &&
-    (status?.conditions ?? []).some(({ reason, message }) => pattern.test(`${reason}: ${message}`));
-  await cluster.until(`it says ${pattern.source}`, matches, STEP_MS_MAX);
-}
 
 function manifest(kind: string, metadata: object, spec: object): object {
   return { apiVersion: "quorate.io/v1alpha1", kind, metadata, spec };
@@ -82,24 +74,6 @@ function freeze(namespace: string, resource: string, expression = "false"): obje
       spec: { policyName: namespace, validationActions: ["Deny"] },
     },
   );
-}
-
-async function loseDisk(cluster: ClusterUnderTest, ordinal: number): Promise<void> {
-  await cluster.patch({ paused: true });
-  // The pod of a finished restore would keep the claim, and a paused operator does not delete it.
-  await kubectl(["delete", "jobs", "--all", "--namespace", cluster.namespace]);
-  await api.delete(PERSISTENT_VOLUME_CLAIM, cluster.claim(ordinal));
-  await api.delete(POD, cluster.pod(ordinal), { gracePeriodSeconds: 1 });
-  const isNew = (claim: KubeObject | null): boolean =>
-    claim?.metadata.deletionTimestamp === undefined;
-  await eventually(
-    "the disk is gone",
-    PERSISTENT_VOLUME_CLAIM,
-    cluster.claim(ordinal),
-    isNew,
-    STEP_MS_MAX,
-  );
-  await cluster.patch({ paused: false });
 }
 
 describe("the operator's guards", { concurrency: 2 }, () => {
@@ -218,7 +192,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
 
     it("start no empty cluster in place of one that has lost its only disk", async () => {
       await loseDisk(cluster, 0);
-      await says(cluster, /^DataLost: .*the disks of all members are empty/);
+      await cluster.says(/^DataLost: .*the disks of all members are empty/);
     });
 
     it("let a schedule rest while its cluster hibernates", async () => {
@@ -235,10 +209,10 @@ describe("the operator's guards", { concurrency: 2 }, () => {
       const policy = freeze(namespace, "configmaps", isUnfinished);
       await kubectl(["apply", "--filename=-"], policy);
       const seed = await cluster.sibling("seed", spec);
-      await says(seed, /^Refused: .*change freeze/);
+      await seed.says(/^Refused: .*change freeze/);
       await loseDisk(seed, 0);
       await kubectl(["delete", "--filename=-"], policy);
-      await says(seed, /^SeedLost/);
+      await seed.says(/^SeedLost/);
       await seed.unmake();
     });
 
@@ -251,7 +225,8 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         "--namespace",
         namespace,
       ]);
-      await says(await cluster.sibling("other", spec), /^ForeignObject: .*other-journal/);
+      const other = await cluster.sibling("other", spec);
+      await other.says(/^ForeignObject: .*other-journal/);
       assert.equal(await api.get(STATEFUL_SET, at("other")), null);
     });
   });
@@ -291,7 +266,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         // Kubernetes records the eviction in the budget, for two minutes, before it checks the UID.
         await assert.rejects(api.evict(cluster.pod(0), { uid: "another" }), /precondition/i);
         await cluster.patch(NEW_TEMPLATE);
-        await says(cluster, /^AwaitEviction/);
+        await cluster.says(/^AwaitEviction/);
         const read = (): Promise<string> =>
           inNamespace("get", "configmap/kv-journal", "-o=jsonpath={.data.journal}");
         // In place of ten minutes of waiting.
@@ -314,7 +289,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
     it("stop at a journal that they cannot read, and rebuild a lost one", () =>
       undisturbed(async () => {
         await api.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal: "{" } });
-        await says(cluster, /^JournalUnreadable/);
+        await cluster.says(/^JournalUnreadable/);
         await api.delete(CONFIG_MAP, at("kv-journal"));
       }));
 
@@ -322,7 +297,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
       undisturbed(async () => {
         const day = new Date(Date.now() + 3 * 86_400_000).toUTCString().slice(0, 3);
         await cluster.patch({ ...NEW_TEMPLATE, update: { windows: [`${day} 02:00-03:00`] } });
-        await says(cluster, /wait for the next update window/);
+        await cluster.says(/wait for the next update window/);
         await cluster.patch({ podTemplate: null, update: null });
       }));
 
@@ -344,7 +319,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         const runs = (found: QuorateBackup | null): boolean => found?.status?.phase === "Running";
         await eventually("the backup runs", QUORATE_BACKUP, at("slow"), runs, STEP_MS_MAX);
         await cluster.patch(NEW_TEMPLATE);
-        await says(cluster, /^AwaitBackup/);
+        await cluster.says(/^AwaitBackup/);
         await cluster.patch({ podTemplate: null });
         await cluster.ready(STEP_MS_MAX);
         await api.delete(QUORATE_BACKUP, at("slow"));
@@ -360,7 +335,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
           );
         await until("the policy applies", STEP_MS_MAX, isFrozen, 500);
         await cluster.patch(NEW_TEMPLATE);
-        await says(cluster, /^Refused: .*change freeze/);
+        await cluster.says(/^Refused: .*change freeze/);
         await cluster.patch({ podTemplate: null });
         await cluster.ready(STEP_MS_MAX);
         await kubectl(["delete", "--filename=-"], freeze(namespace, "statefulsets"));
@@ -371,7 +346,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         const files = ["tls.crt", "tls.key", "ca.crt"].map((key) => `--from-literal=${key}=text`);
         await inNamespace("create", "secret", "generic", "wrong", ...files);
         await cluster.patch({ tls: { client: { issuer: { secretRef: { name: "wrong" } } } } });
-        await says(cluster, /^RefusedCertificate: .*wrong/);
+        await cluster.says(/^RefusedCertificate: .*wrong/);
         await box.ctl("get", "key", "--command-timeout=30s");
         await cluster.patch({ tls: null });
       }));
@@ -387,7 +362,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
           "--command-timeout=30s",
         );
         await cluster.patch({ replicas: 5 });
-        await says(cluster, /^Stranger/);
+        await cluster.says(/^Stranger/);
         assert.equal(await api.get(POD, cluster.pod(3)), null);
         await cluster.patch({ replicas: 3 });
         await box.ctl(
@@ -405,7 +380,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         const [member] = await cluster.members();
         await box.run("node", "-e", RAISE_ALARM, hostOf("kv-1"), member?.id ?? "");
         await cluster.patch(NEW_TEMPLATE);
-        await says(cluster, /^AwaitAlarms: .*CORRUPT/);
+        await cluster.says(/^AwaitAlarms: .*CORRUPT/);
         await cluster.patch({ podTemplate: null, repair: null });
       }));
 
@@ -414,7 +389,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         await inNamespace("create", "quota", "small", "--hard=pods=1");
         await inNamespace("wait", "quota/small", "--for=jsonpath={.status.used.pods}");
         await cluster.patch({ replicas: 5 });
-        await says(cluster, /^PodRejected: .*kv-3.*exceeded quota: small/);
+        await cluster.says(/^PodRejected: .*kv-3.*exceeded quota: small/);
         await cluster.patch({ replicas: 3 });
         await cluster.ready(STEP_MS_MAX);
         await inNamespace("delete", "quota", "small");
@@ -433,10 +408,10 @@ describe("the operator's guards", { concurrency: 2 }, () => {
       const fence = (names: string): Promise<string> =>
         inNamespace("annotate", "--overwrite", "qc/kv", `quorate.io/fenced-members=${names}`);
       await fence("kv-0,kv-1");
-      await says(cluster, /^SpecRefused: .*kv-1 cannot be fenced/);
+      await cluster.says(/^SpecRefused: .*kv-1 cannot be fenced/);
       await fence("kv-0");
       await cluster.patch({ ...NEW_TEMPLATE, replicas: 1 });
-      await says(cluster, /^AwaitMembers: .*kv-0 is not healthy/);
+      await cluster.says(/^AwaitMembers: .*kv-0 is not healthy/);
       await witness.writes(20);
       await cluster.patch({ podTemplate: null, replicas: 3 });
       await fence("");
@@ -458,7 +433,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         await harm("cut", silent);
         try {
           await api.delete(POD, cluster.pod(ordinal), { gracePeriodSeconds: 1 });
-          await says(cluster, /^PodNotStopped/);
+          await cluster.says(/^PodNotStopped/);
           assert.equal((await api.get(POD, cluster.pod(ordinal)))?.metadata.uid, uid);
         } finally {
           await harm("join", silent);
@@ -471,12 +446,12 @@ describe("the operator's guards", { concurrency: 2 }, () => {
     it("finish a removal despite a newer spec, and do not erase a retained volume for a new member", async () => {
       await api.mergePatch(POD, cluster.pod(1), { metadata: { finalizers: ["example.org/hold"] } });
       await cluster.patch({ replicas: 1 });
-      await says(cluster, /^AwaitPodGone: .*kv-1/);
+      await cluster.says(/^AwaitPodGone: .*kv-1/);
       const retained = await api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(1));
       await cluster.patch({ replicas: 3 });
-      await says(cluster, /^AwaitPodGone: .*kv-1/);
+      await cluster.says(/^AwaitPodGone: .*kv-1/);
       await api.mergePatch(POD, cluster.pod(1), { metadata: { finalizers: null } });
-      await says(cluster, /^RetainedClaim: .*data-kv-1/);
+      await cluster.says(/^RetainedClaim: .*data-kv-1/);
       assert.match(await inNamespace("get", "configmap/kv-journal", "-o=json"), /kv-1 was removed/);
       const { uid, deletionTimestamp } =
         (await api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(1)))?.metadata ?? {};

@@ -96,6 +96,16 @@ export class ClusterUnderTest {
     return await this.until(`${type} is ${status}`, is, timeoutMs);
   }
 
+  /** Waits for a condition of the current spec whose "REASON: MESSAGE" matches. */
+  async says(pattern: RegExp): Promise<void> {
+    const matches = ({ status, metadata }: QuorateCluster): boolean =>
+      status?.observedGeneration === metadata.generation &&
+      (status?.conditions ?? []).some(({ reason, message }) =>
+        pattern.test(`${reason}: ${message}`),
+      );
+    await this.until(`it says ${pattern.source}`, matches, 180_000);
+  }
+
   async patch(spec: object): Promise<void> {
     await api.mergePatch(QUORATE_CLUSTER, this.ref, { spec });
   }

@@ -11,6 +11,8 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   "operator-1, Stranger: one learner": ["guards", "add no member beside a learner"],
   "operator-2, AwaitMembers: a quorum stays": ["guards", "nor remove a second member"],
   "operator-3: no repair without a member list": ["quorum", "the operator replaces neither"],
+  // The operator's code runs in the test's process, against the real API server.
+  "operator-4: no action on outdated reads": ["wrong-data", "has changed since it was read"],
   "operator-5, RetainedClaim: disks stay": ["guards", "do not erase a retained volume"],
   "operator-6, DataLost: no second bootstrap": ["guards", "start no empty cluster"],
   "operator-6: none over older disks": ["people-and-tools", "recovers from one kept volume"],
@@ -30,8 +32,10 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   AwaitEviction: ["guards", "while another one may be getting evicted"],
   AwaitWindow: ["guards", "outside the update window"],
   BackupUnusable: ["guards", "and do not restore it"],
+  "DataLost: another history": ["wrong-data", "a member with another history"],
   ForeignObject: ["guards", "take no object of another owner"],
   JournalUnreadable: ["guards", "stop at a journal that they cannot read"],
+  MixedClusters: ["wrong-data", "adopts no disks of two clusters"],
   NoSpace: ["storage", "frees space by itself"],
   "NotRepeated: a task with its cluster": ["guards", "in one file with its cluster"],
   "NotRepeated: a task in the journal": ["guards", "but not for a GitOps tool"],
@@ -49,6 +53,7 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   "SpecRefused: a downgrade": ["versions", "only after a task allows it"],
   "SpecRefused: a format": ["upgrade-helm", "refuses the way back"],
   "SpecRefused: a second fence": ["guards", "neither fence, restart, nor remove"],
+  "SpecRefused: no majority has one history": ["wrong-data", "no majority has the same data"],
   "SpecRefused: volumes that cannot grow": ["storage", "reports volumes that cannot grow"],
   "a copied namespace stays apart": ["people-and-tools", "by a copy in another namespace"],
   "a drain leaves a quorum": ["disruption", "lets a drain evict one pod"],
@@ -65,11 +70,7 @@ export const GUARDS: Readonly<Record<string, Test>> = {
 
 /** Guards that no test here fires, and what it would take. */
 export const ONLY_MODELED: Readonly<Record<string, string>> = {
-  "operator-4": "an object that changes between two calls of one reconcile",
-  "DataLost: another history": "older copies of a majority's volumes",
-  MixedClusters: "volumes of two clusters with the same name",
   "SourceReplaced, SnapshotExists": "a CSI driver with snapshots",
-  "SpecRefused: no majority has one history": "members whose data differ",
 };
 
 /** Rules and reasons of `Stalled` that only report. */

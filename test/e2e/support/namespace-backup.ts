@@ -8,8 +8,9 @@ import {
   PERSISTENT_VOLUME_CLAIM,
   POD,
 } from "../../../operator/kube/resources.ts";
-import { run, until } from "../../support/tools.ts";
+import { until } from "../../support/tools.ts";
 import { api } from "./api.ts";
+import { copyDirectory } from "./disks.ts";
 import { kubectl } from "./kubectl.ts";
 import { createNamespace } from "./operator.ts";
 
@@ -85,7 +86,7 @@ export async function backUpAndDelete(namespace: string, folder: string): Promis
       name: String(spec?.["volumeName"]),
     });
     if (volume === null) throw new Error(`the claim ${metadata.name} has no volume`);
-    await copy(volume.spec.hostPath.path, join(folder, metadata.name));
+    await copyDirectory(volume.spec.hostPath.path, join(folder, metadata.name));
     volumes.set(metadata.name, volume);
   }
   await setFinalizers(null);
@@ -102,7 +103,7 @@ export async function restoreNamespace(
   for (const [claim, { apiVersion, kind, spec }] of volumes) {
     const name = `restored-${randomUUID()}`;
     const path = join(dirname(spec.hostPath.path), name);
-    await copy(join(folder, claim), path);
+    await copyDirectory(join(folder, claim), path);
     const claimRef = { namespace, name: claim };
     items.push({
       apiVersion,
@@ -138,11 +139,4 @@ function restored(
     metadata: { name, namespace, labels, annotations, finalizers, managedFields },
     spec: spec === undefined ? undefined : { ...spec, ...changes[rest.kind] },
   };
-}
-
-async function copy(from: string, to: string): Promise<void> {
-  const { code, stderr } = await run(["cp", "--archive", "--sparse=always", from, to], {
-    timeoutMs: 120_000,
-  });
-  if (code !== 0) throw new Error(`copying a volume: ${stderr}`);
 }

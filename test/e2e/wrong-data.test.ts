@@ -1,0 +1,247 @@
+/** Fires the guards against wrong disks and outdated reads, and follows each one's advice. */
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { chownSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { BackupService } from "../../operator/backup/backup-service.ts";
+import { act } from "../../operator/cluster/act/act.ts";
+import { type Observer, observe } from "../../operator/cluster/observe/observe.ts";
+import type { ObjectRef } from "../../operator/kube/api.ts";
+import {
+  CONFIG_MAP,
+  PERSISTENT_VOLUME_CLAIM,
+  POD,
+  QUORATE_CLUSTER,
+} from "../../operator/kube/resources.ts";
+import { MemberAdminPool } from "../../operator/members/client.ts";
+import type { BootReport } from "../../src/api/boot.ts";
+import { divert } from "../support/damage.ts";
+import { until } from "../support/tools.ts";
+import { api, askPod, eventually } from "./support/api.ts";
+import { completed, makeBackup } from "./support/backups.ts";
+import { ClusterUnderTest } from "./support/cluster.ts";
+import { copyDirectory, dataDirOf } from "./support/disks.ts";
+import { IMAGE } from "./support/image.ts";
+import { kubectl } from "./support/kubectl.ts";
+import { NO_NODES } from "./support/nodes.ts";
+import { OPERATOR_NAMESPACE, installOperator } from "./support/operator.ts";
+import { createClaim } from "./support/toolbox.ts";
+
+const STEP_MS_MAX = 300_000;
+const ONE_BY_ONE = { concurrency: 1 };
+const ORDINALS = [0, 1, 2];
+const THREE = { replicas: 3, unsafe: { plaintext: true } };
+
+/** Runs `quorate ctl` against one member, in its pod. */
+async function ctl({ namespace, name }: ObjectRef, ...words: string[]): Promise<string> {
+  const program = ["quorate", "ctl", "--endpoints=http://127.0.0.1:2379", "--command-timeout=60s"];
+  const output = await kubectl([
+    "exec",
+    `--namespace=${namespace}`,
+    name,
+    "--",
+    ...program,
+    ...words,
+  ]);
+  return output.trim().replaceAll("\n", " ");
+}
+
+async function reaches(pod: ObjectRef, phase: BootReport["phase"]): Promise<void> {
+  const isReached = async (): Promise<boolean> =>
+    ((await askPod(pod, 2381, "/boot").catch(() => null)) as BootReport | null)?.phase === phase;
+  await until(`${pod.name} is ${phase}`, STEP_MS_MAX, isReached, 500);
+}
+
+async function stopped(cluster: ClusterUnderTest): Promise<void> {
+  for (const at of ORDINALS)
+    await eventually("the pod is gone", POD, cluster.pod(at), (pod) => pod === null, STEP_MS_MAX);
+}
+
+async function whileHibernating(
+  cluster: ClusterUnderTest,
+  change: () => Promise<void>,
+): Promise<void> {
+  await cluster.patch({ replicas: 0 });
+  await stopped(cluster);
+  await change();
+  await cluster.patch({ replicas: 3 });
+}
+
+/** Changes if a member's claim is deleted or replaced. */
+async function claimsOf(cluster: ClusterUnderTest): Promise<unknown> {
+  const claims = await Promise.all(
+    ORDINALS.map((at) => api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(at))),
+  );
+  return claims.map((claim) => [claim?.metadata.uid, claim?.metadata.deletionTimestamp]);
+}
+
+describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
+  let copies: string;
+
+  before(async () => {
+    copies = mkdtempSync(join(tmpdir(), "e2e-disks-"));
+    await installOperator();
+  });
+  after(() => rmSync(copies, { recursive: true }));
+
+  describe("with outdated disks and reads", ONE_BY_ONE, () => {
+    const namespace = "e2e-outdated";
+    const at = (name: string): ObjectRef => ({ namespace, name });
+    let cluster: ClusterUnderTest;
+
+    before(async () => {
+      cluster = await ClusterUnderTest.create(namespace, THREE);
+      await cluster.ready(STEP_MS_MAX);
+    });
+    after(async () => await cluster.remove());
+
+    it("keeps the disk of a member with another history until a task replaces it", async () => {
+      const fence = async (names: string): Promise<void> => {
+        const annotations = { "quorate.io/fenced-members": names };
+        await api.mergePatch(QUORATE_CLUSTER, cluster.ref, { metadata: { annotations } });
+      };
+      const claims = await claimsOf(cluster);
+      const majority = [await dataDirOf(cluster, 0), await dataDirOf(cluster, 1)];
+      await whileHibernating(cluster, async () => {
+        for (const [i, path] of majority.entries()) await copyDirectory(path, join(copies, `${i}`));
+      });
+      await cluster.ready(STEP_MS_MAX);
+      await ctl(cluster.pod(2), "put", "history", "first");
+      // Otherwise this member would tell the others what they have forgotten.
+      await fence("kv-2");
+      await reaches(cluster.pod(2), "Fenced");
+      await whileHibernating(cluster, async () => {
+        for (const [i, path] of majority.entries()) await copyDirectory(join(copies, `${i}`), path);
+      });
+      await cluster.untilCondition("Available", "True", STEP_MS_MAX);
+      await ctl(cluster.pod(0), "put", "history", "second");
+      await fence("");
+      await cluster.says(/^DataLost: .*writes that only kv-2 has.*replaceMember/);
+      await ctl(cluster.pod(1), "put", "majority", "serves");
+      assert.deepEqual(await claimsOf(cluster), claims);
+
+      await cluster.task("replace", { replaceMember: { member: "kv-2" } }, STEP_MS_MAX);
+      await cluster.ready(STEP_MS_MAX);
+      assert.equal(await ctl(cluster.pod(2), "get", "history"), "history second");
+    });
+
+    // Nothing can hold the installed operator between two calls, so its code runs in this process.
+    it("deletes no pod if an object has changed since it was read", async (test) => {
+      const admins = new MemberAdminPool();
+      test.after(() => admins.close());
+      const { name: image, repository, tag: version } = IMAGE;
+      const observer: Observer = {
+        kube: api,
+        admins,
+        restores: (kube) => new BackupService(kube),
+        defaults: {
+          image,
+          repository,
+          version,
+          layoutRevision: "v1",
+          namespace: OPERATOR_NAMESPACE,
+          clusterDomain: "cluster.local",
+        },
+        now: Date.now,
+        entropy: randomUUID,
+      };
+      const prepare = async (): Promise<() => Promise<void>> => {
+        const { observed, admin } = await observe(observer, await cluster.get());
+        const uid = observed.pods.get("kv-2")?.metadata.uid ?? "";
+        return () => act(observer, admin, observed, { kind: "deletePod", name: "kv-2", uid });
+      };
+      const uid = (await api.get(POD, cluster.pod(2)))?.metadata.uid ?? "";
+
+      let deletePod = await prepare();
+      await cluster.patch({ paused: true });
+      await assert.rejects(deletePod, /the cluster kv has changed/);
+      await cluster.says(/^Paused/);
+
+      deletePod = await prepare();
+      await api.mergePatch(CONFIG_MAP, at("kv-journal"), { metadata: { annotations: { a: "b" } } });
+      await assert.rejects(deletePod, /its journal has changed/);
+      const { metadata } = (await api.get(POD, cluster.pod(2))) ?? assert.fail("it was deleted");
+      assert.deepEqual([metadata.uid, metadata.deletionTimestamp], [uid, undefined]);
+
+      // The next reconcile succeeds. A delayed copy of its request does not hit the new pod.
+      deletePod = await prepare();
+      await deletePod();
+      await cluster.podReady(cluster.pod(2), uid, STEP_MS_MAX);
+      const lives = await cluster.lives();
+      await assert.rejects(deletePod, /precondition/i);
+
+      deletePod = await prepare();
+      await kubectl(["delete", "statefulset/kv", "--cascade=orphan", `--namespace=${namespace}`]);
+      await assert.rejects(deletePod, /its StatefulSet has changed/);
+      await cluster.patch({ paused: false });
+      await cluster.ready(STEP_MS_MAX);
+      assert.deepEqual(await cluster.lives(), lives);
+    });
+  });
+
+  describe("with disks that disagree", ONE_BY_ONE, () => {
+    const namespace = "e2e-disagreeing";
+    const at = (name: string): ObjectRef => ({ namespace, name });
+    let cluster: ClusterUnderTest;
+
+    before(async () => {
+      const server = { extraArgs: { "corrupt-check-time": "3s" } };
+      cluster = await ClusterUnderTest.create(namespace, { ...THREE, server });
+      await cluster.ready(STEP_MS_MAX);
+      for (const key of ["k1", "k2"]) await ctl(cluster.pod(0), "put", key, "right");
+      await createClaim(at("shelf"));
+      const annotations = { "volume.kubernetes.io/selected-node": await cluster.nodeOf("kv-0") };
+      await api.mergePatch(PERSISTENT_VOLUME_CLAIM, at("shelf"), { metadata: { annotations } });
+      await makeBackup(at("sound"), { pvc: { claimName: "shelf" } });
+      await completed(at("sound"), STEP_MS_MAX);
+    });
+    after(async () => await cluster.remove());
+
+    async function assertRepaired(): Promise<void> {
+      await cluster.ready(STEP_MS_MAX);
+      assert.equal(await ctl(cluster.pod(2), "get", "k", "--prefix"), "k1 right k2 right");
+    }
+
+    it("replaces no member if no majority has the same data, and restores a backup", async () => {
+      const claims = await claimsOf(cluster);
+      await whileHibernating(cluster, async () => {
+        await copyDirectory(await dataDirOf(cluster, 2), join(copies, "former"));
+        for (const ordinal of [1, 2]) {
+          const path = await dataDirOf(cluster, ordinal);
+          await divert(path, `k${ordinal}`);
+          const { uid, gid } = statSync(path);
+          for (const name of readdirSync(path, { recursive: true, encoding: "utf8" }))
+            chownSync(join(path, name), uid, gid);
+        }
+      });
+      await cluster.says(/^SpecRefused: .*kv-0 against kv-1 against kv-2.*restore a backup/);
+      assert.deepEqual(await claimsOf(cluster), claims);
+
+      const restore = { from: { backupRef: { name: "sound" } }, acknowledgeDataLoss: true };
+      await cluster.task("back", { restore }, STEP_MS_MAX);
+      await assertRepaired();
+    });
+
+    it("adopts no disks of two clusters until the wrong claim is deleted", async () => {
+      const claims = await claimsOf(cluster);
+      await cluster.unmake();
+      await stopped(cluster);
+      // The restore has given the cluster another ID than this copy has.
+      await copyDirectory(join(copies, "former"), await dataDirOf(cluster, 2));
+      await cluster.make(THREE);
+      // The operator adopts a quorum without waiting for the other pods, so all must run before it looks.
+      await eventually("the pod exists", POD, cluster.pod(2), (pod) => pod !== null, STEP_MS_MAX);
+      await cluster.patch({ paused: true });
+      await reaches(cluster.pod(2), "Running");
+      await cluster.patch({ paused: false });
+      await cluster.says(/^MixedClusters: .*delete the claims that you do not need/);
+      assert.deepEqual(await claimsOf(cluster), claims);
+
+      await api.delete(PERSISTENT_VOLUME_CLAIM, cluster.claim(2));
+      await api.delete(POD, cluster.pod(2));
+      await assertRepaired();
+    });
+  });
+});
