@@ -245,8 +245,11 @@ export class Admission {
     peer.apart = verdict?.areApart === true ? theirs : null;
     const own = this.#standing();
     const side = own.voters.filter((id) => !this.isApart(id));
+    // The peer's voters stay as they were, so this side would lose its majority of them by replacing its own members.
+    const isOnSide = (id: bigint): boolean =>
+      side.includes(id) || this.#context.machine.members.isRemoved(id);
     const isMajorityOf = (voters: readonly bigint[]): boolean =>
-      voters.filter((id) => side.includes(id)).length >= majority(voters.length);
+      voters.filter(isOnSide).length >= majority(voters.length);
     // An older disk also has an older membership, whose majority may be a minority of the real cluster.
     const isUsurper = [...this.#peers.values()].some(
       ({ apart }) =>

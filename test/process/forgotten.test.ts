@@ -190,6 +190,40 @@ describe("a member that has forgotten", () => {
       });
     });
 
+  it("goes on after it has replaced the peer with the other history, and removed another one", async () => {
+    await withMembers(3, ["--strict-reconfig-check=false"], async (cluster) => {
+      const [staying, leaving, returning] = [
+        cluster.member(0),
+        cluster.member(1),
+        cluster.member(2),
+      ];
+      const remove = async (member: Member): Promise<void> => {
+        const ID = await idOf(member);
+        await member.stop("SIGTERM");
+        await staying.awaitHealthy();
+        await changeMembers(staying, "MemberRemove", { ID });
+        cluster.members.splice(cluster.members.indexOf(member), 1);
+        replaceDisk(member, null);
+      };
+      await awaitSeen(returning);
+      await Promise.all(cluster.members.map((member) => member.stop("SIGKILL")));
+      for (const member of [staying, leaving]) replaceDisk(member, null);
+      await restartAll(cluster, [staying, leaving]);
+      cluster.restart(returning);
+      await awaitSidelined(returning, OTHER_HISTORY);
+      await remove(returning);
+      const added = await grow(cluster);
+      await remove(leaving);
+      // This gives the member several ticks to judge its new membership.
+      await added.stop("SIGTERM");
+      cluster.join(added);
+      await until("the cluster serves", 60_000, () => {
+        assert.equal(hasLogged(staying, "this member is kept out"), false);
+        return added.healthy();
+      });
+    });
+  });
+
   it("catches up from the newest of three copies that were taken at different times, and votes again", async () => {
     await withMembers(3, [], async (cluster) => {
       const [newest, older] = [cluster.member(2), cluster.members.slice(0, 2)];
