@@ -39,7 +39,8 @@ export const REMEDIES = {
   deleteJournal: (): string => "delete it",
   removeStranger: (): string => "Remove it with quorate ctl member remove if you do not need it",
   createReplaceTask: (): string => "create a QuorateTask replaceMember",
-  replaceWrongMembers: (): string => "replace the wrong members with QuorateTasks",
+  replaceWrongMembers: (): string =>
+    "replace the wrong members with QuorateTasks while a correct member leads, since replacements copy the leader's data",
   addMembers: (): string => "add members first",
   renameTask: (): string => "To run it, create a task with another name",
   allowRepeat: (annotation: string): string =>
