@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { STALLED_REASONS } from "../../operator/api/reasons.ts";
-import { GUARDS, ONLY_MODELED, REPORTS } from "../e2e/support/guards.ts";
+import { GUARDS, REPORTS } from "../e2e/support/guards.ts";
 import { ROOT } from "./scan.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
 describe("test/e2e/support/guards.ts", () => {
   it("lists every rule of the operator, and every reason for which it stops", () => {
-    const keys = [...Object.keys({ ...GUARDS, ...ONLY_MODELED }), ...REPORTS];
+    const keys = [...Object.keys(GUARDS), ...REPORTS];
     const listed = new Set(keys.flatMap((key) => key.split(/[,:] /)));
     const rules = read("docs/architecture.md").match(/operator-\d+/g) ?? assert.fail("no rules");
     const missing = [...rules, ...Object.keys(STALLED_REASONS)].filter((name) => !listed.has(name));

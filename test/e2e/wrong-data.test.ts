@@ -1,11 +1,13 @@
-/** Fires the guards against wrong disks and outdated reads, and follows each one's advice. */
+/** Fires the guards against wrong disks, wrong snapshots, and outdated reads, and follows each one's advice. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { chownSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import type { QuorateBackup } from "../../operator/api/gen/types.ts";
 import { BackupService } from "../../operator/backup/backup-service.ts";
+import type { VolumeSnapshot } from "../../operator/backup/volume-snapshot.ts";
 import { act } from "../../operator/cluster/act/act.ts";
 import { type Observer, observe } from "../../operator/cluster/observe/observe.ts";
 import type { ObjectRef } from "../../operator/kube/api.ts";
@@ -13,16 +15,20 @@ import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,
   POD,
+  QUORATE_BACKUP,
   QUORATE_CLUSTER,
+  VOLUME_SNAPSHOT,
+  apiVersion,
 } from "../../operator/kube/resources.ts";
 import { MemberAdminPool } from "../../operator/members/client.ts";
 import type { BootReport } from "../../src/api/boot.ts";
 import { divert } from "../support/damage.ts";
+import { installKind, removeKind } from "../support/kinds.ts";
 import { until } from "../support/tools.ts";
 import { api, askPod, eventually } from "./support/api.ts";
 import { completed, makeBackup } from "./support/backups.ts";
 import { ClusterUnderTest } from "./support/cluster.ts";
-import { copyDirectory, dataDirOf } from "./support/disks.ts";
+import { copyDirectory, dataDirOf, loseDisk } from "./support/disks.ts";
 import { IMAGE } from "./support/image.ts";
 import { kubectl } from "./support/kubectl.ts";
 import { NO_NODES } from "./support/nodes.ts";
@@ -86,7 +92,7 @@ describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
   });
   after(() => rmSync(copies, { recursive: true }));
 
-  describe("with outdated disks and reads", ONE_BY_ONE, () => {
+  describe("with outdated disks, reads, and snapshots", ONE_BY_ONE, () => {
     const namespace = "e2e-outdated";
     const at = (name: string): ObjectRef => ({ namespace, name });
     let cluster: ClusterUnderTest;
@@ -178,6 +184,49 @@ describe("the operator", { concurrency: 2, skip: NO_NODES }, () => {
       await cluster.patch({ paused: false });
       await cluster.ready(STEP_MS_MAX);
       assert.deepEqual(await cluster.lives(), lives);
+    });
+
+    // There is no CSI driver. The API server stores the VolumeSnapshots, and this test writes their status.
+    it("accepts no VolumeSnapshot of another owner, or of a replaced volume", async (test) => {
+      if (await installKind(api, VOLUME_SNAPSHOT))
+        test.after(() => removeKind(api, VOLUME_SNAPSHOT));
+      const status = { readyToUse: true };
+      const reports = async (reason: string): Promise<string | undefined> => {
+        const has = (backup: QuorateBackup | null): boolean =>
+          backup?.status?.conditions?.some((each) => each.reason === reason) === true;
+        return (await eventually(reason, QUORATE_BACKUP, at("first"), has, STEP_MS_MAX))?.status
+          ?.phase;
+      };
+      const requested = (name: string): Promise<VolumeSnapshot | null> =>
+        eventually<VolumeSnapshot>(
+          "it exists",
+          VOLUME_SNAPSHOT,
+          at(name),
+          (found) => found !== null,
+          STEP_MS_MAX,
+        );
+
+      await api.create<VolumeSnapshot>(VOLUME_SNAPSHOT, {
+        apiVersion: apiVersion(VOLUME_SNAPSHOT),
+        kind: VOLUME_SNAPSHOT.kind,
+        metadata: { namespace, name: "first" },
+        spec: { source: { persistentVolumeClaimName: "another" } },
+        status,
+      });
+      await makeBackup(at("first"), { volumeSnapshot: {} });
+      assert.equal(await reports("SnapshotExists"), "Pending");
+      await api.delete(VOLUME_SNAPSHOT, at("first"));
+
+      const claim = (await requested("first"))?.spec.source.persistentVolumeClaimName;
+      await loseDisk(cluster, Number(claim?.at(-1)));
+      await cluster.ready(STEP_MS_MAX);
+      await api.mergePatch(VOLUME_SNAPSHOT, at("first"), { status });
+      assert.equal(await reports("SourceReplaced"), "Failed");
+
+      await makeBackup(at("second"), { volumeSnapshot: {} });
+      await requested("second");
+      await api.mergePatch(VOLUME_SNAPSHOT, at("second"), { status });
+      await completed(at("second"), STEP_MS_MAX);
     });
   });
 

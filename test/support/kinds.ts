@@ -18,7 +18,11 @@ export async function installKind(kube: KubeClient, resource: Resource): Promise
   await kube.create<KubeObject & { spec: object }>(CUSTOM_RESOURCE_DEFINITION, {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
-    metadata: { name: nameOf(resource) },
+    // Groups under k8s.io require this annotation.
+    metadata: {
+      name: nameOf(resource),
+      annotations: { "api-approved.kubernetes.io": "unapproved" },
+    },
     spec: {
       group,
       scope: namespaced ? "Namespaced" : "Cluster",

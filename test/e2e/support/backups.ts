@@ -10,6 +10,7 @@ import { api, eventually } from "./api.ts";
 
 type Spec = KubeObject & { spec: object };
 export type Destination =
+  | { readonly volumeSnapshot: object }
   | { readonly storeRef: { readonly name: string }; readonly path?: string }
   | { readonly pvc: { readonly claimName: string; readonly subPath?: string } };
 

@@ -50,6 +50,8 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   "RollFailed: another protocol": ["versions", "that its peers reject"],
   SeedLost: ["guards", "is lost during the bootstrap"],
   SnapshotDamaged: ["backup", "is not restored from a damaged file"],
+  // There is no CSI driver: the test writes the status of the VolumeSnapshots.
+  "SnapshotExists, SourceReplaced": ["wrong-data", "accepts no VolumeSnapshot"],
   "SpecRefused: a downgrade": ["versions", "only after a task allows it"],
   "SpecRefused: a format": ["upgrade-helm", "refuses the way back"],
   "SpecRefused: a second fence": ["guards", "neither fence, restart, nor remove"],
@@ -66,11 +68,6 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   "the only voter keeps its data": ["guards", "refuse to replace the only voter"],
   "TLS separates no members": ["transport", "can reverse a migration halfway"],
   "volumes outlive their cluster": ["storage", "keeps its volumes when it is deleted"],
-};
-
-/** Guards that no test here fires, and what it would take. */
-export const ONLY_MODELED: Readonly<Record<string, string>> = {
-  "SourceReplaced, SnapshotExists": "a CSI driver with snapshots",
 };
 
 /** Rules and reasons of `Stalled` that only report. */
