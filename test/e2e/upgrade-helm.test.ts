@@ -28,7 +28,10 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
     });
     await cluster.task("defragment", { defragment: {} }, STEP_MS_MAX);
   });
-  after(() => upgrade.stop());
+  after(async () => {
+    // The user goes first, while its cluster and the operator can still finalize it.
+    await upgrade.type("kubectl delete quorateusers --all").finally(() => upgrade.stop());
+  });
 
   it("upgrades its operator with the printed command, and no member restarts", () =>
     upgrade.changeOperator(newImage, async () => {
