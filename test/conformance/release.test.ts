@@ -1,4 +1,4 @@
-// @needs helm, quiet
+// @needs helm
 /** `npm run release` in a copy of the sources, with helm and npm, and a stand-in for podman. */
 import assert from "node:assert/strict";
 import {

@@ -1,3 +1,4 @@
+// @needs quiet
 /** A member and `npm start` on a terminal: how to connect, and how they stop. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -110,6 +111,7 @@ describe("npm start", () => {
     const [npx = "", ...words] = (await exampleCommand(shown)).split(" ");
     assert.match(await page.text(), /<title>Quorate/);
     // It must work without a network and with an empty npm cache.
+    // npx runs the `prepare` script, which rebuilds src/client/dist, so no other test may run meanwhile.
     const environment = { npm_config_cache: join(folder, "npm"), npm_config_offline: "true" };
     const put = new Terminal(`cd "${ROOT}" && ${[npx, ...words].join(" ")}`, environment);
     await put.shows("OK");
