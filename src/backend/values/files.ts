@@ -3,7 +3,7 @@ import { readdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { QuorateError } from "../../base/errors.ts";
+import { codeOf, QuorateError } from "../../base/errors.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";
 import { storageError } from "../level/errors.ts";
@@ -221,8 +221,7 @@ export class ValueFiles {
         try {
           return await work();
         } catch (error) {
-          const isFull = (error as NodeJS.ErrnoException).code === "ENOSPC";
-          if (!isFull || !(await this.waitForRoom())) throw error;
+          if (codeOf(error) !== "ENOSPC" || !(await this.waitForRoom())) throw error;
         }
       }
     });
