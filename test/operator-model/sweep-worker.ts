@@ -8,11 +8,9 @@ export interface SweepOrder {
   readonly count: number;
   readonly budgetMs: number;
   readonly strokes: number;
-  /** Difference between one seed and the next; 1 unless given. */
-  readonly step?: number;
   /** Theme of all runs; chosen by each seed unless given. */
   readonly theme?: string;
-  /** Runs exactly these seeds and themes, and ignores the fields above. Only for a single thread. */
+  /** Runs exactly these seeds and themes, and ignores the fields above. */
   readonly only?: readonly History[];
 }
 
@@ -24,10 +22,9 @@ export interface History {
 // Members without a leader reject thousands of calls, and collecting stack traces for them is slow.
 Error.stackTraceLimit = 0;
 
-const order = workerData as SweepOrder & { readonly last?: number };
-const { first, count, budgetMs, strokes, step = 1 } = order;
+const order = workerData as SweepOrder;
+const { first, count, budgetMs, strokes } = order;
 const end = performance.now() + budgetMs;
-const final = order.last ?? first + count - 1;
 for (const { seed, theme } of order.only ?? inTurn()) {
   if (performance.now() >= end) break;
   const about = theme === undefined ? {} : { theme: themeNamed(theme) };
@@ -37,5 +34,5 @@ for (const { seed, theme } of order.only ?? inTurn()) {
 }
 
 function* inTurn(): Generator<History> {
-  for (let seed = first; seed <= final; seed += step) yield { seed, theme: order.theme };
+  for (let seed = first; seed < first + count; seed++) yield { seed, theme: order.theme };
 }

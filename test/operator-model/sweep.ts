@@ -1,4 +1,4 @@
-/** Many randomized runs in worker threads. In the main thread the test runner would track millions of promises. */
+/** Many randomized runs in a worker thread. In the main thread the test runner would track millions of promises. */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import type { Verdict } from "./schedule.ts";
@@ -15,20 +15,15 @@ export interface Swept {
 /** Half of the young objects are garbage at once. A larger young generation avoids copying them. */
 const YOUNG_MB = 64;
 
-/** `first`, `count` and `budgetMs` apply to all threads together. Each thread stops at its first failed run. */
-export async function sweep(order: SweepOrder, threads = 1): Promise<Swept> {
+/** Stops at the first failed run. */
+export async function sweep(order: SweepOrder): Promise<Swept> {
   const verdicts: Verdict[] = [];
-  const ends: Promise<unknown>[] = [];
-  for (let thread = 0; thread < threads; thread++) {
-    const workerData: SweepOrder = { ...order, first: order.first + thread, step: threads };
-    const worker = new Worker(new URL("./sweep-worker.ts", import.meta.url), {
-      workerData: { ...workerData, last: order.first + order.count - 1 },
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
-    });
-    worker.on("message", (verdict: Verdict) => verdicts.push(verdict));
-    ends.push(once(worker, "exit"));
-  }
-  await Promise.all(ends);
+  const worker = new Worker(new URL("./sweep-worker.ts", import.meta.url), {
+    workerData: order,
+    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
+  });
+  worker.on("message", (verdict: Verdict) => verdicts.push(verdict));
+  await once(worker, "exit");
   const complaints = verdicts.flatMap(({ seed, theme, breaches, story }) =>
     breaches.length === 0
       ? []
