@@ -37,7 +37,6 @@ const GRACE_MS = 5000;
 
 export async function execute(command: Command, signal?: AbortSignal): Promise<Result> {
   const { name, words, env, limitSeconds } = command;
-  if (signal?.aborted === true) return { name, failure: "interrupted", seconds: 0, output: "" };
   const startedMs = performance.now();
   const folder = mkdtempSync(join(tmpdir(), "q-"));
   // Tests start programs as other users.
