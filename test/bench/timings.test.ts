@@ -4,10 +4,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
+import { IS_LONG } from "../support/parts.ts";
 import { run } from "../support/tools.ts";
 
 it("no timing exceeds its limit", async () => {
-  const tests = process.env["TEST_LONG"] === undefined ? ["process/client/failover"] : [];
+  const tests = IS_LONG ? [] : ["process/client/failover"];
   // The tests run in their short forms, and `node --test` runs no files if it finds itself inside a test.
   const env = ["env", "-u", "TEST_LONG", "-u", "NODE_TEST_CONTEXT"];
   const bench = [...env, process.execPath, join(import.meta.dirname, "timings.ts"), ...tests];

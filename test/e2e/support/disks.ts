@@ -9,7 +9,7 @@ import {
   PERSISTENT_VOLUME_CLAIM,
   POD,
 } from "../../../operator/kube/resources.ts";
-import { run } from "../../support/tools.ts";
+import { succeed } from "../../support/tools.ts";
 import { api, eventually } from "./api.ts";
 import type { ClusterUnderTest } from "./cluster.ts";
 import { kubectl } from "./kubectl.ts";
@@ -28,10 +28,9 @@ export async function dataDirOf(cluster: ClusterUnderTest, ordinal: number): Pro
 /** Replaces `to` with a copy that has the same owners. */
 export async function copyDirectory(from: string, to: string): Promise<void> {
   await rm(to, { recursive: true, force: true });
-  const { code, stderr } = await run(["cp", "--archive", "--sparse=always", from, to], {
+  await succeed(["cp", "--archive", "--sparse=always", from, to], {
     timeoutMs: STEP_MS_MAX,
   });
-  if (code !== 0) throw new Error(`copying a volume: ${stderr}`);
 }
 
 export async function loseDisk(cluster: ClusterUnderTest, ordinal: number): Promise<void> {
