@@ -37,6 +37,7 @@ node_ip6() { echo "fd00:87::$((10 + $1))"; }
 node_socket() { echo "$Q8S_STATE/node$1/containerd.sock"; }
 nodes() { for d in "$Q8S_STATE"/node[0-9]*; do [ -d "$d" ] && echo "${d##*/node}"; done; return 0; }
 in_ns() { nsenter --net=/run/netns/$NS "$@"; }
+started_at() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d' ' -f20; }
 # start NAMESPACE NAME CMD...: runs CMD in the namespace, logs to NAME.log, remembers its pid
 start() {
   local ns=$1 name=$2; shift 2
@@ -47,9 +48,16 @@ start() {
     unset TEST_JOB TMPDIR
     GOGC=$RARE_GC exec nsenter --net=/run/netns/"$ns" "$@"
   ) >"$Q8S_STATE/log/$name.log" 2>&1 </dev/null &
-  echo $! >"$Q8S_STATE/pid/$name"
+  echo "$! $(started_at $!)" >"$Q8S_STATE/pid/$name"
 }
-stop() { [ -f "$Q8S_STATE/pid/$1" ] && kill "${2:--TERM}" "$(cat "$Q8S_STATE/pid/$1")" 2>/dev/null; rm -f "$Q8S_STATE/pid/$1"; }
+# stop NAME [SIGNAL]: after an interrupted run, the ID may belong to another process, which has another start time
+stop() {
+  local file=$Q8S_STATE/pid/$1 pid since
+  [ -f "$file" ] || return 0
+  read -r pid since <"$file"
+  [ "$(started_at "$pid")" != "$since" ] || kill "${2:--TERM}" "$pid" 2>/dev/null || true
+  rm -f "$file"
+}
 wait_for() { # SECONDS WHAT CMD...
   local s=$1 what=$2; shift 2
   for _ in $(seq $((s * 4))); do "$@" >/dev/null 2>&1 && return 0; sleep 0.25; done
