@@ -88,7 +88,10 @@ export class Program<Exports> {
       target: "node24",
       packages: "external",
       external: ["simulated:machine"],
-      define: { "import.meta.url": JSON.stringify("file:///program.js") },
+      define: {
+        "import.meta.url": JSON.stringify("file:///program.js"),
+        BUNDLED_COMMIT: JSON.stringify("simulated"),
+      },
       sourcemap: "inline",
       sourceRoot: ROOT,
       write: false,
