@@ -128,6 +128,7 @@ export class Endpoint {
 
   /** Sends a health check. If there is no reply in time, opens a new connection and returns false. */
   probe(): Promise<boolean> {
+    if (this.#closed) return Promise.resolve(false);
     this.#probing ??= this.#checkHealth().finally(() => (this.#probing = null));
     return this.#probing;
   }
@@ -183,7 +184,7 @@ export class Endpoint {
       if (state === connectivityState.TRANSIENT_FAILURE) {
         await this.#readConnectError();
         // Another connection may have taken its place meanwhile. A closed one cannot be watched.
-        if (channel !== this.#client.getChannel()) continue;
+        if (this.#closed || channel !== this.#client.getChannel()) continue;
       }
       const deadline = Date.now() + this.#settings.dialTimeoutMs;
       const late = await new Promise<boolean>((resolve) => {
