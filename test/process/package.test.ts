@@ -203,7 +203,7 @@ describe("the package", () => {
     bundleNode();
     const { code, stdout } = await version(OLD_NODE);
     assert.equal(code, 0);
-    assert.match(stdout, new RegExp(`\nnode ${process.version}\n$`));
+    assert.match(stdout, new RegExp(`\nnode ${process.version}\ncommit unknown\n$`));
     await withPackagedMember([OLD_NODE], join(home, "data-of-launched"), async (client) => {
       await client.call("KV/Put", { key, value });
     });
