@@ -177,7 +177,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a peer URL changes to https while other members have no certificates",
     theme: "transport",
-    first: 14,
+    first: 24,
     edits: [
       [
         "operator/cluster/model/transport.ts",
@@ -317,7 +317,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member that does not answer counts as one that trusts every CA",
     theme: "issuers",
-    first: 8,
+    first: 134,
     edits: [
       [
         "operator/cluster/model/certificates.ts",
@@ -395,7 +395,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a restore also deletes the restored disk",
     theme: "restore",
-    first: 12,
+    first: 2,
     edits: [
       [
         "operator/cluster/plan/restore.ts",
@@ -462,7 +462,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a restored journal counts as that of another owner",
     theme: "people",
-    first: 1,
+    first: 2,
     edits: [
       [
         "operator/cluster/observe/observe.ts",
