@@ -245,15 +245,16 @@ export class Admission {
     peer.apart = verdict?.areApart === true ? theirs : null;
     const own = this.#standing();
     const side = own.voters.filter((id) => !this.isApart(id));
-    // The peer's voters stay as they were, so this side would lose its majority of them by replacing its own members.
-    const isOnSide = (id: bigint): boolean =>
-      side.includes(id) || this.#context.machine.members.isRemoved(id);
     const isMajorityOf = (voters: readonly bigint[]): boolean =>
-      voters.filter(isOnSide).length >= majority(voters.length);
+      voters.filter((id) => side.includes(id)).length >= majority(voters.length);
     // An older disk also has an older membership, whose majority may be a minority of the real cluster.
+    // A removed peer no longer counts: its voters never change, so replacing those members would keep this side out.
     const isUsurper = [...this.#peers.values()].some(
       ({ apart }) =>
-        apart !== null && hasForgotten(own, apart.sighting) && !isMajorityOf(votersOf(apart, own)),
+        apart !== null &&
+        !this.#context.machine.members.isRemoved(apart.from) &&
+        hasForgotten(own, apart.sighting) &&
+        !isMajorityOf(votersOf(apart, own)),
     );
     const hasMajority = own.voters.length === 0 || isMajorityOf(own.voters);
     const wasKeptOut = this.isKeptOut;

@@ -87,14 +87,14 @@ async function restartAll(cluster: Cluster, members: readonly Member[]): Promise
 }
 
 /** Waits until `witness` has saved that all its peers have come as far as it has. */
-async function awaitSeen(witness: Member): Promise<void> {
+async function awaitSeen(witness: Member, peers = 2): Promise<void> {
   const { raftIndex } = await withClient(witness, (client) =>
     client.call("Maintenance/Status", {}),
   );
   const directory = new DataDir(witness.dataDir, null);
   await until("it has seen its peers come so far", 60_000, () => {
     const seen = [...readSeen(directory, directory.readIdentity()).sightings.values()];
-    return seen.length === 2 && seen.every(({ index }) => index >= Number(raftIndex));
+    return seen.length === peers && seen.every(({ index }) => index >= Number(raftIndex));
   });
 }
 
@@ -222,6 +222,25 @@ describe("a member that has forgotten", () => {
         assert.equal(hasLogged(staying, "this member is kept out"), false);
         return added.healthy();
       });
+    });
+  });
+
+  it("is kept out in a minority of a grown cluster, even if that minority has removed a voter", async () => {
+    await withMembers(3, ["--strict-reconfig-check=false"], async (cluster) => {
+      const minority = cluster.members.slice(0, 2);
+      const ID = await idOf(cluster.member(2));
+      for (const member of minority) copyAtOnce(member, `${member.dataDir}.older`);
+      const added = [await grow(cluster), await grow(cluster)];
+      for (const member of added) await awaitSeen(member, 4);
+      await Promise.all(cluster.members.map((member) => member.stop("SIGKILL")));
+      for (const member of minority) replaceDisk(member, `${member.dataDir}.older`);
+      await restartAll(cluster, minority);
+      await changeMembers(cluster.member(0), "MemberRemove", { ID });
+      for (const member of added) cluster.join(member);
+      for (const member of minority) {
+        await until(`${member.name} is kept out`, 60_000, () => hasLogged(member, "is kept out"));
+        await awaitSidelined(member, OTHER_HISTORY);
+      }
     });
   });
 
