@@ -46,7 +46,8 @@ start() {
     for fd in /proc/self/fd/*; do fd=${fd##*/}; [ "$fd" -le 2 ] || eval "exec $fd>&-"; done
     # The cluster outlives the runner's job that starts a part of it, and that job's temporary directory.
     unset TEST_JOB TMPDIR
-    GOGC=$RARE_GC exec nsenter --net=/run/netns/"$ns" "$@"
+    # Linux divides the processors among sessions first, so other tests cannot starve the program with many threads.
+    GOGC=$RARE_GC exec setsid nsenter --net=/run/netns/"$ns" "$@"
   ) >"$Q8S_STATE/log/$name.log" 2>&1 </dev/null &
   echo "$! $(started_at $!)" >"$Q8S_STATE/pid/$name"
 }

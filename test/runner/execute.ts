@@ -46,6 +46,8 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
   const descriptor = openSync(log, "wx");
   const child = spawn(words[0] ?? "", words.slice(1), {
     cwd: ROOT,
+    // Linux divides the processors among sessions first, so a job with many threads cannot starve the others.
+    detached: true,
     stdio: ["ignore", descriptor, descriptor],
     env: { ...process.env, ...env, TMPDIR: folder, TEST_JOB: folder },
   });

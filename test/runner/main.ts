@@ -118,7 +118,8 @@ async function run({ title, jobs, hasChecks }: Selection): Promise<boolean> {
 
   const interruption = new AbortController();
   setMaxListeners(0, interruption.signal);
-  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => interruption.abort());
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
+    process.on(signal, () => interruption.abort());
   const summary = new Summary({ failsOnSkip: isAll, isVerbose: values.verbose });
   const schedule = new Schedule(possible, summary, interruption.signal);
   // Members run from a build, as users run them. They also start in half the time.

@@ -174,6 +174,8 @@ function podSpec(cluster: ObjectRef, options: WitnessOptions, program: string): 
           { name: "QUORATE_CLIENT", value: "/opt/quorate/dist/src/client/client.js" },
           { name: "WITNESS", value: JSON.stringify(settings) },
         ],
+        // Without a request, it would stall whenever a member starts on its node, and report that as an outage.
+        resources: { requests: { cpu: "100m" } },
         readinessProbe: { httpGet: { path: "/report", port: PORT }, periodSeconds: 1 },
         securityContext: {
           allowPrivilegeEscalation: false,
