@@ -146,6 +146,7 @@ export class Calls {
       if (kind === "write" && last !== null) deadline.check(last, REPEAT_MIN_MS);
       try {
         if (kind === "write") await assertAlive(endpoint, timeoutMs);
+        if (endpoint.isClosed) continue;
         const attempt = { endpoint, kind, timeoutMs, token, deadline };
         const response = await callOnce(method, bytes, attempt);
         endpoint.succeeded();
@@ -175,9 +176,12 @@ export class Calls {
     options: MemberCallOptions = {},
   ): Promise<OpenStream<Request>> {
     const deadline = this.deadline(options);
-    const endpoint = await this.#endpointFor(options.endpoint, new Set(), deadline, null);
-    const token = await this.#tokens.get();
-    return openStream(method, first, handlers, endpoint, metadataOf(token, kind !== "local"));
+    for (;;) {
+      const endpoint = await this.#endpointFor(options.endpoint, new Set(), deadline, null);
+      const token = await this.#tokens.get();
+      if (endpoint.isClosed) continue;
+      return openStream(method, first, handlers, endpoint, metadataOf(token, kind !== "local"));
+    }
   }
 
   /** Called when a member has rejected a stream because of its token. */
@@ -197,9 +201,8 @@ export class Calls {
     last: ClientError | null,
   ): Promise<Endpoint> {
     if (name === undefined) return await this.endpoints.acquire(tried, deadline, last);
-    const endpoint = this.endpoints.named(name);
-    if (tried.has(endpoint)) await deadline.wait(RETRY_SAME_MS);
-    return await this.endpoints.await(endpoint, deadline, last);
+    if (tried.size > 0) await deadline.wait(RETRY_SAME_MS);
+    return await this.endpoints.await(name, deadline, last);
   }
 
   #decideRetry(kind: CallKind, failure: Failure, mayUseOthers: boolean): RetryDecision {

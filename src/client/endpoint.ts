@@ -79,6 +79,11 @@ export class Endpoint {
     return this.#client;
   }
 
+  /** grpc-js throws for a call on a closed endpoint, so a caller checks this after its last `await`. */
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   get isReady(): boolean {
     if (this.#closed) return false;
     return this.#client.getChannel().getConnectivityState(true) === connectivityState.READY;

@@ -79,10 +79,12 @@ export class Endpoints {
   }
 
   /** Waits until the endpoint is connected. */
-  async await(endpoint: Endpoint, deadline: Deadline, last: ClientError | null): Promise<Endpoint> {
+  async await(name: string, deadline: Deadline, last: ClientError | null): Promise<Endpoint> {
     let failure = last;
     for (;;) {
       deadline.check(failure);
+      // `replace` may have closed the endpoint that had this name in the last round.
+      const endpoint = this.named(name);
       if (endpoint.isReady) return endpoint;
       await this.#anyReady([endpoint], deadline);
       failure = last ?? unreached([endpoint]);

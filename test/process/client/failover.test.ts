@@ -98,6 +98,33 @@ describe("failover", { timeout: 300_000 }, () => {
     }
   });
 
+  it("a call to a named member goes on connecting after that endpoint is removed", async () => {
+    await withLibrary({ endpoints: [follower.endpoint] }, async (client) => {
+      const status = client.maintenance.status({ endpoint: follower.endpoint, timeoutMs: 10_000 });
+      client.setEndpoints(endpoints().filter((endpoint) => endpoint !== follower.endpoint));
+      assert.notEqual((await status).leader, 0n);
+    });
+  });
+
+  it("a call goes to another member if its endpoint is removed before it is sent", async () => {
+    const client = await connected([follower.endpoint]);
+    try {
+      const put = client.kv.put("moved", "x");
+      client.setEndpoints(endpoints().filter((endpoint) => endpoint !== follower.endpoint));
+      await put;
+      assert.equal((await client.kv.get("moved"))?.text, "x");
+    } finally {
+      client.close();
+    }
+  });
+
+  it("a call is canceled if the client is closed before it is sent", async () => {
+    const client = await connected([follower.endpoint]);
+    const put = client.kv.put("unsent", "x");
+    client.close();
+    await assert.rejects(put, { name: "ClientError", outcomeUnknown: false });
+  });
+
   it("a member that was never reachable delays no call", async () => {
     const proxy = await TcpProxy.open(follower.endpoint);
     using refusing = await refusingEndpoint();
