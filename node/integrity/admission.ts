@@ -11,6 +11,7 @@ import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
 import { type Evidence, SUSPENSION_PROTOCOL } from "../peer/handshake.ts";
 import { duplicate, hasForgotten, isAccused, judge, runIdOf, type Verdict } from "./forgotten.ts";
+import { hasReplaced } from "./history.ts";
 import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
 import { OwnStanding, type StandingContext } from "./own-standing.ts";
 import { type Recalled, Recollection, type RecollectionContext } from "./recollection.ts";
@@ -245,23 +246,28 @@ export class Admission {
     peer.apart = verdict?.areApart === true ? theirs : null;
     const own = this.#standing();
     const side = own.voters.filter((id) => !this.isApart(id));
-    const isMajorityOf = (voters: readonly bigint[]): boolean =>
-      voters.filter((id) => side.includes(id)).length >= majority(voters.length);
-    // An older disk also has an older membership, whose majority may be a minority of the real cluster.
-    // A removed peer no longer counts: its voters never change, so replacing those members would keep this side out.
     const isUsurper = [...this.#peers.values()].some(
-      ({ apart }) =>
-        apart !== null &&
-        !this.#context.machine.members.isRemoved(apart.from) &&
-        hasForgotten(own, apart.sighting) &&
-        !isMajorityOf(votersOf(apart, own)),
+      ({ apart }) => apart !== null && this.#mustYield(apart, own, side),
     );
-    const hasMajority = own.voters.length === 0 || isMajorityOf(own.voters);
+    const hasMajority = own.voters.length === 0 || side.length >= majority(own.voters.length);
     const wasKeptOut = this.isKeptOut;
     this.#isOutnumbered = isUsurper || !hasMajority;
     // Its own quorum would go on, also after a restart.
     if (isUsurper && hasMajority) this.#suspend(null);
     if (this.isKeptOut && !wasKeptOut) this.#reportKeptOut();
+  }
+
+  /** An older disk also has an older membership, whose majority may be a minority of the real cluster. */
+  #mustYield(theirs: Handshake, own: Standing, side: readonly bigint[]): boolean {
+    const { from, standing, sighting } = theirs;
+    const { members } = this.#context.machine;
+    if (standing === null || sighting === null || members.isRemoved(from)) return false;
+    if (!hasForgotten(own, sighting) && !hasReplaced(own, standing, sighting)) return false;
+    // The peer still lists the voters that this side has removed. They may be alive on its side, but then it gets a leader.
+    const isOnSide = (id: bigint): boolean =>
+      side.includes(id) || (members.isRemoved(id) && !standing.hasLeader);
+    const voters = votersOf(theirs, own);
+    return voters.filter(isOnSide).length < majority(voters.length);
   }
 
   #reportKeptOut(): void {

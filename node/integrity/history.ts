@@ -2,7 +2,7 @@
  * A term and an index identify an entry only while no majority has forgotten: members on older disks use the same terms again.
  * So each leadership has a random ID, and a member's history lists the leaderships that wrote its log. Pure.
  */
-import type { Leadership, Standing } from "../../src/api/gen/peer.ts";
+import type { Leadership, Sighting, Standing } from "../../src/api/gen/peer.ts";
 
 /** Oldest first and without a gap. The first leadership may have begun before its `start`. */
 export type History = readonly Leadership[];
@@ -83,6 +83,15 @@ export function compareHistories(one: Described, other: Described): Kinship {
   if (last <= FIRST_INDEX || isShared(last)) return "shared";
   if (isShared(Math.min(one.commit, other.commit))) return "shared";
   return haveSameLeaders(one.followed, other.followed) ? "shared" : "unknown";
+}
+
+/** Whether `own` has another entry where `witness` has seen it apply one. An older copy that has grown again shows only this way. */
+export function hasReplaced(own: Described, witness: Described, seen: Sighting): boolean {
+  const index = Math.min(seen.index, witness.commit);
+  const [now, then] = [leadershipAt(own, index), leadershipAt(witness, index)];
+  // An entry of a later term is not the one that was seen: the witness has a branch of its own there.
+  if (now === undefined || then === undefined || then.term > seen.term) return false;
+  return now.term !== then.term || reuseTerm([now], [then]);
 }
 
 /** Whether a term has two IDs. */

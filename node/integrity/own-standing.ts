@@ -53,7 +53,7 @@ export class OwnStanding {
   /** Without fsync the member promises nothing new: after a power cut, all members would accuse each other. */
   describe(admitted: boolean): Standing {
     const { config, loop } = this.#context;
-    const { lastIndex, commit, membership } = this.#context.raftStatus();
+    const { lastIndex, commit, membership, leader } = this.#context.raftStatus();
     const { runs, settled, followed } = this.#recollection;
     return {
       run: runs.count,
@@ -68,6 +68,7 @@ export class OwnStanding {
       suspension: this.#suspension,
       settled,
       followed,
+      hasLeader: leader !== NO_MEMBER,
     };
   }
 

@@ -236,11 +236,33 @@ describe("a member that has forgotten", () => {
       for (const member of minority) replaceDisk(member, `${member.dataDir}.older`);
       await restartAll(cluster, minority);
       await changeMembers(cluster.member(0), "MemberRemove", { ID });
+      // Its log grows past what the others have seen.
+      await withClient(cluster.member(0), (client) => putMany(client, "new", 50));
       for (const member of added) cluster.join(member);
+      cluster.restart(cluster.member(2));
       for (const member of minority) {
         await until(`${member.name} is kept out`, 60_000, () => hasLogged(member, "is kept out"));
         await awaitSidelined(member, OTHER_HISTORY);
       }
+      for (const member of added) await member.awaitHealthy(60_000);
+    });
+  });
+
+  it("goes on if the peer with the other history returns after another member was replaced", async () => {
+    await withMembers(3, ["--strict-reconfig-check=false"], async (cluster) => {
+      const [staying, leaving, returning] = cluster.members as [Member, Member, Member];
+      await awaitSeen(returning);
+      await Promise.all(cluster.members.map((member) => member.stop("SIGKILL")));
+      for (const member of [staying, leaving]) replaceDisk(member, null);
+      await restartAll(cluster, [staying, leaving]);
+      await grow(cluster);
+      await changeMembers(staying, "MemberRemove", { ID: await idOf(leaving) });
+      await leaving.stop("SIGTERM");
+      cluster.restart(returning);
+      await until("they have met", 60_000, () => hasLogged(staying, "another history"));
+      assert.equal(hasLogged(staying, "this member is kept out"), false);
+      await staying.awaitHealthy(60_000);
+      assert.equal(await returning.healthy(), false);
     });
   });
 

@@ -345,14 +345,19 @@ export interface Standing {
   settled: readonly bigint[];
   /** The history of the last leader that the sender has followed. The sender's log may not have come so far. */
   followed: readonly Leadership[];
+  /** The sender leads or follows a leader, so its side has a quorum. */
+  hasLeader: boolean;
 }
 
 export function standing(init: Partial<Standing> | null = null): Standing {
-  const m: Standing = { run: 0, runIds: [], term: 0, lastIndex: 0, appliedIndex: 0, admitted: false, history: [], commit: 0, voters: [], suspension: 0n, settled: [], followed: [] };
+  const m: Standing = { run: 0, runIds: [], term: 0, lastIndex: 0, appliedIndex: 0, admitted: false, history: [], commit: 0, voters: [], suspension: 0n, settled: [], followed: [], hasLeader: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendStanding(w: Writer, m: Standing): void {
+  if (m.hasLeader) {
+    w.bool(104, m.hasLeader);
+  }
   for (let at = m.followed.length - 1; at >= 0; at--) {
     const before = w.size;
     appendLeadership(w, m.followed[at] as Leadership);
@@ -407,7 +412,7 @@ export function encodeStanding(m: Standing): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_Standing: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+const KNOWN_Standing: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
 
 export function mergeStanding(r: Reader, m: Standing): Standing {
   let runIdsList: bigint[] | null = null;
@@ -486,6 +491,10 @@ export function mergeStanding(r: Reader, m: Standing): Standing {
         const outer = r.enter();
         m.followed = followedList = appended(followedList, m.followed, mergeLeadership(r, leadership()));
         r.leave(outer);
+        break;
+      }
+      case 104: {
+        m.hasLeader = r.bool();
         break;
       }
       default:

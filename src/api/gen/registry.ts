@@ -1014,6 +1014,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"suspension","property":"suspension","number":10,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
     {"name":"settled","property":"settled","number":11,"type":"uint64","typeName":null,"repeated":true,"id":true,"oneof":null},
     {"name":"followed","property":"followed","number":12,"type":"message","typeName":"Leadership","repeated":true,"id":false,"oneof":null},
+    {"name":"has_leader","property":"hasLeader","number":13,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   Leadership: defineMessage("quorate.Leadership", leadership, encodeLeadership, decodeLeadership, [
     {"name":"term","property":"term","number":1,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},

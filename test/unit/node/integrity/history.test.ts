@@ -4,6 +4,7 @@ import {
   buildHistory,
   compareHistories,
   completeHistory,
+  hasReplaced,
 } from "../../../../node/integrity/history.ts";
 
 /** `text` is like "1 2a 2a 3b": the term and the leadership of each entry. A "|" follows the committed ones. */
@@ -33,6 +34,21 @@ describe("two histories", () => {
     it(`are ${kinship} if ${why}`, () => {
       assert.equal(compareHistories(logOf(one), logOf(other)), kinship);
       assert.equal(compareHistories(logOf(other), logOf(one)), kinship);
+    });
+});
+
+describe("a member that was seen at index 3 in term 3", () => {
+  const seen = { run: 1, runId: 1n, term: 3, index: 3 };
+  for (const [isReplaced, why, own, witness] of [
+    [true, "its entry has another term", "1 2a 4b 4b |", "1 2a 2a |"],
+    [true, "its entry has another leader", "1 2a 3b 3b |", "1 2a 3c |"],
+    [false, "the logs branch later", "1 2a 2a 2a |", "1 2a 2a 3b |"],
+    [false, "the witness has not committed its entry", "1 2a 3b |", "1 2a | 2a"],
+    [false, "the witness has written its entry since", "1 2a 3b |", "1 2a 4c |"],
+    [false, "an ID is missing", "1 2a 3 |", "1 2a 3b |"],
+  ] as const)
+    it(`has ${isReplaced ? "" : "not "}replaced that entry if ${why}`, () => {
+      assert.equal(hasReplaced(logOf(own), logOf(witness), seen), isReplaced);
     });
 });
 
