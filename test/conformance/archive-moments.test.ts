@@ -7,15 +7,13 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { Prng } from "../../src/base/prng.ts";
 import { QUICK } from "../process/support.ts";
-import { Cluster, commandOf } from "../support/cluster.ts";
+import { Cluster, commandOf, OPERATOR } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { run, Running, until } from "../support/tools.ts";
 import { SEED } from "../support/seed.ts";
 
-const MAIN = fileURLToPath(new URL("../../operator/main.ts", import.meta.url));
 const LOAD_MS = Number(process.env["LOAD_MINUTES"] ?? 1) * 60_000;
 const MOMENTS = 3;
 const WRITERS = 8;
@@ -39,7 +37,7 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
     mkdirSync(store);
     const archive = (name: string, ...flags: readonly string[]): readonly string[] => {
       const which = ["--store=claim", `--claim-root=${store}`, "--cluster=kv"];
-      return [process.execPath, MAIN, "archive", name, ...which, ...flags];
+      return [process.execPath, OPERATOR, "archive", name, ...which, ...flags];
     };
     const endpoints = cluster.members.map(({ clientUrl }) => clientUrl).join(",");
     const flags = [`--endpoints=${endpoints}`, "--port=0"];

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { OPERATOR } from "../support/cluster.ts";
 import { succeed } from "../support/tools.ts";
 import {
   type Archive,
@@ -16,7 +17,7 @@ import {
   startArchiver,
   stateOf,
 } from "./copies.ts";
-import { offlineHash, OPERATOR, quorate, startAll } from "./programs.ts";
+import { offlineHash, quorate, startAll } from "./programs.ts";
 import { jsonOf, LATER_RELEASES, unpack } from "./releases.ts";
 
 /** The hash of what an archive restores. */

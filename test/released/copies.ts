@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import { Client } from "../../src/client/client.ts";
-import { freePorts } from "../support/cluster.ts";
+import { freePorts, OPERATOR } from "../support/cluster.ts";
 import { Running, until } from "../support/tools.ts";
-import { LIFETIME_MS, OPERATOR, PATIENT, type Place, pack, quorate, startAll } from "./programs.ts";
+import { LIFETIME_MS, PATIENT, type Place, pack, quorate, startAll } from "./programs.ts";
 
 export type Archive = "plain" | "encrypted";
 

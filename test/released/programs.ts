@@ -1,10 +1,8 @@
 /** Runs the programs of this checkout on stored data. */
 import { execFileSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { commandOf, Member } from "../support/cluster.ts";
 import { succeed } from "../support/tools.ts";
 
-export const OPERATOR: string = fileURLToPath(new URL("../../operator/main.ts", import.meta.url));
 export const LIFETIME_MS = 600_000;
 export const PATIENT = { timeoutMs: 120_000, attemptTimeoutMs: 60_000 };
 

@@ -123,10 +123,12 @@ async function run({ title, jobs, hasChecks }: Selection): Promise<boolean> {
   const summary = new Summary({ failsOnSkip: isAll, isVerbose: values.verbose });
   const schedule = new Schedule(possible, summary, interruption.signal);
   // Members run from a build, as users run them. They also start in half the time.
-  if ("QUORATE_COMMAND" in process.env || (await schedule.step("npm", "run", "build"))) {
-    process.env["QUORATE_COMMAND"] ??= `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
-    await schedule.runJobs(hasChecks ? ["npm test", "npm run check"] : []);
-  } else interruption.abort();
+  if (!("QUORATE_COMMAND" in process.env)) {
+    if (!(await schedule.step("npm", "run", "build"))) interruption.abort();
+    process.env["QUORATE_COMMAND"] = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
+    process.env["TEST_OPERATOR"] = join(ROOT, "dist/bin/quorate-operator.js");
+  }
+  await schedule.runJobs(hasChecks ? ["npm test", "npm run check"] : []);
 
   if (values.record) record(summary.results);
   const lacking =

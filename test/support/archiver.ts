@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { openAgent } from "../../src/backup/archiver/serve.ts";
 import { transferOptions, captured } from "./transfer-commands.ts";
 import { runArchive } from "../../src/backup/archiver/commands.ts";
@@ -11,13 +10,12 @@ import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 import { type Time, systemTime } from "../../src/process/time.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { Client } from "../../src/client/client.ts";
-import { type Cluster, commandOf, freePorts } from "./cluster.ts";
+import { type Cluster, commandOf, freePorts, OPERATOR } from "./cluster.ts";
 import { run, Running, until, type Finished } from "./tools.ts";
 import { withLibrary } from "../process/client/support.ts";
 import { withMembers } from "../process/support.ts";
 
 const QUORATE = `--quorate=${commandOf("quorate").join(" ")}`;
-const OPERATOR = fileURLToPath(new URL("../../operator/main.ts", import.meta.url));
 const LIFETIME_MS = 600_000;
 
 /** The flags and the environment that name a bucket and log in to it. */

@@ -13,6 +13,9 @@ import { tool, until } from "./tools.ts";
 export type Product = "etcd" | "quorate";
 
 const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
+/** The operator's main file. The runner sets TEST_OPERATOR to its build, which starts in a third of the time. */
+export const OPERATOR: string =
+  process.env["TEST_OPERATOR"] ?? fileURLToPath(new URL("../../operator/main.ts", import.meta.url));
 
 /** The command that starts a member. QUORATE_COMMAND replaces the default, which runs Quorate from its sources. */
 export function commandOf(product: Product): readonly string[] {

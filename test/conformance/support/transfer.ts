@@ -3,13 +3,10 @@ import { spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { type TransferResult, decodeResult } from "../../../src/backup/transfer/result.ts";
 import type { S3Settings } from "../../../src/backup/s3.ts";
-import { commandOf } from "../../support/cluster.ts";
+import { commandOf, OPERATOR } from "../../support/cluster.ts";
 import { type Pki, issue } from "../../support/tls.ts";
-
-const MAIN = fileURLToPath(new URL("../../../operator/main.ts", import.meta.url));
 
 export interface Transferred {
   /** Null if a signal ended the process. */
@@ -34,7 +31,7 @@ export function startTransfer(
 ): TransferRun {
   const folder = mkdtempSync(join(tmpdir(), "transfer-"));
   const resultFile = join(folder, "termination-log");
-  const command = [MAIN, "transfer", ...args, `--result=${resultFile}`];
+  const command = [OPERATOR, "transfer", ...args, `--result=${resultFile}`];
   const child = spawn(process.execPath, command, {
     stdio: ["ignore", "ignore", "pipe"],
     env: { ...process.env, AWS_EC2_METADATA_DISABLED: "true", ...environment },
