@@ -52,7 +52,7 @@ export class OwnStanding {
 
   /** Without fsync the member promises nothing new: after a power cut, all members would accuse each other. */
   describe(admitted: boolean): Standing {
-    const { config, loop } = this.#context;
+    const { config, identity, loop } = this.#context;
     const { lastIndex, commit, membership, leader } = this.#context.raftStatus();
     const { runs, settled, followed } = this.#recollection;
     return {
@@ -68,7 +68,8 @@ export class OwnStanding {
       suspension: this.#suspension,
       settled,
       followed,
-      hasLeader: leader !== NO_MEMBER,
+      // A learner never campaigns, so it keeps a leader that is gone.
+      hasLeader: leader !== NO_MEMBER && membership.voters.includes(identity.memberId),
     };
   }
 

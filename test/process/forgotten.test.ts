@@ -16,6 +16,7 @@ import { surveyMembers } from "../../src/reports/members.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { awaitFinding } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
+import { signalTo } from "./client/support.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
 import {
   awaitCaughtUp,
@@ -263,6 +264,30 @@ describe("a member that has forgotten", () => {
       assert.equal(hasLogged(staying, "this member is kept out"), false);
       await staying.awaitHealthy(60_000);
       assert.equal(await returning.healthy(), false);
+    });
+  });
+
+  it("goes on after it has removed voters, although a learner of the other history still runs", async () => {
+    await withMembers(2, ["--strict-reconfig-check=false"], async (cluster) => {
+      const [staying, leaving] = [cluster.member(0), cluster.member(1)];
+      const learner = await cluster.prepareMember();
+      await changeMembers(staying, "MemberAdd", { peerURLs: [learner.peerUrl], isLearner: true });
+      cluster.join(learner);
+      await until("the learner serves", 60_000, () => hasLogged(learner, "ready to serve"));
+      await awaitSeen(learner);
+      const voters = [staying, leaving];
+      // The learner would otherwise object in time.
+      signalTo(learner, "SIGSTOP");
+      await Promise.all(voters.map((member) => member.stop("SIGKILL")));
+      for (const member of voters) replaceDisk(member, null);
+      const initial = voters.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
+      for (const member of voters) member.start(initial, "new", QUICK);
+      for (const member of voters) await member.awaitHealthy(60_000);
+      await changeMembers(staying, "MemberRemove", { ID: await idOf(leaving) });
+      signalTo(learner, "SIGCONT");
+      await until("they have met", 60_000, () => hasLogged(staying, "another history"));
+      assert.equal(hasLogged(staying, "this member is kept out"), false);
+      await staying.awaitHealthy(60_000);
     });
   });
 

@@ -345,7 +345,7 @@ export interface Standing {
   settled: readonly bigint[];
   /** The history of the last leader that the sender has followed. The sender's log may not have come so far. */
   followed: readonly Leadership[];
-  /** The sender leads or follows a leader, so its side has a quorum. */
+  /** The sender is a voter that has a leader, so its side has a quorum. */
   hasLeader: boolean;
 }
 
