@@ -10,7 +10,9 @@ import type { MemberId } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { Links } from "../peer/links.ts";
 import type { Identity } from "../storage/data-dir.ts";
-import { PROTOCOL_MIN } from "../peer/handshake.ts";
+
+/** What a log without such entries needs, even once a release no longer speaks that protocol. */
+export const FIRST_PROTOCOL = 1;
 
 export interface EntryRule {
   /** The first version of the peer protocol whose members know the rule. */
@@ -48,7 +50,7 @@ function logNeeds(
 /** The lowest version of the peer protocol with which a member can apply the log. */
 export function neededProtocol(context: Pick<EntryRulesContext, "machine" | "wal">): number {
   const needed = Object.values(ENTRY_RULES).filter((rule) => logNeeds(context, rule));
-  return Math.max(PROTOCOL_MIN, ...needed.map(({ protocol }) => protocol));
+  return Math.max(FIRST_PROTOCOL, ...needed.map(({ protocol }) => protocol));
 }
 
 /** The names of the members that do not know `rule`. With `isCertain`, a member that was never connected is one of them. */

@@ -61,10 +61,11 @@ export function refusalOf(
   }
   if (theirs.from === self.memberId) return "it has the ID of this member";
   if (isRemoved(theirs.from as MemberId)) return REMOVED_REFUSAL;
-  if (theirs.protocolMin > PROTOCOL_MAX || theirs.protocolMax < protocolNeeded) {
+  const protocolMin = Math.max(PROTOCOL_MIN, protocolNeeded);
+  if (theirs.protocolMin > PROTOCOL_MAX || theirs.protocolMax < protocolMin) {
     const them = `member ${theirs.from.toString(16)} of version ${theirs.version}`;
     const us = `member ${self.memberId.toString(16)} of version ${QUORATE_VERSION}`;
-    return `${them} speaks peer protocol ${theirs.protocolMin} to ${theirs.protocolMax}, ${us} speaks ${protocolNeeded} to ${PROTOCOL_MAX}`;
+    return `${them} speaks peer protocol ${theirs.protocolMin} to ${theirs.protocolMax}, ${us} speaks ${protocolMin} to ${PROTOCOL_MAX}`;
   }
   return "";
 }

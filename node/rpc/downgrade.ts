@@ -17,9 +17,8 @@ import {
   proposeDowngrade,
   type MinorVersion,
 } from "../consensus/cluster-version.ts";
-import { neededProtocol } from "../consensus/entry-rules.ts";
+import { FIRST_PROTOCOL, neededProtocol } from "../consensus/entry-rules.ts";
 import { fail, failWith, linearize } from "../consensus/propose.ts";
-import { PROTOCOL_MIN } from "../peer/handshake.ts";
 import type { ClusterContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 
@@ -68,7 +67,7 @@ async function validate(context: ClusterContext, version: string): Promise<Minor
   }
   if (context.machine.versions.downgrade.enabled) throw toError(API_ERRORS.downgradeInProcess);
   if (context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
-  if (neededProtocol(context) > PROTOCOL_MIN) throw toError(FOLLOW_ERRORS.downgrade);
+  if (neededProtocol(context) > FIRST_PROTOCOL) throw toError(FOLLOW_ERRORS.downgrade);
   return target;
 }
 
