@@ -1,4 +1,4 @@
-// @parts 6
+// @long 6
 /**
  * Checks the checks of the sweep: each deliberate bug, in a copy of the sources, must be found within the given number of
  * histories.
@@ -12,14 +12,15 @@ import { pathToFileURL } from "node:url";
 import { ROOT } from "../conventions/scan.ts";
 import { MUTANTS, type Mutant } from "./operator-mutants.ts";
 import { type Swept, sweep as sweepOf } from "../operator-model/sweep.ts";
-import { partOf } from "../support/parts.ts";
+import { IS_LONG, partOf } from "../support/parts.ts";
 
 /** Histories to try for each bug. Most need one, a few need a hundred. */
 const COUNT = 400;
 const LIMITS = { budgetMs: 600_000, strokes: 8 };
 
 describe("the sweep finds", () => {
-  const mutants = partOf(MUTANTS);
+  // After a change of the operator, the search for a rare bug takes minutes. The short form has only the common ones.
+  const mutants = IS_LONG ? partOf(MUTANTS) : MUTANTS.filter(({ first }) => first === 1);
   let imports = 0;
   const root = mkdtempSync(join(tmpdir(), "quorate-mutants-"));
   before(() => {

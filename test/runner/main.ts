@@ -32,6 +32,7 @@ const { values, positionals } = parseArgs({
   options: {
     share: { type: "string" },
     base: { type: "string", default: "HEAD~" },
+    long: { type: "boolean", default: false },
     list: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
     record: { type: "boolean", default: false },
@@ -80,7 +81,7 @@ function selectNamed(words: readonly string[]): Selection {
   const jobs = words.flatMap((word) => {
     const path = relative(ROOT, resolve(word));
     const found = everyJob.filter(
-      (job) => job.name === word || (job.when !== "long" && isIn(job.path, path)),
+      (job) => job.name === word || ((job.when !== "long" || values.long) && isIn(job.path, path)),
     );
     return found.length > 0
       ? found
