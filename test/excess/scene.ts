@@ -5,17 +5,12 @@ import { status } from "@grpc/grpc-js";
 import { processorSeconds } from "../bench/usage.ts";
 import { MemberClient, statusOf } from "../support/client.ts";
 import { Cluster, type Member, commandOf } from "../support/cluster.ts";
+import { recordTiming } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
 import { Bystander } from "./bystander.ts";
 
-/**
- * The longest that another client may wait. It waits less than 500 ms on a quiet machine; the rest is for one with other work.
- */
-const WAIT_MS_MAX = 1_500;
 /** Syncing the disk takes hundreds of milliseconds while other programs write to it, and no test here is about that. */
 const FLAGS = ["--unsafe-no-fsync"];
-/** A refusal takes at most so long: less than a second on a quiet machine. */
-const REFUSAL_MS_MAX = 3_000;
 /** Ten times as much may cost at most so many times as much. What grows with the square would cost a hundred times as much. */
 const GROWTH_MAX = 30;
 /** Smaller costs than these are not compared, since chance decides them. */
@@ -98,7 +93,7 @@ export class Scene {
     const cost = { ms, processorMs, bytes: (await this.usedBytes()) - bytes };
     show(what, { ...cost, longestMs });
     assert.deepEqual(errors, [], `${what}: another client's calls fail`);
-    assert.ok(longestMs <= WAIT_MS_MAX, `${what}: another client waited ${longestMs} ms`);
+    recordTiming("call beside an excessive client", longestMs);
     return cost;
   }
 
@@ -140,7 +135,7 @@ export class Scene {
     assert.equal(code, expected.code, `${what}: ${String(text)}`);
     if (typeof expected.text === "string") assert.equal(text, expected.text, what);
     else assert.match(String(text), expected.text, what);
-    assert.ok(ms <= REFUSAL_MS_MAX, `${what}: the refusal took ${ms} ms`);
+    recordTiming("refusal of an excessive request", ms);
     assert.ok(bytes <= KEPT_BYTES_MAX, `${what}: ${bytes} bytes stay in use`);
   }
 

@@ -20,6 +20,8 @@ export const TIMINGS = {
   "put during a read of a million keys": { test: "conformance/million", limit: 250 },
   "operator takeover after SIGTERM": { test: "conformance/operator/operator", limit: 5_000 },
   "operator takeover after SIGKILL": { test: "conformance/operator/operator", limit: 20_000 },
+  "call beside an excessive client": { test: "excess/*", limit: 1_500 },
+  "refusal of an excessive request": { test: "excess/*", limit: 3_000 },
   "read beside a silent member, in attempts": { test: "process/client/failover", limit: 1 },
   "write beside a silent member, in attempts": { test: "process/client/failover", limit: 1 },
   "read after the leader is killed": { test: "process/client/failover", limit: 5_000 },
