@@ -39,7 +39,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
   kubectl: "operator/kubernetes-pages.test.ts types these",
   "npm ci": "is the first stage of .ci/run, in a fresh clone",
   "npm test": "is a stage of .ci/run",
-  "npm run": "are stages of .ci/run, and measurements of many minutes",
+  "npm run": "are tests that .ci/run has, and measurements of many minutes",
   "test/cluster/build": "is a stage of .ci/run, and needs the network",
   helm: "test/e2e/support/upgrade.ts types these",
   docker: "needs Docker's daemon",

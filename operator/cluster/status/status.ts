@@ -57,7 +57,7 @@ export function buildStatus(
     incarnation: journal.incarnation,
     updatedReplicas: updatedPods(view),
     ...(versions[0] === undefined ? {} : { version: versions[0] }),
-    ...buildOf(view.slots),
+    ...reportedBuild(view.slots),
     targetVersion: versionInTag(journal.pinned.version),
     image: imageOf(spec, journal.pinned),
     layoutRevision: journal.pinned.layoutRevision,
@@ -181,7 +181,7 @@ function backupOf({ backups }: ObservedState): Pick<QuorateClusterStatus, "backu
   };
 }
 
-function buildOf(slots: readonly MemberSlot[]): { commit?: string; storeFormat?: number } {
+function reportedBuild(slots: readonly MemberSlot[]): { commit?: string; storeFormat?: number } {
   const [commit, ...others] = new Set(
     slots.flatMap(({ boot }) => (boot === null ? [] : [boot.commit])),
   );
