@@ -85,7 +85,7 @@ export function compareHistories(one: Described, other: Described): Kinship {
   return haveSameLeaders(one.followed, other.followed) ? "shared" : "unknown";
 }
 
-/** Whether `own` has another entry where `witness` has seen it apply one. An older copy that has grown again shows only this way. */
+/** Whether `own` has another entry where `witness` has seen it apply one. Only this reveals an older copy that has grown. */
 export function hasReplaced(own: Described, witness: Described, seen: Sighting): boolean {
   const index = Math.min(seen.index, witness.commit);
   const [now, then] = [leadershipAt(own, index), leadershipAt(witness, index)];
