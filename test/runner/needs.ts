@@ -41,6 +41,21 @@ export const FOLDER_NEEDS: Readonly<Record<string, readonly string[]>> = {
   excess: ["quiet"],
 };
 
+/** The tests in these folders have a simulated clock, or only generous deadlines. */
+const PATIENT_FOLDERS = [
+  "integration/operator/cluster",
+  "mutation",
+  "operator-model",
+  "property",
+  "simulation",
+  "sweep",
+];
+
+/** Whether the test passes with a small share of a processor. */
+export function isPatient({ path }: { readonly path: string }): boolean {
+  return PATIENT_FOLDERS.some((folder) => path.startsWith(`test/${folder}/`));
+}
+
 export function unmetNeeds(): string[] {
   return Object.entries(PROBES)
     .filter(([, probe]) => spawnSync("sh", ["-c", probe]).status !== 0)

@@ -3,12 +3,13 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../conventions/scan.ts";
 import { type Command, execute } from "./execute.ts";
-import { PROGRAMS } from "./needs.ts";
+import { isPatient, PROGRAMS } from "./needs.ts";
 import type { PlannedJob } from "./plan.ts";
 import type { Summary } from "./summary.ts";
 
 /** One job more than there are processors, since members often wait for each other. */
 const SLOTS = availableParallelism() + 1;
+const KUBERNETES_SLOTS = 2;
 const SETUP_SECONDS = 3000;
 const E2E = "test/e2e/here";
 
@@ -63,17 +64,23 @@ export class Schedule {
     return this.#run({ name: words.join(" "), words, limitSeconds: SETUP_SECONDS });
   }
 
-  /** The `checks` use every processor, so only the jobs on Kubernetes, which mostly wait, run beside them. */
+  /** Pods and the members of other tests would make each other time out, so only patient jobs run beside Kubernetes. */
   async runJobs(checks: readonly string[]): Promise<void> {
     const lanes = Object.groupBy(
       this.#jobs,
       ({ needs }) => ["kubernetes", "quiet"].find((need) => needs.includes(need)) ?? "others",
     );
     const { kubernetes = [], quiet = [], others = [] } = lanes;
-    const onKubernetes = this.#onKubernetes(kubernetes);
+    let hasCluster = true;
+    const onKubernetes = this.#onKubernetes(kubernetes).finally(() => (hasCluster = false));
     for (const check of checks) await this.step(...check.split(" "));
-    await Promise.all(Array.from({ length: SLOTS }, () => this.#work(others)));
-    await Promise.all([onKubernetes, ...this.#building.values()]);
+    const fill = async (slot: number): Promise<void> => {
+      if (slot >= KUBERNETES_SLOTS) await this.#work(others, (job) => hasCluster && isPatient(job));
+      await onKubernetes;
+      await this.#work(others);
+    };
+    await Promise.all(Array.from({ length: SLOTS }, (_, slot) => fill(slot)));
+    await Promise.all(this.#building.values());
     await this.#work(quiet);
   }
 
@@ -82,10 +89,15 @@ export class Schedule {
     return this.#summary.add(await execute(command, this.#signal));
   }
 
-  /** Takes jobs from the queue until it is empty. */
-  async #work(queue: PlannedJob[]): Promise<void> {
-    while (queue.length > 0) {
-      const at = queue.findIndex(({ needs }) => !needs.some((need) => this.#building.has(need)));
+  /** Takes jobs from the queue until it has none that may run. */
+  async #work(
+    queue: PlannedJob[],
+    mayRun: (job: PlannedJob) => boolean = () => true,
+  ): Promise<void> {
+    while (queue.some(mayRun)) {
+      const at = queue.findIndex(
+        (job) => mayRun(job) && !job.needs.some((need) => this.#building.has(need)),
+      );
       const [job] = at < 0 ? [] : queue.splice(at, 1);
       await (job === undefined ? Promise.race(this.#building.values()) : this.#run(commandOf(job)));
     }
