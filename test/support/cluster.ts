@@ -160,10 +160,12 @@ export class Member {
   }
 
   async awaitHealthy(timeoutMs = 90_000): Promise<void> {
-    await until(`${this.name} (${this.command.join(" ")}) is healthy`, timeoutMs, async () => {
+    const isHealthy = (): Promise<boolean> => {
       if (!this.running) throw new Error(`${this.name} ended early:\n${this.logTail()}`);
       return this.healthy();
-    });
+    };
+    // Faster polling takes the processor from the member that is starting.
+    await until(`${this.name} (${this.command.join(" ")}) is healthy`, timeoutMs, isHealthy, 100);
   }
 
   logTail(): string {
