@@ -1,3 +1,4 @@
+// @needs quiet
 /** A member that needs entries which were removed from the log catches up by snapshot, while the others continue to serve. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @needs quiet
 /** The leader is killed repeatedly under load, and no acknowledged write is lost. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
