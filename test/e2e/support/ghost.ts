@@ -1,7 +1,7 @@
 /** Copies the data of a member, and later starts a member with that old data. */
 import { POD, STATEFUL_SET } from "../../../operator/kube/resources.ts";
 import type { KubeObject, ObjectRef } from "../../../operator/kube/api.ts";
-import { run, tool } from "../../support/tools.ts";
+import { run, tool, until } from "../../support/tools.ts";
 import { api } from "./api.ts";
 import type { ClusterUnderTest } from "./cluster.ts";
 import { CLAIM_DIR, Toolbox, createClaim } from "./toolbox.ts";
@@ -25,7 +25,7 @@ export class KeptData {
   readonly #ordinal: number;
   readonly #claim: ObjectRef;
 
-  /** Copies a running member's volume to a new claim, once for each name. Nothing may write to the cluster meanwhile. */
+  /** Copies a running member's volume to a new claim, once for each name. No client may write to the cluster meanwhile. */
   static async take(
     cluster: ClusterUnderTest,
     ordinal: number,
@@ -43,8 +43,12 @@ export class KeptData {
       const source = `${kubectl} ${cluster.pod(ordinal).name} -- ${pack}`;
       const target = `${kubectl} -i keeper -- tar -C ${CLAIM_DIR}/${name} -xf -`;
       const command = ["bash", "-o", "pipefail", "-c", `${source} | ${target}`];
-      const { code, stderr } = await run(command, { timeoutMs: 60_000 });
-      if (code !== 0) throw new Error(`copying the volume: ${stderr}`);
+      // The operator's calls also reach the log, so a file can change during a copy.
+      await until("the volume is copied", 180_000, async () => {
+        const { code, stderr } = await run(command, { timeoutMs: 60_000 });
+        if (code === 0 || stderr.includes("file changed as we read it")) return code === 0;
+        throw new Error(`copying the volume: ${stderr}`);
+      });
     }
     await keeper.stop();
     return kept;
