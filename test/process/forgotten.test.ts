@@ -7,6 +7,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { makeHandshake } from "../../node/peer/handshake.ts";
 import { DataDir } from "../../node/storage/data-dir.ts";
+import { ReadOnlyDevice, recoverReadOnly } from "../../node/storage/read-only-log.ts";
 import { readSeen } from "../../node/storage/runs.ts";
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
@@ -30,6 +31,7 @@ import {
   withClient,
   withMembers,
 } from "./support.ts";
+import { ADDS_AT_ONCE } from "./upgrade-cluster.ts";
 
 const FORGOTTEN = /has already been bootstrapped.*'member remove [0-9a-f]+' and 'member add'/;
 
@@ -87,7 +89,7 @@ async function restartAll(cluster: Cluster, members: readonly Member[]): Promise
   for (const member of members) await member.awaitHealthy(60_000);
 }
 
-/** Waits until `witness` has saved that all its peers have come as far as it has. */
+/** Waits until `witness` has saved that its log is committed, and that all its peers have come as far. */
 async function awaitSeen(witness: Member, peers = 2): Promise<void> {
   const { raftIndex } = await withClient(witness, (client) =>
     client.call("Maintenance/Status", {}),
@@ -96,6 +98,10 @@ async function awaitSeen(witness: Member, peers = 2): Promise<void> {
   await until("it has seen its peers come so far", 60_000, () => {
     const seen = [...readSeen(directory, directory.readIdentity()).sightings.values()];
     return seen.length === peers && seen.every(({ index }) => index >= Number(raftIndex));
+  });
+  await until("it has saved its commit index", 60_000, () => {
+    const { hardState } = recoverReadOnly(new ReadOnlyDevice(directory.wal), null);
+    return hardState.commit >= Number(raftIndex);
   });
 }
 
@@ -193,7 +199,7 @@ describe("a member that has forgotten", () => {
     });
 
   it("goes on after it has replaced the peer with the other history, and removed another one", async () => {
-    await withMembers(3, ["--strict-reconfig-check=false"], async (cluster) => {
+    await withMembers(3, [ADDS_AT_ONCE], async (cluster) => {
       const [staying, leaving, returning] = [
         cluster.member(0),
         cluster.member(1),
@@ -227,7 +233,7 @@ describe("a member that has forgotten", () => {
   });
 
   it("is kept out in a minority of a grown cluster, even if that minority has removed a voter", async () => {
-    await withMembers(3, ["--strict-reconfig-check=false"], async (cluster) => {
+    await withMembers(3, [ADDS_AT_ONCE], async (cluster) => {
       const minority = cluster.members.slice(0, 2);
       const ID = await idOf(cluster.member(2));
       for (const member of minority) copyAtOnce(member, `${member.dataDir}.older`);
@@ -250,7 +256,7 @@ describe("a member that has forgotten", () => {
   });
 
   it("goes on if the peer with the other history returns after another member was replaced", async () => {
-    await withMembers(3, ["--strict-reconfig-check=false"], async (cluster) => {
+    await withMembers(3, [ADDS_AT_ONCE], async (cluster) => {
       const [staying, leaving, returning] = cluster.members as [Member, Member, Member];
       await awaitSeen(returning);
       await Promise.all(cluster.members.map((member) => member.stop("SIGKILL")));
@@ -268,7 +274,7 @@ describe("a member that has forgotten", () => {
   });
 
   it("goes on after it has removed voters, although a learner of the other history still runs", async () => {
-    await withMembers(2, ["--strict-reconfig-check=false"], async (cluster) => {
+    await withMembers(2, [ADDS_AT_ONCE], async (cluster) => {
       const [staying, leaving] = [cluster.member(0), cluster.member(1)];
       const learner = await cluster.prepareMember();
       await changeMembers(staying, "MemberAdd", { peerURLs: [learner.peerUrl], isLearner: true });
@@ -280,9 +286,7 @@ describe("a member that has forgotten", () => {
       signalTo(learner, "SIGSTOP");
       await Promise.all(voters.map((member) => member.stop("SIGKILL")));
       for (const member of voters) replaceDisk(member, null);
-      const initial = voters.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
-      for (const member of voters) member.start(initial, "new", QUICK);
-      for (const member of voters) await member.awaitHealthy(60_000);
+      await restartAll(cluster, voters);
       await changeMembers(staying, "MemberRemove", { ID: await idOf(leaving) });
       signalTo(learner, "SIGCONT");
       await until("they have met", 60_000, () => hasLogged(staying, "another history"));
@@ -327,7 +331,7 @@ describe("a member that has forgotten", () => {
   });
 
   it("is kept out if it has founded the cluster alone, and does so again on an empty disk", async () => {
-    await withMembers(1, ["--strict-reconfig-check=false"], async (cluster) => {
+    await withMembers(1, [ADDS_AT_ONCE], async (cluster) => {
       const [first, second, third] = [cluster.member(0), await grow(cluster), await grow(cluster)];
       const written = await withClient(first, (client) => putMany(client, "k", 10));
       await first.stop("SIGTERM");
@@ -348,7 +352,7 @@ describe("a member that has forgotten", () => {
   });
 
   it("catches up on an empty disk from a leader that its flags do not name", async () => {
-    await withMembers(2, ["--strict-reconfig-check=false"], async (cluster) => {
+    await withMembers(2, [ADDS_AT_ONCE], async (cluster) => {
       const [emptied, added] = [cluster.member(1), await grow(cluster)];
       const written = await withClient(added, (client) => putMany(client, "k", 10));
       const targetID = await idOf(added);
