@@ -118,6 +118,19 @@ describe("failover", { timeout: 300_000 }, () => {
     }
   });
 
+  it("a stream opens at another member if its endpoint is removed before that", async () => {
+    const client = await connected([follower.endpoint]);
+    try {
+      const pieces = client.maintenance.snapshot();
+      const first = pieces.next();
+      client.setEndpoints(endpoints().filter((endpoint) => endpoint !== follower.endpoint));
+      assert.equal((await first).done, false);
+      await pieces.return();
+    } finally {
+      client.close();
+    }
+  });
+
   it("a call is canceled if the client is closed before it is sent", async () => {
     const client = await connected([follower.endpoint]);
     const put = client.kv.put("unsent", "x");
