@@ -37,10 +37,10 @@ import { Shell, writeHome } from "./support/shell.ts";
 /** How the commands begin that are not typed here, and why. */
 const LEFT_OUT: Readonly<Record<string, string>> = {
   kubectl: "operator/kubernetes-pages.test.ts types these",
-  "npm ci": "is the first stage of .ci/run, in a fresh clone",
-  "npm test": "is a stage of .ci/run",
+  "npm ci": "is the first step of .ci/run, in a fresh clone",
+  "npm test": "is a step of .ci/run",
   "npm run": "are tests that .ci/run has, and measurements of many minutes",
-  "test/cluster/build": "is a stage of .ci/run, and needs the network",
+  "test/cluster/build": "is a step of .ci/run, and needs the network",
   helm: "test/e2e/support/upgrade.ts types these",
   docker: "needs Docker's daemon",
   grpcurl: "is not built by test/cluster/build; the unit test of reflection sends its requests",
