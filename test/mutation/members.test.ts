@@ -8,15 +8,16 @@ import { IS_LONG, partOf } from "../support/parts.ts";
 
 /** Every change of the sources changes what a seed does. This many find even the rarest bug, which needs some hundreds. */
 const SEEDS_MAX = 2_000;
-/** The search for a rare bug can take half an hour, so the short form has only bugs that most seeds show. */
+/** The search for a rare bug can take half an hour, so the short form has only two common ones. */
 const COMMON = [
   "a member answers linearizable reads from its own state",
   "a watch resumes one revision late",
 ];
+const RARE = Object.keys(MUTANTS).filter((name) => !COMMON.includes(name));
 
 // A thread is slow until its code is optimized, so each bug gets only one.
 describe("the checks of whole members", () => {
-  for (const name of IS_LONG ? partOf(Object.keys(MUTANTS)) : COMMON) {
+  for (const name of IS_LONG ? partOf(RARE) : COMMON) {
     it(`find that ${name}`, async () => {
       const { code, stdout } = await simulate(
         `--seeds=${SEEDS_MAX}`,

@@ -1,5 +1,6 @@
 /** What a test file can ask for with `// @needs`. */
 import { spawnSync } from "node:child_process";
+import { isIn } from "../selection.ts";
 
 /** The groups of `test/cluster/build`, in the order in which they are built, with the programs that tests may then use. */
 export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
@@ -53,7 +54,7 @@ const PATIENT_FOLDERS = [
 
 /** Whether the test passes with a small share of a processor. */
 export function isPatient({ path }: { readonly path: string }): boolean {
-  return PATIENT_FOLDERS.some((folder) => path.startsWith(`test/${folder}/`));
+  return PATIENT_FOLDERS.some((folder) => isIn(path, `test/${folder}`));
 }
 
 export function unmetNeeds(): string[] {
