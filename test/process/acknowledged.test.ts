@@ -18,7 +18,7 @@ import { metadataOf, onPrefix } from "../unit/node/auth/auth-member.ts";
 import { TokenClient } from "../unit/node/auth/token-client.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, changeMembers, withMembers } from "./support.ts";
+import { awaitLeader, changeMembers, STABLE, withMembers } from "./support.ts";
 
 const SLOW_MS = 20;
 const ROUNDS = 20;
@@ -101,7 +101,7 @@ async function watchBoth(
 
 describe("what another member has acknowledged", () => {
   it("holds for leases: after a grant they can be renewed and queried, after a revoke they cannot", async () => {
-    await withSlowableMembers(3, [], async (cluster) => {
+    await withSlowableMembers(3, STABLE, async (cluster) => {
       await withEachSlow(cluster, async ({ quick, slow, quickMember, slowMember }) => {
         const streams = [new KeepAlive(quickMember), new KeepAlive(slowMember)];
         for (let round = 0; round < ROUNDS; round++) {
@@ -123,7 +123,7 @@ describe("what another member has acknowledged", () => {
   });
 
   it("holds for revisions and members", async () => {
-    await withSlowableMembers(3, [], async (cluster) => {
+    await withSlowableMembers(3, STABLE, async (cluster) => {
       await withEachSlow(cluster, async ({ quick, slow, quickMember, slowMember }) => {
         for (let round = 0; round < ROUNDS; round++) {
           const { header } = await quick.ask(KV.put, putRequest({ key: Buffer.from("k") }));
@@ -144,7 +144,7 @@ describe("what another member has acknowledged", () => {
   });
 
   it("holds for users, tokens and permissions", async () => {
-    await withSlowableMembers(3, ["--bcrypt-cost=4"], async (cluster) => {
+    await withSlowableMembers(3, [...STABLE, "--bcrypt-cost=4"], async (cluster) => {
       await withEachSlow(cluster, async ({ quick, slow, slowMember }) => {
         await quick.ask(Auth.userAdd, authUserAddRequest({ name: "root", password: "r" }));
         await quick.ask(Auth.userGrantRole, { user: "root", role: "root" });

@@ -15,6 +15,7 @@ import {
   awaitLeader,
   changeMembers,
   putMany,
+  STABLE,
   statusFields,
   withClient,
   withMembers,
@@ -38,7 +39,7 @@ describe("three members as processes", () => {
   });
 
   it("transfer leadership when the leader gets SIGTERM, before its process ends", async () => {
-    await withMembers(3, [], async (cluster) => {
+    await withMembers(3, STABLE, async (cluster) => {
       const leader = await awaitLeader(cluster);
       const other = cluster.members.find((member) => member !== leader);
       assert.ok(other !== undefined);
@@ -57,7 +58,7 @@ describe("three members as processes", () => {
   });
 
   it("send a snapshot to a member that misses entries which the log no longer has", async () => {
-    const flags = ["--snapshot-catchup-entries=10", "--wal-segment-bytes=4194304"];
+    const flags = [...STABLE, "--snapshot-catchup-entries=10", "--wal-segment-bytes=4194304"];
     await withMembers(3, flags, async (cluster) => {
       const leader = await awaitLeader(cluster);
       const [behind] = cluster.members.filter((member) => member !== leader);

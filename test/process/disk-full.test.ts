@@ -15,9 +15,9 @@ import { Cluster } from "../support/cluster.ts";
 import {
   awaitCaughtUp,
   awaitLeader,
+  moveLeaderTo,
   QUICK,
   readAll,
-  statusFields,
   withClient,
   withMembers,
 } from "./support.ts";
@@ -227,10 +227,7 @@ describe("a full disk that log and store share", () => {
   it("of a leader, while clients write through the others, costs only the leadership", (context) =>
     withSmallDisk(context, 3, async (cluster, path) => {
       const [full, other] = [cluster.member(0), cluster.member(1)];
-      const { header } = await statusFields(full);
-      const targetID = (header as { memberId: string }).memberId;
-      const leader = await awaitLeader(cluster);
-      await withClient(leader, (client) => client.call("Maintenance/MoveLeader", { targetID }));
+      await moveLeaderTo(cluster, full);
       fill(path);
       await withClient(other, async (client) => {
         for (let at = 0; at < 40; at++) {

@@ -21,12 +21,13 @@ import { signalTo } from "./client/support.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
 import {
   awaitCaughtUp,
-  awaitLeader,
   changeMembers,
   copyAtOnce,
+  moveLeaderTo,
   putMany,
   QUICK,
   readAll,
+  STABLE,
   statusFields,
   withClient,
   withMembers,
@@ -296,7 +297,7 @@ describe("a member that has forgotten", () => {
   });
 
   it("catches up from the newest of three copies that were taken at different times, and votes again", async () => {
-    await withMembers(3, [], async (cluster) => {
+    await withMembers(3, STABLE, async (cluster) => {
       const [newest, older] = [cluster.member(2), cluster.members.slice(0, 2)];
       for (const member of older) {
         copyAtOnce(member, `${member.dataDir}.older`);
@@ -355,10 +356,7 @@ describe("a member that has forgotten", () => {
     await withMembers(2, [ADDS_AT_ONCE], async (cluster) => {
       const [emptied, added] = [cluster.member(1), await grow(cluster)];
       const written = await withClient(added, (client) => putMany(client, "k", 10));
-      const targetID = await idOf(added);
-      await withClient(await awaitLeader(cluster), (client) =>
-        client.call("Maintenance/MoveLeader", { targetID }, 30_000),
-      );
+      await moveLeaderTo(cluster, added);
       await emptied.stop("SIGTERM");
       replaceDisk(emptied, null);
       await restart(cluster, emptied);

@@ -15,6 +15,7 @@ import {
   changeMembers,
   putMany,
   readAll,
+  STABLE,
   withClient,
   withMembers,
 } from "./support.ts";
@@ -88,7 +89,7 @@ describe("a damaged member", () => {
 
   it("that sends a snapshot finds its damage, and the peer gets the data from another", async () => {
     const flags = ["--corruption-repair", "--scrub-interval=0", "--strict-reconfig-check=false"];
-    await withMembers(3, flags, async (cluster) => {
+    await withMembers(3, [...STABLE, ...flags], async (cluster) => {
       const leader = await awaitLeader(cluster);
       const written = await withClient(leader, (client) => putMany(client, "k", 100, 3_000));
       await awaitStored(leader, written);
@@ -116,7 +117,7 @@ describe("a damaged member", () => {
   });
 
   it("with a log that lost acknowledged entries is suspended until it has caught up", async () => {
-    await withMembers(3, ["--corruption-repair"], async (cluster) => {
+    await withMembers(3, [...STABLE, "--corruption-repair"], async (cluster) => {
       const leader = await awaitLeader(cluster);
       const member = cluster.members.find((each) => each !== leader);
       assert.ok(member !== undefined);

@@ -8,6 +8,8 @@ import { until } from "../support/tools.ts";
 
 /** Short timeouts for fast elections, but long enough for a busy machine. */
 export const QUICK: readonly string[] = ["--heartbeat-interval=50", "--election-timeout=500"];
+/** Avoids elections on a busy machine, since a change of leader would fail requests. */
+export const STABLE: readonly string[] = ["--election-timeout=5000"];
 
 /** Starts a cluster, and stops it after `body`. Keeps data and logs if `body` throws. */
 export async function withMembers(
@@ -73,13 +75,24 @@ export async function readAll(client: MemberClient): Promise<Map<string, string>
 }
 
 export async function statusFields(member: { readonly endpoint: string }): Promise<Fields> {
-  return await withClient(member, (client) => client.call("Maintenance/Status", {}, 2000));
+  return await withClient(member, (client) => client.call("Maintenance/Status", {}, 10_000));
 }
 
 /** Waits until a member other than `except` leads. */
 export async function awaitLeader(cluster: Cluster, except: Member | null = null): Promise<Member> {
   const others = cluster.members.filter((member) => member.running && member !== except);
-  return await findLeader(others);
+  return await findLeader(others, 30_000);
+}
+
+/** Repeats the request, since a leader gives up a transfer after one election timeout. */
+export async function moveLeaderTo(cluster: Cluster, target: Member): Promise<void> {
+  const { header } = await statusFields(target);
+  const request = { targetID: (header as Fields)["memberId"] };
+  await until(`${target.name} leads`, 60_000, async () =>
+    withClient(await awaitLeader(cluster), (client) =>
+      client.call("Maintenance/MoveLeader", request, 10_000).then(Boolean, () => false),
+    ),
+  );
 }
 
 /** Waits until `member` has applied all entries that `ahead` has applied now. */

@@ -11,9 +11,7 @@ import { MemberClient } from "../support/client.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { newAuthority, Pki, printed } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-
-/** Avoids elections on a busy machine, since a change of leader would fail requests. */
-const STABLE: readonly string[] = ["--election-timeout=5000"];
+import { STABLE } from "./support.ts";
 
 /** Sends requests to all members, over persistent and over new connections, and records every failure. */
 class Load {
