@@ -212,6 +212,8 @@ describe("a cluster and its disks", () => {
       items.map(({ metadata }) => metadata.name),
       ["data-fixed-0"],
     );
-    await fixed.ready(STEP_MS_MAX);
+    // It is not Ready, since its volume is still smaller than its spec says.
+    await fixed.untilCondition("Available", "True", STEP_MS_MAX);
+    await fixed.podReady(fixed.pod(0), null, STEP_MS_MAX);
   });
 });

@@ -1,8 +1,7 @@
 /** Installs the operator under test with its chart. */
-import assert from "node:assert/strict";
 import { join } from "node:path";
 import { ROOT } from "../../conventions/scan.ts";
-import { type Finished, run, tool } from "../../support/tools.ts";
+import { type Finished, run, tool, until } from "../../support/tools.ts";
 import {
   LEASE,
   NAMESPACE as NAMESPACES,
@@ -39,8 +38,16 @@ export async function installOperator(...values: string[]): Promise<void> {
 /** Removes the operator and its definitions, however they were installed. */
 export async function uninstallOperator(): Promise<void> {
   if (await api.serves(QUORATE_CLUSTER)) {
-    const { items } = await api.list(QUORATE_CLUSTER, { namespace: null });
-    assert.deepEqual(items, [], "they would go with their definition");
+    // The namespace of an earlier test may still be terminating.
+    await until(
+      "no cluster is left that would go with its definition",
+      120_000,
+      async () => {
+        const { items } = await api.list(QUORATE_CLUSTER, { namespace: null });
+        return items.length === 0;
+      },
+      500,
+    );
   }
   const { objects } = operatorObjects();
   const remove = (items: readonly KubeObject[]): Promise<string> =>
