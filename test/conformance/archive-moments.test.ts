@@ -58,10 +58,15 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
       };
       await Promise.all(Array.from({ length: WRITERS }, (_, number) => writer(number)));
       const last = Math.max(...writes.slice(-WRITERS).map(({ revision }) => revision));
-      await until("everything is archived", 60_000, async () => {
-        const { stdout } = await run(archive("status"));
-        return Number((JSON.parse(stdout) as { revision?: number }).revision) >= last;
-      });
+      await until(
+        "everything is archived",
+        60_000,
+        async () => {
+          const { stdout } = await run(archive("status"));
+          return Number((JSON.parse(stdout) as { revision?: number }).revision) >= last;
+        },
+        1000,
+      );
       // The archive begins with the first snapshot.
       const firstMs = beganMs + Math.min(10_000, LOAD_MS / 4);
       for (let count = 0; count < MOMENTS; count++) {

@@ -252,16 +252,21 @@ describe("metrics", () => {
   it("every member has a leader, one member leads, and all are connected", async () => {
     const [, cluster] = clusters;
     assert.ok(cluster !== undefined);
-    await until("every peer is active everywhere", 10_000, async () => {
-      const all = await Promise.all(cluster.members.map(({ clientUrl }) => scrape(clientUrl)));
-      const active = all.map((of) => of.get("etcd_network_active_peers")?.samples ?? []);
-      const leaders = all.map((of) => valueOf(of.get("etcd_server_is_leader")));
-      return (
-        active.every((peers) => peers.length === 2 && peers.every(({ value }) => value === 1)) &&
-        leaders.filter((leads) => leads === 1).length === 1 &&
-        all.every((of) => valueOf(of.get("etcd_server_has_leader")) === 1)
-      );
-    });
+    await until(
+      "every peer is active everywhere",
+      10_000,
+      async () => {
+        const all = await Promise.all(cluster.members.map(({ clientUrl }) => scrape(clientUrl)));
+        const active = all.map((of) => of.get("etcd_network_active_peers")?.samples ?? []);
+        const leaders = all.map((of) => valueOf(of.get("etcd_server_is_leader")));
+        return (
+          active.every((peers) => peers.length === 2 && peers.every(({ value }) => value === 1)) &&
+          leaders.filter((leads) => leads === 1).length === 1 &&
+          all.every((of) => valueOf(of.get("etcd_server_has_leader")) === 1)
+        );
+      },
+      200,
+    );
   });
 
   it("every metric of Quorate has a help text and a type", () => {

@@ -49,11 +49,16 @@ describe("a cluster with an archive", { skip: NO_S3 }, () => {
 
   /** Waits until the archive has this time. */
   async function archived(wanted) {
-    await until(`the archive has ${wanted}`, DONE_MS_MAX, async () => {
-      const told = await plugin.run("archive", "kv");
-      const [, to = ""] = /restorable \S+ to (\S+)/.exec(told) ?? [];
-      return Date.parse(to) >= Date.parse(wanted);
-    });
+    await until(
+      `the archive has ${wanted}`,
+      DONE_MS_MAX,
+      async () => {
+        const told = await plugin.run("archive", "kv");
+        const [, to = ""] = /restorable \S+ to (\S+)/.exec(told) ?? [];
+        return Date.parse(to) >= Date.parse(wanted);
+      },
+      2000,
+    );
   }
 
   async function countIn(toolbox) {

@@ -30,11 +30,16 @@ async function copyCertificate(from, to) {
 
 /** On a busy machine, some attempts may be refused or given up. */
 async function switchTo(namespace) {
-  await until("the switch is made", DONE_MS_MAX, async () => {
-    const { code, stderr } = await new Plugin(namespace).try("switch", "kv");
-    assert.match(stderr, code === 0 ? /^/ : /behind|given up|cannot be read|be compared/);
-    return code === 0;
-  });
+  await until(
+    "the switch is made",
+    DONE_MS_MAX,
+    async () => {
+      const { code, stderr } = await new Plugin(namespace).try("switch", "kv");
+      assert.match(stderr, code === 0 ? /^/ : /behind|given up|cannot be read|be compared/);
+      return code === 0;
+    },
+    2000,
+  );
 }
 
 describe("clusters in two places", () => {

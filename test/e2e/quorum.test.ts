@@ -149,10 +149,15 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
       readonly clusterId: string;
     }
     let report: Report | null = null;
-    await until("it is fenced", REFUSED_MS_MAX, async () => {
-      report = (await askPod(ghost, 2381, "/boot").catch(() => null)) as Report | null;
-      return report?.phase === "Fenced";
-    });
+    await until(
+      "it is fenced",
+      REFUSED_MS_MAX,
+      async () => {
+        report = (await askPod(ghost, 2381, "/boot").catch(() => null)) as Report | null;
+        return report?.phase === "Fenced";
+      },
+      500,
+    );
     assert.deepEqual(report, { ...(report as Report | null), clusterId: pastId });
     assert.match(JSON.stringify(report), /recovered without this disk: the disk has incarnation 1/);
     await api.delete(POD, ghost, { gracePeriodSeconds: 0 });
@@ -163,8 +168,11 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
     const ghost = await kept.start("unguarded", "unguarded");
     const now = before.status?.clusterID ?? "";
     const refusal = `it belongs to cluster ${pastId}, this member to ${now}`;
-    await until("the members refuse it", REFUSED_MS_MAX, async () =>
-      (await logOf(ghost)).includes(refusal),
+    await until(
+      "the members refuse it",
+      REFUSED_MS_MAX,
+      async () => (await logOf(ghost)).includes(refusal),
+      500,
     );
     const pod = await api.get<PodObject>(POD, ghost);
     assert.equal(pod === null || isReady(pod), false);

@@ -123,6 +123,7 @@ describe("a restore from a claim on another node", () => {
       "the relay is gone",
       60_000,
       async () => !/-(relay|build|check)-/.test(await namesOf(JOB, SERVICE, SECRET)),
+      500,
     );
   });
 });

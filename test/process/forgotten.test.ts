@@ -100,10 +100,15 @@ async function awaitSeen(witness: Member, peers = 2): Promise<void> {
     const seen = [...readSeen(directory, directory.readIdentity()).sightings.values()];
     return seen.length === peers && seen.every(({ index }) => index >= Number(raftIndex));
   });
-  await until("it has saved its commit index", 60_000, () => {
-    const { hardState } = recoverReadOnly(new ReadOnlyDevice(directory.wal), null);
-    return hardState.commit >= Number(raftIndex);
-  });
+  await until(
+    "it has saved its commit index",
+    60_000,
+    () => {
+      const { hardState } = recoverReadOnly(new ReadOnlyDevice(directory.wal), null);
+      return hardState.commit >= Number(raftIndex);
+    },
+    200,
+  );
 }
 
 async function restart(cluster: Cluster, member: Member): Promise<void> {

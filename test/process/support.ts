@@ -102,10 +102,15 @@ export async function awaitCaughtUp(
   withinMs = 15_000,
 ): Promise<void> {
   const target = Number((await statusFields(ahead))["raftAppliedIndex"]);
-  await until(`${member.endpoint} has applied entry ${target}`, withinMs, async () => {
-    const status = await statusFields(member).catch((): Fields => ({}));
-    return Number(status["raftAppliedIndex"] ?? -1) >= target;
-  });
+  await until(
+    `${member.endpoint} has applied entry ${target}`,
+    withinMs,
+    async () => {
+      const status = await statusFields(member).catch((): Fields => ({}));
+      return Number(status["raftAppliedIndex"] ?? -1) >= target;
+    },
+    100,
+  );
 }
 
 /**
@@ -118,16 +123,21 @@ export async function changeMembers(
   request: Fields,
 ): Promise<Fields> {
   let answer: Fields = {};
-  await until(`${method} at ${member.endpoint}`, 60_000, async () => {
-    try {
-      answer = await withClient(member, (client) =>
-        client.call(`Cluster/${method}`, request, 10_000),
-      );
-      return true;
-    } catch (error) {
-      if (/unhealthy cluster/.test(String(error))) return false;
-      throw error;
-    }
-  });
+  await until(
+    `${method} at ${member.endpoint}`,
+    60_000,
+    async () => {
+      try {
+        answer = await withClient(member, (client) =>
+          client.call(`Cluster/${method}`, request, 10_000),
+        );
+        return true;
+      } catch (error) {
+        if (/unhealthy cluster/.test(String(error))) return false;
+        throw error;
+      }
+    },
+    200,
+  );
   return answer;
 }

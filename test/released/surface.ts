@@ -161,10 +161,15 @@ async function ofMember(): Promise<Pick<Surface, "metrics" | "routes">> {
       routes.push([route, String(answer.status)]);
     }
     // Labels are read from samples, and that histogram has none before a collection. Scrapes make the garbage for one.
-    await until("the member has collected garbage", 60_000, async () => {
-      metrics = describeMetrics([...(await scrape(member.clientUrl)).values()]);
-      return metrics["nodejs_gc_duration_seconds"] !== "histogram";
-    });
+    await until(
+      "the member has collected garbage",
+      60_000,
+      async () => {
+        metrics = describeMetrics([...(await scrape(member.clientUrl)).values()]);
+        return metrics["nodejs_gc_duration_seconds"] !== "histogram";
+      },
+      200,
+    );
   });
   return { metrics, routes: sorted(routes) };
 }

@@ -162,9 +162,14 @@ export class Archiver {
 
   /** Waits until it has a snapshot, and from then on every revision. */
   async untilRestorable(): Promise<void> {
-    await until("the archive can be restored", 60_000, async () => {
-      return typeof (await this.tryResult("status"))["restorableFrom"] === "string";
-    });
+    await until(
+      "the archive can be restored",
+      60_000,
+      async () => {
+        return typeof (await this.tryResult("status"))["restorableFrom"] === "string";
+      },
+      500,
+    );
   }
 
   /** Restores the data of `moment` into `folder`, and compares their hash. */

@@ -23,9 +23,14 @@ export function assertFormat1(dataDir: string): void {
 
 /** Waits until the member that serves `url` reports that all its records have this format. */
 export async function awaitFormat(url: string, format: number): Promise<void> {
-  await until(`${url} has store format ${format}`, 120_000, async () => {
-    const lines = (await (await fetch(`${url}/metrics`)).text()).split("\n");
-    const wanted = [`quorate_store_format ${format}`, "quorate_store_converting 0"];
-    return wanted.every((line) => lines.includes(line));
-  });
+  await until(
+    `${url} has store format ${format}`,
+    120_000,
+    async () => {
+      const lines = (await (await fetch(`${url}/metrics`)).text()).split("\n");
+      const wanted = [`quorate_store_format ${format}`, "quorate_store_converting 0"];
+      return wanted.every((line) => lines.includes(line));
+    },
+    100,
+  );
 }

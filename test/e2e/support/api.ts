@@ -95,14 +95,19 @@ export async function warned(cluster: ObjectRef, pattern: RegExp): Promise<void>
     readonly note?: string;
     readonly regarding?: { readonly name?: string };
   };
-  await until(`a Warning about ${cluster.name} says ${pattern.source}`, 30_000, async () => {
-    const { items } = await api.list<Told>(EVENT, { namespace: cluster.namespace });
-    const found = items.filter(
-      ({ type, note, regarding }) =>
-        type === "Warning" && regarding?.name === cluster.name && pattern.test(note ?? ""),
-    );
-    return found.length === 1;
-  });
+  await until(
+    `a Warning about ${cluster.name} says ${pattern.source}`,
+    30_000,
+    async () => {
+      const { items } = await api.list<Told>(EVENT, { namespace: cluster.namespace });
+      const found = items.filter(
+        ({ type, note, regarding }) =>
+          type === "Warning" && regarding?.name === cluster.name && pattern.test(note ?? ""),
+      );
+      return found.length === 1;
+    },
+    500,
+  );
 }
 
 /** Sends a GET request to a pod through the API server. Resolves with the parsed body. */

@@ -155,15 +155,20 @@ export class ClusterUnderTest {
   async told(reason: string, pattern: RegExp, timeoutMs: number): Promise<void> {
     type Event = KubeObject & { reason?: string; note?: string; regarding?: { name?: string } };
     const { name } = this.ref;
-    await until(`an event ${reason} says ${String(pattern)}`, timeoutMs, async () => {
-      const { items } = await api.list<Event>(EVENT, { namespace: this.namespace });
-      return items.some(
-        (event) =>
-          event.reason === reason &&
-          event.regarding?.name === name &&
-          pattern.test(event.note ?? ""),
-      );
-    });
+    await until(
+      `an event ${reason} says ${String(pattern)}`,
+      timeoutMs,
+      async () => {
+        const { items } = await api.list<Event>(EVENT, { namespace: this.namespace });
+        return items.some(
+          (event) =>
+            event.reason === reason &&
+            event.regarding?.name === name &&
+            pattern.test(event.note ?? ""),
+        );
+      },
+      500,
+    );
   }
 
   /** Deletes a pod and waits until its replacement is ready. */

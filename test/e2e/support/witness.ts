@@ -101,9 +101,14 @@ export class Witness {
   /** Waits until this many more writes are acknowledged. */
   async writes(more: number): Promise<void> {
     const { acknowledged } = await this.report();
-    await until(`${more} more writes`, 60_000, async () => {
-      return (await this.report()).acknowledged >= acknowledged + more;
-    });
+    await until(
+      `${more} more writes`,
+      60_000,
+      async () => {
+        return (await this.report()).acknowledged >= acknowledged + more;
+      },
+      250,
+    );
   }
 
   /** Asserts that no period without a successful write since the last call was longer than `ms`. */
