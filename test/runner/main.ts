@@ -23,9 +23,11 @@ import { Summary } from "./summary.ts";
 interface Selection {
   readonly title: string;
   readonly jobs: readonly PlannedJob[];
-  /** Whether `npm test` and `npm run check` run too. */
+  /** Whether `CHECKS` run too. */
   readonly hasChecks: boolean;
 }
+
+const CHECKS = ["node test/runner/link.ts", "npm test", "npm run check"];
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -41,6 +43,7 @@ const { values, positionals } = parseArgs({
 });
 const isAll = positionals[0] === "all";
 const seed = (process.env["SEED"] ??= String(commitSeed()));
+process.env["NODE_COMPILE_CACHE"] = join(ROOT, "node_modules/.cache/node");
 const files = readTree(["src", "node", "operator", "test"], /\.ts$/);
 const records = readRecords();
 if (values.balance) for (const [name, each] of records) records.set(name, { ...each, shard: null });
@@ -129,7 +132,7 @@ async function run({ title, jobs, hasChecks }: Selection): Promise<boolean> {
     process.env["QUORATE_COMMAND"] = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
     process.env["TEST_OPERATOR"] = join(ROOT, "dist/bin/quorate-operator.js");
   }
-  await schedule.runJobs(hasChecks ? ["npm test", "npm run check"] : []);
+  await schedule.runJobs(hasChecks ? CHECKS : []);
 
   if (values.record) record(summary.results);
   const lacking =

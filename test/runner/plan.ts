@@ -26,9 +26,10 @@ function guessSeconds({ needs, when, env }: Job): number {
   return needs.includes("kubernetes") || "TEST_PART" in env ? 240 : 40;
 }
 
-/** A job that needs a quiet machine takes the place of about three others. */
+/** A job that needs a quiet machine takes the place of about three others, and one on Kubernetes that of two. */
 function costOf(job: Job, seconds: number): number {
-  return job.needs.includes("quiet") ? 3 * seconds : seconds;
+  if (job.needs.includes("quiet")) return 3 * seconds;
+  return job.needs.includes("kubernetes") ? 2 * seconds : seconds;
 }
 
 function shardsFor({ when }: Job): number[] {

@@ -1,7 +1,5 @@
 /** Runs jobs side by side, each as soon as what it needs is there. */
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
-import { ROOT } from "../conventions/scan.ts";
 import { type Command, execute } from "./execute.ts";
 import { isPatient, PROGRAMS } from "./needs.ts";
 import type { PlannedJob } from "./plan.ts";
@@ -24,7 +22,6 @@ function commandOf({ name, path, env, needs, seconds }: PlannedJob): Command {
     name,
     words: [...prefix, process.execPath, "--test", ...options, path],
     env: {
-      NODE_COMPILE_CACHE: join(ROOT, "node_modules/.cache/node"),
       TEST_FULL: "1",
       TEST_NEEDS: needs.join(","),
       TEST_FILE_SECONDS: String(limit),
