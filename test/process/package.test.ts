@@ -95,7 +95,7 @@ const key = Buffer.from("greeting");
 const value = Buffer.from("hello");
 
 describe("the package", () => {
-  before(() => installPackage(home));
+  before(() => installPackage(home, { builds: true }));
   after(() => rmSync(home, { recursive: true, force: true }));
 
   it("contains the compiled product and the launcher, but neither sources nor tests", () => {

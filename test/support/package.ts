@@ -12,14 +12,18 @@ const PACKAGE = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as 
   readonly dependencies: Readonly<Record<string, string>>;
 };
 
-/** Builds and packs the package, and unpacks it below `home` as npm would. Its programs are then in `node_modules/.bin`. */
-export async function installPackage(home: string): Promise<void> {
+/** The runner builds the sources before it starts a job. */
+const IS_BUILT = "TEST_OPERATOR" in process.env;
+
+/** Packs the package, and unpacks it below `home` as npm would. Its programs are then in `node_modules/.bin`. */
+export async function installPackage(home: string, { builds = !IS_BUILT } = {}): Promise<void> {
   const [stage, modules] = [join(home, "stage"), join(home, "node_modules")];
   mkdirSync(stage);
   for (const name of ["package.json", "LICENSE", "tsconfig.json", "src", "node", "operator"])
     cpSync(join(ROOT, name), join(stage, name), { recursive: true });
   symlinkSync(join(ROOT, "node_modules"), join(stage, "node_modules"));
-  await succeed(["npm", "run", "build", "--prefix", stage]);
+  if (builds) await succeed(["npm", "run", "build", "--prefix", stage]);
+  else cpSync(join(ROOT, "dist"), join(stage, "dist"), { recursive: true });
   await succeed(["npm", "pack", stage, "--ignore-scripts", "--pack-destination", home]);
   const installed = join(modules, "quorate");
   mkdirSync(installed, { recursive: true });

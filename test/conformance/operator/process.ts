@@ -2,11 +2,8 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
-import { freePorts } from "../../support/cluster.ts";
+import { freePorts, OPERATOR } from "../../support/cluster.ts";
 import { until } from "../../support/tools.ts";
-
-const LAUNCHER = fileURLToPath(new URL("../../../node/bin/quorate-operator.js", import.meta.url));
 
 export interface OperatorPlace {
   /** Name of the operator's pod. */
@@ -43,7 +40,7 @@ export class OperatorProcess {
     ];
     const env = { ...process.env, POD_NAME: name, POD_NAMESPACE: namespace };
     const stdio: ["ignore", "ignore", "pipe"] = ["ignore", "ignore", "pipe"];
-    this.child = spawn(process.execPath, [LAUNCHER, ...flags], { env, stdio });
+    this.child = spawn(process.execPath, [OPERATOR, ...flags], { env, stdio });
     this.child.stderr?.setEncoding("utf8").on("data", (text: string) => (this.log += text));
   }
 

@@ -2,14 +2,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { PassThrough, Readable } from "node:stream";
-import { fileURLToPath } from "node:url";
 import { run as runCtl } from "../../../node/cli/ctl/ctl.ts";
 import { type CtlTool, type Step, transcript } from "./script.ts";
+import { commandOf } from "../../support/cluster.ts";
 import type { Finished } from "../../support/tools.ts";
 import { type TwinOptions, differences, withQuorate } from "./twins.ts";
 
-const MAIN = fileURLToPath(new URL("../../../node/main.ts", import.meta.url));
-const COMMAND = [process.execPath, "--disable-warning=ExperimentalWarning", MAIN, "ctl"];
+const COMMAND = [...commandOf("quorate"), "ctl"];
 
 /** Runs a command in this process, which is much faster than starting Node for each. */
 async function runHere(args: readonly string[], stdin: string): Promise<Finished> {
