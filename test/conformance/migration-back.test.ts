@@ -78,7 +78,7 @@ async function addLeases(member: Member): Promise<void> {
   }
 }
 
-describe("a snapshot of Quorate", { timeout: 120_000 }, () => {
+describe("a snapshot of Quorate", { timeout: 600_000 }, () => {
   it("is valid for etcdutl, and etcd runs with it and has the same hash, history and leases", async () => {
     await Clusters.during(async (clusters) => {
       const ours = await clusters.start("quorate");

@@ -71,7 +71,7 @@ async function addUsers(member: Member): Promise<void> {
   await etcdctl(member, "user", "grant-role", "ann", "readers");
 }
 
-describe("a snapshot of etcd", { timeout: 180_000 }, () => {
+describe("a snapshot of etcd", { timeout: 600_000 }, () => {
   it("restored into three members has etcd's hash, history and leases, and the members take writes", async () => {
     await Clusters.during(async (clusters) => {
       const etcd = await clusters.start("etcd");

@@ -131,7 +131,7 @@ describe("an archive", () => {
       for (const main of [QUORATE, OPERATOR]) {
         const { stdout, stderr } = await runListingModules(main, status);
         assert.equal(JSON.parse(stdout).revision, revisions[6]);
-        assert.match(stderr, /src\/backup\/archive\/commands/);
+        assert.match(stderr, /src\/backup\/archiver\/commands/);
         assert.doesNotMatch(stderr, /@kubernetes|@aws-sdk|@azure|@google-cloud|operator\/kube/);
       }
     });
