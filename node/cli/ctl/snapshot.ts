@@ -15,9 +15,13 @@ async function download(ctl: Context, path: string): Promise<SavedSnapshot> {
   try {
     return await saveSnapshot(client, path, signal, (_, received) => (bytes = received));
   } catch (cause) {
-    const { syscall, path: file } = cause as NodeJS.ErrnoException;
-    if (syscall === "open")
-      throw new Error(`could not open ${file} (${fileMessage(cause)})`, { cause });
+    const { syscall, path: file = path } = cause as NodeJS.ErrnoException;
+    if (syscall === "open") {
+      // As in etcdctl's message, the name of the draft has no random part.
+      const shown = file.endsWith(".part") ? `${path}.part` : file;
+      const reason = fileMessage(cause).replace(file, () => shown);
+      throw new Error(`could not open ${shown} (${reason})`, { cause });
+    }
     if (!(cause instanceof TransferError)) throw cause;
     if (bytes < DIGEST_BYTES)
       throw new Error(`sha256 checksum not found [bytes: ${bytes}]`, { cause });
