@@ -45,23 +45,27 @@ export async function listenShared(
 ): Promise<number | null> {
   // Other systems do not distribute connections among listeners.
   if (process.platform !== "linux") return null;
-  const at = { ...wanted, port: wanted.port === 0 ? await probe(wanted, false) : wanted.port };
+  const at = { ...wanted, port: wanted.port === 0 ? await probe(wanted) : wanted.port };
   const lock = await lockPort(at.port);
   if (lock === null) return null;
+  const placeholder = createServer((socket) => socket.destroy());
   try {
-    await probe(at, false);
-    if ((await probe(at, true).catch(() => null)) === null) return null;
+    await probe(at);
+    if ((await listenOn(placeholder, at, true).catch(() => null)) === null) return null;
+    // While threads start, the kernel could give a port of its choice to another process. At a known port, clients would arrive.
+    if (wanted.port !== 0) placeholder.close();
     await listen(at);
     return at.port;
   } finally {
+    placeholder.close();
     lock.close();
   }
 }
 
-/** Listens for a moment. */
-async function probe(at: TcpAddress, reusePort: boolean): Promise<number> {
+/** Listens alone for a moment. */
+async function probe(at: TcpAddress): Promise<number> {
   const listener = createServer();
-  const port = await listenOn(listener, at, reusePort);
+  const port = await listenOn(listener, at, false);
   await new Promise((resolve) => listener.close(resolve));
   return port;
 }

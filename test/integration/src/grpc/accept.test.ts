@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { connect, type ListenOptions, Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { listenOn, listenShared } from "../../../../src/grpc/accept.ts";
 import { CLIENT_PREFACE } from "../../../../src/grpc/frame.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
@@ -24,6 +25,15 @@ function newServer(networkThreads: number): GrpcServer {
     manyClients: true,
   });
 }
+
+it("a port that the kernel has chosen stays taken until its listeners are open", async (t) => {
+  const other = new Server();
+  t.after(() => other.close());
+  const port = await listenShared({ host: HOST, port: 0 }, (at) =>
+    assert.rejects(listenOn(other, at, false), { code: "EADDRINUSE" }),
+  );
+  assert.equal(await listenOn(other, { host: HOST, port: Number(port) }, false), port);
+});
 
 for (const threads of [0, 2]) {
   describe(`the listeners for clients, with ${threads} network threads`, () => {

@@ -12,7 +12,6 @@ import {
   type Method,
   type UnaryCall,
 } from "../../../../../src/grpc/service.ts";
-import { freePorts } from "../../../../support/cluster.ts";
 
 export interface EchoServer {
   readonly server: GrpcServer;
@@ -142,7 +141,6 @@ export async function startEcho(
       events.push(`end ${status}`);
     },
   };
-  const networkThreads = Number(process.env["QUORATE_NETWORK_THREADS"] ?? 0);
   const server = new GrpcServer({
     router: methods(events, held),
     http: (request, respond) => {
@@ -162,11 +160,9 @@ export async function startEcho(
     observer,
     onError: (error) => errors.push(error),
     ...(roomBytes === undefined ? {} : { roomBytes }),
-    networkThreads,
+    networkThreads: Number(process.env["QUORATE_NETWORK_THREADS"] ?? 0),
   });
-  // While the threads start, another process can get the port that the kernel has chosen for them.
-  const [wanted = 0] = networkThreads > 0 ? await freePorts(1) : [];
-  const { port } = await server.listen({ host: "127.0.0.1", port: wanted }, tls && toTerms(tls));
+  const { port } = await server.listen({ host: "127.0.0.1", port: 0 }, tls && toTerms(tls));
   return { server, port, events, errors, held, messages };
 }
 
