@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { STABLE } from "../process/support.ts";
 import { Cluster } from "../support/cluster.ts";
 import { formats } from "./support/script.ts";
 import { issue, newAuthority, Pki, printed } from "../support/tls.ts";
@@ -154,9 +155,12 @@ describe("a member with TLS", () => {
 describe("three members under etcd's benchmark", () => {
   it("answer every request while certificates, and then the CA, are replaced", async () => {
     await withPki(async (pki) => {
-      // A new election for lack of processor time would fail requests, and is not tested here.
-      const flags = ["--election-timeout=5000"];
-      const cluster = await Cluster.start({ product: "quorate", members: 3, tls: pki, flags });
+      const cluster = await Cluster.start({
+        product: "quorate",
+        members: 3,
+        tls: pki,
+        flags: STABLE,
+      });
       try {
         const load = run(
           [

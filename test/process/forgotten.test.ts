@@ -23,12 +23,12 @@ import {
   awaitCaughtUp,
   changeMembers,
   copyAtOnce,
+  idOf,
   moveLeaderTo,
   putMany,
   QUICK,
   readAll,
   STABLE,
-  statusFields,
   withClient,
   withMembers,
 } from "./support.ts";
@@ -114,11 +114,6 @@ async function awaitSeen(witness: Member, peers = 2): Promise<void> {
 async function restart(cluster: Cluster, member: Member): Promise<void> {
   cluster.restart(member);
   await member.awaitHealthy();
-}
-
-async function idOf(member: Member): Promise<unknown> {
-  const { header } = await statusFields(member);
-  return (header as { readonly memberId: unknown }).memberId;
 }
 
 async function grow(cluster: Cluster): Promise<Member> {

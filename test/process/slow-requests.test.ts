@@ -7,13 +7,13 @@ import type { MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, withClient, withMembers } from "./support.ts";
+import { awaitLeader, STABLE, withClient, withMembers } from "./support.ts";
 
 /** Shorter than the election timeout, so that the cluster keeps its leader. */
 const STALL_MS = 600;
 const PATIENT: readonly string[] = [
   "--heartbeat-interval=100",
-  "--election-timeout=5000",
+  ...STABLE,
   "--warning-unary-request-duration=200ms",
 ];
 const SECRET_KEY = "secret-key";

@@ -84,10 +84,14 @@ export async function awaitLeader(cluster: Cluster, except: Member | null = null
   return await findLeader(others, 30_000);
 }
 
+export async function idOf(member: Member): Promise<unknown> {
+  const { header } = await statusFields(member);
+  return (header as Fields)["memberId"];
+}
+
 /** Repeats the request, since a leader gives up a transfer after one election timeout. */
 export async function moveLeaderTo(cluster: Cluster, target: Member): Promise<void> {
-  const { header } = await statusFields(target);
-  const request = { targetID: (header as Fields)["memberId"] };
+  const request = { targetID: await idOf(target) };
   await until(`${target.name} leads`, 60_000, async () =>
     withClient(await awaitLeader(cluster), (client) =>
       client.call("Maintenance/MoveLeader", request, 10_000).then(Boolean, () => false),
