@@ -15,6 +15,7 @@ import { Health } from "../api/gen/methods.ts";
 import { type Backoff, backoffMs } from "../base/backoff.ts";
 import { withoutLastDot } from "../base/urls.ts";
 import { type Route, routeTo } from "./route.ts";
+import { readCredentials } from "./tls.ts";
 
 export interface EndpointSettings {
   /** Null for plaintext, or for the default CAs if the endpoint is an `https` URL. */
@@ -170,7 +171,7 @@ export class Endpoint {
     const { address, options, secure } = this.#route;
     let chosen = shared ?? credentials.createInsecure();
     if (secure === false) chosen = credentials.createInsecure();
-    if (secure === true && shared === null) chosen = credentials.createSsl();
+    if (secure === true && shared === null) chosen = readCredentials({});
     const named =
       serverName === null ? {} : { "grpc.ssl_target_name_override": withoutLastDot(serverName) };
     return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...options, ...named });

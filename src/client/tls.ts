@@ -1,7 +1,9 @@
 /** Reads certificates and keys for grpc-js. */
 import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
 import {
   checkServerIdentity,
+  type ConnectionOptions,
   createSecureContext,
   type PeerCertificate,
   TLSSocket,
@@ -41,43 +43,46 @@ function secureChannel(
   options: VerifyOptions = {},
   names: readonly string[] = [],
 ): ChannelCredentials {
-  if (ca === null) return credentials.createSsl(null, key, cert, options);
+  if (ca === null) return new VerifyingChannel(credentials.createSsl(null, key, cert, options));
   const pair = key === null || cert === null ? {} : { key, cert };
   const context = createSecureContext({ ca, ...pair, allowPartialTrustChain: true });
   const lenient = credentials.createFromSecureContext(context, {
     ...options,
     rejectUnauthorized: false,
   });
-  if (options.rejectUnauthorized === false) return lenient;
+  if (options.rejectUnauthorized === false) return new VerifyingChannel(lenient);
   let trusted: readonly X509Certificate[] | undefined;
   const checkName = options.checkServerIdentity ?? checkServerIdentity;
-  return new VerifyingChannel(lenient, (socket) => {
+  return new VerifyingChannel(lenient, (socket, host) => {
     if (socket.authorized) return null;
     // Node.js does not check the name once OpenSSL has rejected the chain.
-    const { servername } = socket;
     const leaf = leafOf(socket);
-    if (typeof servername !== "string" || leaf === null) return String(socket.authorizationError);
+    if (leaf === null) return String(socket.authorizationError);
     const shown = { raw: leaf.raw, subject: {}, subjectaltname: leaf.subjectAltName };
-    const wrongName = checkName(servername, shown as PeerCertificate);
+    const wrongName = checkName(host, shown as PeerCertificate);
     if (wrongName !== undefined) return wrongName.message;
     // Go's rules for the chain come with Go's stricter rules for the name.
-    const reasons = (names.length > 0 ? names : [servername]).map((name) =>
-      findNameError(leaf, name),
-    );
+    const reasons = (names.length > 0 ? names : [host]).map((name) => findNameError(leaf, name));
     if (!reasons.includes(null)) return reasons.join("; ");
     trusted ??= parseCertificates(ca.toString("latin1"));
     return findRejection(socket, trusted, "server")?.reason ?? null;
   });
 }
 
+/** What the handshake says that it wants to reach. RFC 6066 allows no IP address there, and Node 25 throws on one. */
+export function indicatedName(host: string): string {
+  return isIP(host) === 0 ? host : "";
+}
+
 type CreateConnector = ChannelCredentials["_createSecureConnector"];
+type FindError = (socket: TLSSocket, host: string) => string | null;
 
 /** Credentials that give grpc-js a connection only if `findError` has nothing against it. */
 class VerifyingChannel extends ChannelCredentials {
   readonly #inner: ChannelCredentials;
-  readonly #findError: (socket: TLSSocket) => string | null;
+  readonly #findError: FindError;
 
-  constructor(inner: ChannelCredentials, findError: (socket: TLSSocket) => string | null) {
+  constructor(inner: ChannelCredentials, findError: FindError = () => null) {
     super();
     this.#inner = inner;
     this.#findError = findError;
@@ -95,6 +100,10 @@ class VerifyingChannel extends ChannelCredentials {
     ...parameters: Parameters<CreateConnector>
   ): ReturnType<CreateConnector> {
     const inner = this.#inner._createSecureConnector(...parameters);
+    // grpc-js indicates even an IP address, and has no option against that. It checks the certificate for the host either way.
+    const options = Reflect.get(inner, "connectionOptions") as ConnectionOptions;
+    const host = options.servername ?? "";
+    options.servername = indicatedName(host);
     return {
       connect: async (plain) => {
         const result = await inner.connect(plain).catch((cause: unknown) => {
@@ -102,7 +111,7 @@ class VerifyingChannel extends ChannelCredentials {
         });
         const { socket } = result;
         try {
-          const reason = socket instanceof TLSSocket ? this.#findError(socket) : "TLS is off";
+          const reason = socket instanceof TLSSocket ? this.#findError(socket, host) : "TLS is off";
           if (reason !== null) throw new Error(reason);
         } catch (thrown) {
           socket.destroy();

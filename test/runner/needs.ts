@@ -17,6 +17,7 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   azure: ["azurite-blob"],
   h2spec: ["h2spec"],
   otlp: ["otlp-receiver"],
+  "newest-node": ["newest-node"],
   actionlint: ["actionlint"],
   shells: ["zsh", "fish"],
   browser: ["chromium"],

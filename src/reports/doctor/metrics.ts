@@ -1,10 +1,10 @@
 /** Reads `/metrics` of a member that has no vitals: etcd, an older release, or one at which nobody can log in. */
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure, type RequestOptions } from "node:https";
-import { TLSSocket } from "node:tls";
+import { checkServerIdentity, TLSSocket } from "node:tls";
 import { dialHost, parseHostUrl } from "../../base/urls.ts";
 import { routeTo } from "../../client/route.ts";
-import { readPem, type TlsOptions } from "../../client/tls.ts";
+import { indicatedName, readPem, type TlsOptions } from "../../client/tls.ts";
 import { printable } from "../report.ts";
 import type { Link, Readings, Status } from "./evidence.ts";
 
@@ -70,9 +70,15 @@ function addressOf(endpoint: string): RequestOptions {
 
 function secureOptions(tls: TlsOptions): RequestOptions {
   const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((pem) => readPem(pem) ?? undefined);
-  const [servername] = [tls.serverName ?? []].flat();
   const rejectUnauthorized = tls.insecureSkipVerify !== true;
-  return { ca, cert, key, servername, rejectUnauthorized, allowPartialTrustChain: true };
+  const options = { ca, cert, key, rejectUnauthorized, allowPartialTrustChain: true };
+  const [name] = [tls.serverName ?? []].flat();
+  if (name === undefined) return options;
+  return {
+    ...options,
+    servername: indicatedName(name),
+    checkServerIdentity: (_host, shown) => checkServerIdentity(name, shown),
+  };
 }
 
 /** The header `Date` is rounded down to a second. */

@@ -179,6 +179,32 @@ describe("a client", () => {
     assert.deepEqual([...names].toSorted(), ["given.test", "host.test", "peer.test"]);
   });
 
+  it("leaves an IP address out of the handshake, and still checks the certificate for it", async (context) => {
+    const { certificate: cert, key } = issue(pki.authority, {
+      commonName: "kv",
+      names: ["127.0.0.1"],
+      uses: ["server"],
+    });
+    const server = createTlsServer({ cert, key });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    context.after(() => server.close());
+    const { port } = server.address() as AddressInfo;
+    for (const options of [
+      tls,
+      { insecureSkipVerify: true },
+      { ...tls, serverName: "127.0.0.1" },
+    ]) {
+      await using client = new Client({ endpoints: [`https://127.0.0.1:${port}`], tls: options });
+      client.kv.get("key").catch(() => {});
+      const [socket] = await once(server, "secureConnection");
+      socket.destroy();
+      assert.equal(socket.servername, false);
+    }
+    await assert.rejects(read(`https://127.0.0.1:${securePort}`, { tls, timeoutMs: 3_000 }), {
+      message: /127\.0\.0\.1 is not in the cert's list/,
+    });
+  });
+
   it("takes the forms of an endpoint that etcd's client takes", async () => {
     await read(`:${plainPort}`);
     await read(`unix://${folder}/plain.sock`);
