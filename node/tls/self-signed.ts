@@ -16,7 +16,7 @@ const BACKDATE_MS = 5 * 60_000;
 
 /**
  * With --auto-tls, adds the certificate in `<data-dir>/fixtures/<side>` to the settings, and creates it if it is missing,
- * damaged, or expired. Throws a "storage" error if it cannot be written.
+ * damaged, or not valid now. Throws a "storage" error if it cannot be written.
  */
 export function withOwnCertificate(
   settings: TlsSettings,
@@ -67,7 +67,8 @@ function isValid(pair: NamedPair, now: Date): boolean {
   if (certificate === undefined || key === undefined) return false;
   try {
     const parsed = new X509Certificate(certificate);
-    return parsed.validToDate > now && parsed.checkPrivateKey(createPrivateKey(key));
+    const isCurrent = parsed.validFromDate <= now && now < parsed.validToDate;
+    return isCurrent && parsed.checkPrivateKey(createPrivateKey(key));
   } catch {
     return false;
   }

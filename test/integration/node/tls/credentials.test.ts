@@ -329,6 +329,13 @@ describe("withOwnCertificate", () => {
     assert.notEqual(second, first);
     assert.equal(serial(now), second);
   });
+
+  it("replaces a certificate that it created while the clock was ahead", async () => {
+    const settings = loadConfig([...URLS, "--auto-tls"], {}).clientTls;
+    withOwnCertificate(settings, scene.folder, silentLogger, new Date(Date.now() + 48 * HOUR_MS));
+    await scene.opened(withOwnCertificate(settings, scene.folder, scene.logger, new Date()));
+    assert.ok(scene.logged(/created a self-signed certificate/));
+  });
 });
 
 describe("a certificate that expires soon", () => {
