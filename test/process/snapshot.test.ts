@@ -1,12 +1,22 @@
 /** Snapshots of a member: saved and restored, and clients that stop reading or disconnect. */
 import assert from "node:assert/strict";
-import { globSync, mkdtempDisposableSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import {
+  globSync,
+  mkdirSync,
+  mkdtempDisposableSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { type Fields, MemberClient, pauseAfterFirst, statusOf } from "../support/client.ts";
-import { Cluster, refusingEndpoint } from "../support/cluster.ts";
+import { Cluster, commandOf, refusingEndpoint } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
+import { run } from "../support/tools.ts";
 import { SnapshotFile } from "../../node/cli/offline/snapshot-file.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { command, type CommandOutcome } from "../unit/node/cli/command-io.ts";
@@ -170,6 +180,41 @@ describe("a snapshot of a member", () => {
       await cluster.stop();
       rmSync(folder, { recursive: true });
     }
+  });
+
+  it("deletes the old drafts of killed downloads, and no other files", async () => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-drafts-"));
+    const [abandoned, running] = ["a.db.0123abcd.part", "a.db.4567abcd.part"];
+    const others = ["a.db.part", "b.db.0123abcd.part"];
+    const longAgo = new Date(Date.now() - 2 * 3_600_000);
+    for (const name of [abandoned, running, ...others]) {
+      writeFileSync(join(folder.path, name), "");
+      if (name !== running) utimesSync(join(folder.path, name), longAgo, longAgo);
+    }
+    await withMembers(1, QUICK, async (cluster) => {
+      const endpoints = `--endpoints=${cluster.member(0).endpoint}`;
+      const saved = await command(["snapshot", "save", join(folder.path, "a.db"), endpoints]);
+      assert.equal(saved.code, 0, saved.stderr);
+    });
+    assert.deepEqual(readdirSync(folder.path).toSorted(), ["a.db", running, ...others]);
+  });
+
+  it("names the file or the folder that it cannot write, and not its draft", async () => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-unwritable-"));
+    const [missing, taken, large] = ["missing", "taken", "large"].map((name) =>
+      join(folder.path, name),
+    );
+    mkdirSync(taken);
+    await withMembers(1, QUICK, async (cluster) => {
+      const save = ["snapshot", "save", `--endpoints=${cluster.member(0).endpoint}`];
+      const limited = ["sh", "-c", 'ulimit -f 1; exec "$@"', "sh", ...commandOf("quorate")];
+      for (const [{ stderr }, start] of [
+        [await command([...save, join(missing, "a.db")]), `${missing} does not exist`],
+        [await command([...save, taken]), `${taken} is a directory`],
+        [await run([...limited, ...save, large]), `cannot write ${large}: EFBIG`],
+      ] as const)
+        assert.ok(stderr.startsWith(`quorate snapshot: ${start}`), stderr);
+    });
   });
 
   it("leaves no file if it fails", async () => {

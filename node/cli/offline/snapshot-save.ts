@@ -1,6 +1,7 @@
 /** `quorate snapshot save FILE`: saves a snapshot of a running member. */
+import { dirname } from "node:path";
 import { TransferError } from "../../../src/backup/transfer/result.ts";
-import { QuorateError } from "../../../src/base/errors.ts";
+import { codeOf, QuorateError } from "../../../src/base/errors.ts";
 import { readUserPem } from "../../../src/base/user-file.ts";
 import { Client, ClientError, type ClientOptions } from "../../../src/client/client.ts";
 import { namesTls, routeTo } from "../../../src/client/route.ts";
@@ -55,13 +56,27 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
   } catch (error) {
     if (error instanceof TransferError)
       throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
-    if (!(error instanceof ClientError)) throw explainDisk(error, path);
+    if (!(error instanceof ClientError)) throw explainFile(error, path);
     const { code, endpoint, message } = error;
     // The client cancels the stream of a member that has gone silent.
     if (code === "cancelled" || (code === "deadlineExceeded" && endpoint === null))
       throw new QuorateError("unavailable", `${member} does not answer`);
     throw new QuorateError(code, `${member}: ${message}`, error);
   }
+}
+
+/** Names what the user can look at, since the draft no longer exists. */
+function explainFile(error: unknown, path: string): unknown {
+  if (!(error instanceof Error && "syscall" in error)) return error;
+  const code = codeOf(error);
+  const isOfFolder = error.syscall === "open" && code !== "ENAMETOOLONG";
+  const explained = explainDisk(
+    Object.assign(error, { path: isOfFolder ? dirname(path) : path }),
+    path,
+  );
+  return explained === error
+    ? new QuorateError("storage", `cannot write ${path}: ${error.message}`, error)
+    : explained;
 }
 
 /** The endpoint as messages name it. Throws unless `text` is exactly one endpoint. */
