@@ -22,7 +22,7 @@ import { checkVersion, chooseStorage, platformFlags } from "./prerequisites.ts";
 import { type Command, Failure, say, show, typed } from "./programs.ts";
 import { type Deployment, Progress, isReady, isRolledOut } from "./progress.ts";
 import { buildTag } from "./tag.ts";
-import { offerMemberUpgrades, offerOperatorUpgrade } from "./upgrade.ts";
+import { describeOperatorUpgrades, offerMemberUpgrades } from "./upgrade.ts";
 
 export interface DeployOptions extends Target {
   readonly registry?: string;
@@ -54,7 +54,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
   const operators = kubectl.get<Deployment>(ALL_OPERATORS);
   if (operators.length > 0 && !operators.some(isOurs)) {
     provideImage();
-    for (const operator of operators) offerOperatorUpgrade(kubectl, operator, image);
+    for (const text of describeOperatorUpgrades(kubectl, operators, image)) say(text);
     offerMemberUpgrades(kubectl, image);
     throw new Failure(
       "The image is ready, but nothing is upgraded yet: Quorate was installed here in another way. Follow the steps above.",
@@ -86,11 +86,15 @@ export async function deploy(options: DeployOptions): Promise<void> {
     ]);
     kubectl.send(["create"], [sampleCluster(kubectl.namespace, storage)]);
   }
-  await progress.sample();
-  kubectl.send(["apply", "--server-side"], [shell]);
-  await progress.deployment(SHELL, kubectl.namespace);
-  greet(kubectl, !hasData, existing.sample?.spec.auth !== undefined);
-  offerMemberUpgrades(kubectl, image);
+  try {
+    await progress.sample();
+    kubectl.send(["apply", "--server-side"], [shell]);
+    await progress.deployment(SHELL, kubectl.namespace);
+    greet(kubectl, !hasData, existing.sample?.spec.auth !== undefined);
+  } finally {
+    // The operator is upgraded even if the sample is not ready.
+    offerMemberUpgrades(kubectl, image);
+  }
 }
 
 /** Throws if an object that this command would write was made in another way. */

@@ -9,21 +9,38 @@ import { MANAGED_BY, OPERATOR, nameOf } from "./objects.ts";
 import { ROOT, say, typed } from "./programs.ts";
 import type { Deployment } from "./progress.ts";
 
-export function offerOperatorUpgrade(kubectl: Kubectl, operator: Deployment, image: Image): void {
-  const commands = operatorCommands(kubectl, operator, image);
-  if (commands !== null)
-    return offer(`To upgrade the ${nameOf(operator)}, which restarts no member:`, commands);
-  say(
-    `\nAnother tool manages the ${nameOf(operator)}. Give it the chart or manifest of this checkout, and the image ${image.name}.`,
-  );
+/** The keys of the labels and annotations with which Flux and Argo CD track their objects. */
+const OF_GITOPS = /\.toolkit\.fluxcd\.io\/|^argocd\.argoproj\.io\//;
+
+type Commands = Pick<Kubectl, "name" | "command">;
+
+/** The oldest comes first, since it owns the definitions that the others need. */
+export function describeOperatorUpgrades(
+  kubectl: Commands,
+  operators: readonly Deployment[],
+  image: Image,
+): string[] {
+  const created = ({ metadata }: Deployment): string => metadata.creationTimestamp ?? "";
+  const handOver = `it the chart or manifest of this checkout, and the image ${image.name}.`;
+  return operators
+    .toSorted((a, b) => created(a).localeCompare(created(b)))
+    .map((operator) => {
+      const commands = operatorCommands(kubectl, operator, image);
+      if (commands === null)
+        return `\nAnother tool manages the ${nameOf(operator)}. Give ${handOver}`;
+      const purpose = `To upgrade the ${nameOf(operator)}, which restarts no member:`;
+      // Argo CD can also track objects by a label that any other tool may set.
+      return `${offer(purpose, commands)}\n\nIf a GitOps tool manages the operator, do not run this. Give ${handOver}`;
+    });
 }
 
 function operatorCommands(
-  kubectl: Kubectl,
+  kubectl: Commands,
   { metadata }: Deployment,
   image: Image,
 ): string[] | null {
   const { name, namespace, annotations = {}, labels = {} } = metadata;
+  if (Object.keys({ ...annotations, ...labels }).some((key) => OF_GITOPS.test(key))) return null;
   const release = annotations["meta.helm.sh/release-name"];
   if (release !== undefined) {
     const where = [`--kube-context=${kubectl.name}`, `--namespace=${namespace}`];
@@ -53,12 +70,14 @@ export function offerMemberUpgrades(kubectl: Kubectl, { name, repository, tag }:
     );
   });
   if (commands.length > 0)
-    offer(
-      "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):",
-      commands,
+    say(
+      offer(
+        "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):",
+        commands,
+      ),
     );
 }
 
-function offer(purpose: string, commands: readonly string[]): void {
-  say(`\n${purpose}\n\n${commands.map((command) => `  ${command}`).join("\n")}`);
+function offer(purpose: string, commands: readonly string[]): string {
+  return `\n${purpose}\n\n${commands.map((command) => `  ${command}`).join("\n")}`;
 }

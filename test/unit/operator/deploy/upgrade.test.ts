@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { imageIn } from "../../../../operator/deploy/image.ts";
+import { NAMESPACE } from "../../../../operator/deploy/install-manifest.ts";
+import { OPERATOR } from "../../../../operator/deploy/objects.ts";
+import { describeOperatorUpgrades } from "../../../../operator/deploy/upgrade.ts";
+
+const IMAGE = imageIn("registry.example/quorate", "0.2.0-abc");
+const RELEASE = "meta.helm.sh/release-name";
+
+function upgradesOf(...installed) {
+  const operators = installed.map((metadata) => ({
+    kind: "Deployment",
+    metadata: { name: OPERATOR, namespace: NAMESPACE, ...metadata },
+  }));
+  return describeOperatorUpgrades(
+    { name: "kind", command: (words) => ["kubectl", ...words] },
+    operators,
+    IMAGE,
+  );
+}
+
+it("an operator from Flux or Argo CD gets the image, and no command that would bypass Git", () => {
+  for (const metadata of [
+    { annotations: { [RELEASE]: "q" }, labels: { "helm.toolkit.fluxcd.io/name": "q" } },
+    { labels: { "kustomize.toolkit.fluxcd.io/name": "q" } },
+    { annotations: { "argocd.argoproj.io/tracking-id": "q:apps/Deployment:a/b" } },
+    { labels: { "app.kubernetes.io/managed-by": "Helm" } },
+  ]) {
+    const [text] = upgradesOf(metadata);
+    assert.match(text, /^\nAnother tool manages .* registry\.example\/quorate:0\.2\.0-abc\.$/);
+  }
+});
+
+it("an operator from the manifest gets commands, with a warning for a tool that left no trace", () => {
+  assert.match(upgradesOf({})[0], /kubectl apply --server-side.*If a GitOps tool/s);
+});
+
+it("the Helm release that was installed first is upgraded first", () => {
+  const texts = upgradesOf(
+    { annotations: { [RELEASE]: "later" }, creationTimestamp: "2026-02-01T00:00:00Z" },
+    { annotations: { [RELEASE]: "owner" }, creationTimestamp: "2026-01-01T00:00:00Z" },
+  );
+  assert.deepEqual(
+    texts.map((text) => /helm upgrade (\w+)/.exec(text)?.[1]),
+    ["owner", "later"],
+  );
+});
