@@ -5,6 +5,7 @@ on:
     tags: ["v*"]
 permissions:
   contents: read
+concurrency: release-${{ github.ref }}
 jobs:
   version:
     runs-on: ubuntu-24.04
@@ -39,6 +40,8 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
+          # A second run must not give the image's tag to another build.
+          if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then echo "$GITHUB_REF_NAME is already published" >&2; exit 1; fi
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           docker load --input release/quorate-*-image.tar | sed -n 's/^Loaded image: //p' | xargs -n 1 docker push
           gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md release/*
