@@ -22,6 +22,7 @@ const RECORDED: Readonly<Record<string, readonly string[]>> = {
     "handshake.ts: PROTOCOL_MAX = 5",
     "handshake.ts: PROTOCOL_MIN = 1",
     "lease-record.ts: VERSION = 1",
+    'sealing.ts: SEALED_MAGIC = Buffer.from("QSEA")',
     "sealing.ts: VERSION = 1",
     "segment.ts: MAGIC = 0x514c4f47",
     "segment.ts: VERSION = 1",
@@ -34,11 +35,13 @@ const RECORDED: Readonly<Record<string, readonly string[]>> = {
 };
 
 const DECLARATION =
-  /^(?:export )?const ((?:(?:\w+_)?(?:FORMATS?|MAGIC)|VERSION|PROTOCOL_M(?:IN|AX)) = (?:\d|\{|Buffer).*?)(?: as const)?;$/gm;
+  /^(?:export )?const ((?:\w+_)?(?:FORMATS?|MAGIC)|VERSION|PROTOCOL_M(?:IN|AX))(?:: [^=\n]+)? = ((?:\d|\{|Buffer).*?)(?: as const)?;$/gm;
 
 /** The sources are searched, so that a new format is found without being listed. */
 const DECLARED = readTree(["src", "node"], /(?<!\.d)\.ts$/).flatMap(({ path, text }) =>
-  [...text.matchAll(DECLARATION)].map(([, constant]) => `${path.split("/").at(-1)}: ${constant}`),
+  [...text.matchAll(DECLARATION)].map(
+    ([, name, value]) => `${path.split("/").at(-1)}: ${name} = ${value}`,
+  ),
 );
 const [own] = releasesOf(QUORATE_VERSION);
 
