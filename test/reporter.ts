@@ -39,11 +39,13 @@ async function* report(source: AsyncIterable<TestEvent>): AsyncGenerator<string,
         if (at >= 0) unfinished.splice(at, 1);
         break;
       }
-      case "test:pass":
-        if (event.data.skip === undefined) count(tally, event.data, true);
+      case "test:pass": {
+        const excuse = event.data.skip ?? event.data.todo;
+        if (excuse === undefined) count(tally, event.data, true);
         // node:test's own sum leaves out a suite that is skipped as a whole.
-        else yield `skipped: ${event.data.name}: ${event.data.skip}\n`;
+        else yield `skipped: ${event.data.name}: ${excuse}\n`;
         break;
+      }
       case "test:fail":
         yield* count(tally, event.data, false);
         if ("entryFile" in event.data) break;

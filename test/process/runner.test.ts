@@ -31,6 +31,7 @@ function repositoryWith(context, tests) {
     JSON.stringify({ type: "module", scripts: { build: "true", test: "true", check: "true" } }),
   );
   write("test/support/seed.ts", "");
+  write("test/runner/failed-seeds.tsv", "job\tseed\n");
   for (const [name, text] of Object.entries<string>(tests))
     write(`test/new/${name}.test.ts`, `${IMPORTS}\n${text}`);
   // With that variable, `node --test` would take itself for a test file.
@@ -80,6 +81,33 @@ it("a file fails if it leaves a process running, which is then killed", async (c
   assert.match(stdout, /left a process running: sleep 200/);
   await until("the process has ended", 10_000, async () =>
     /^\s*(Z|$)/.test((await run(["ps", "-o", "stat=", "-p", read("pid")])).stdout),
+  );
+});
+
+it("a file fails if it leaves a process that has an environment of its own", async (context) => {
+  const { runner } = repositoryWith(context, {
+    leaks: `it("a", () => spawn("/bin/sleep", ["60"], { stdio: "ignore", env: {} }).unref());`,
+  });
+  assert.match((await runner("test/new")).stdout, /left a process running: \/bin\/sleep 60/);
+});
+
+it("a file fails if it has no tests, exits early, or excuses a failure as to do", async (context) => {
+  const { runner } = repositoryWith(context, {
+    empty: "",
+    exits: `it("a", () => process.exit(0)); it("b", () => { throw new Error("b"); });`,
+    excuses: `it("a", (t) => { t.todo(); throw new Error("a"); });`,
+  });
+  assert.match((await runner("test/new")).stdout, /^\d+ passed, 3 failed$/m);
+});
+
+it("the seed of a job that crashes is kept with the job's variables", async (context) => {
+  const { runner, read } = repositoryWith(context, {
+    a: `// @long 1\nimport "../support/seed.ts"; it("a", () => {}); if (process.env.TEST_LONG) process.kill(process.pid, "SIGKILL");`,
+  });
+  await runner("--long", "test/new");
+  assert.equal(
+    read("test/runner/failed-seeds.tsv"),
+    "job\tseed\ntest/new/a.test.ts TEST_LONG=1 TEST_PART=1/1\t1\n",
   );
 });
 

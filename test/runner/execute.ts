@@ -22,6 +22,8 @@ export interface Command {
   readonly words: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   readonly limitSeconds: number;
+  /** What a command that exits with 0 must also have printed. */
+  readonly lastWords?: RegExp;
 }
 
 export interface Result {
@@ -36,7 +38,7 @@ export interface Result {
 const GRACE_MS = 5000;
 
 export async function execute(command: Command, signal?: AbortSignal): Promise<Result> {
-  const { name, words, env, limitSeconds } = command;
+  const { name, words, env, limitSeconds, lastWords } = command;
   const startedMs = performance.now();
   const folder = mkdtempSync(join(tmpdir(), "q-"));
   // Tests start programs as other users.
@@ -67,8 +69,11 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
   if (code !== 0 && failures.length === 0) failures.push(`ended with ${code ?? endSignal}`);
   const seconds = Math.ceil((performance.now() - startedMs) / 1000);
 
-  for (const line of await endLeftovers(folder)) failures.push(`left a process running: ${line}`);
+  for (const line of await endLeftovers(folder, child.pid))
+    failures.push(`left a process running: ${line}`);
   const output = readFileSync(log, "utf8");
+  if (failures.length === 0 && lastWords?.test(output) === false)
+    failures.push("did not report that all its tests passed");
   if (failures.length > 0)
     return { name, failure: `${failures.join("; ")} (see ${log})`, seconds, output };
   try {
@@ -80,10 +85,10 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
 }
 
 /** Returns the command line of each process that it had to kill. */
-async function endLeftovers(job: string): Promise<string[]> {
+async function endLeftovers(job: string, session?: number): Promise<string[]> {
   const deadline = performance.now() + GRACE_MS;
-  while (processesOf(job).length > 0 && performance.now() < deadline) await sleep(100);
-  return processesOf(job).flatMap((pid) => {
+  while (processesOf(job, session).length > 0 && performance.now() < deadline) await sleep(100);
+  return processesOf(job, session).flatMap((pid) => {
     const line = procFile(pid, "cmdline").join(" ").trim().slice(0, 200);
     try {
       process.kill(Number(pid), "SIGKILL");
@@ -94,10 +99,17 @@ async function endLeftovers(job: string): Promise<string[]> {
   });
 }
 
-/** An orphan has lost its parent, but still has the job's variable. Finds nothing on a system without /proc. */
-function processesOf(job: string): string[] {
+/** An orphan has lost its parent, but still has the job's variable or its session. Finds nothing on a system without /proc. */
+function processesOf(job: string, session?: number): string[] {
   const pids = existsSync("/proc") ? readdirSync("/proc").filter((name) => /^\d+$/.test(name)) : [];
-  return pids.filter((pid) => procFile(pid, "environ").includes(`TEST_JOB=${job}`));
+  return pids.filter((pid) => {
+    const [state, , , own] = procFile(pid, "stat")
+      .join("")
+      .replace(/^.*\) /s, "")
+      .split(" ");
+    const isInSession = state !== "Z" && own === String(session);
+    return isInSession || procFile(pid, "environ").includes(`TEST_JOB=${job}`);
+  });
 }
 
 /** Empty if the process has ended, or belongs to another user. */

@@ -14,7 +14,8 @@ export interface Job {
 }
 
 export interface KeptSeed {
-  readonly path: string;
+  /** The name of the job that failed, since its variables also decide what the seed does. */
+  readonly job: string;
   readonly seed: string;
 }
 
@@ -62,9 +63,13 @@ export function jobsOf(file: SourceFile, kept: readonly KeptSeed[]): Job[] {
     const name = [path, ...Object.entries(env).map((pair) => pair.join("="))].join(" ");
     return { name, path, env, needs, when };
   };
-  const repeats = kept
-    .filter((each) => each.path === path)
-    .map(({ seed }) => job("share", { SEED: seed }));
+  const repeats = kept.flatMap(({ job: name, seed }) => {
+    const [failed, ...pairs] = name.split(" ");
+    const env = Object.fromEntries(pairs.map((pair) => pair.split("=")));
+    return failed === path
+      ? job("TEST_LONG" in env ? "long" : "share", { ...env, SEED: seed })
+      : [];
+  });
   // `npm test` has run such a file in full, unless it tries more inputs here.
   if (QUICK_FOLDERS.includes(folder) && !text.includes("support/runs.ts")) return repeats;
 

@@ -5,6 +5,7 @@ import { parseArgs } from "node:util";
 import { ROOT, readTree } from "../conventions/scan.ts";
 import { isIn } from "../selection.ts";
 import { commitHeight, commitSeed, nearestTests } from "./commit.ts";
+import type { Result } from "./execute.ts";
 import { isSeeded, jobsOf } from "./jobs.ts";
 import { unmetNeeds } from "./needs.ts";
 import {
@@ -101,15 +102,21 @@ function record(results: Summary["results"]): void {
   writeRecords(new Map(entries));
 }
 
-/** The reporter names each file with a failed test, also in the output of `npm test`. */
+/** `npm test` runs many files. The reporter names those with a failed test, and those that crashed. */
+function jobsThatFailed({ name, output }: Result): string[] {
+  if (!CHECKS.includes(name)) return [name];
+  const named = output.matchAll(/^(?:FAILED|not ok:) (\S+\.test\.ts)/gm);
+  return [...new Set(Array.from(named, ([, path = ""]) => path))];
+}
+
 function keepSeeds({ failed }: Summary): string[] {
+  const seeded = new Set(files.filter(isSeeded).map(({ path }) => path));
   return failed
-    .filter(({ name }) => !/ (SEED|TEST_LONG)=/.test(name))
-    .flatMap(({ output }) => [...output.matchAll(/^FAILED (\S+\.test\.ts):/gm)])
-    .flatMap(([, path]) => files.filter((file) => file.path === path && isSeeded(file)))
-    .map(({ path }) => {
-      keepSeed({ path, seed });
-      return `added seed ${seed} of ${path} to test/runner/failed-seeds.tsv: commit it with the fix`;
+    .flatMap(jobsThatFailed)
+    .filter((job) => seeded.has(job.split(" ")[0] ?? "") && !job.includes(" SEED="))
+    .map((job) => {
+      keepSeed({ job, seed });
+      return `added seed ${seed} of ${job} to test/runner/failed-seeds.tsv: commit it with the fix`;
     });
 }
 
@@ -141,7 +148,7 @@ async function run({ title, jobs, hasChecks }: Selection): Promise<boolean> {
     (job) => !summary.results.some(({ name }) => name === job.name),
   );
   summary.print([
-    ...keepSeeds(summary),
+    ...(interruption.signal.aborted ? [] : keepSeeds(summary)),
     heading,
     `jobs left out: ${everyJob.length - jobs.length} not selected${lacking}, ${unstarted.length} not started`,
   ]);

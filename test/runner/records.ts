@@ -28,10 +28,10 @@ export function writeRecords(records: ReadonlyMap<string, Recorded>): void {
 }
 
 export function readKeptSeeds(): KeptSeed[] {
-  return rowsOf(SEEDS).map(([path = "", seed = ""]) => ({ path, seed }));
+  return rowsOf(SEEDS).map(([job = "", seed = ""]) => ({ job, seed }));
 }
 
-export function keepSeed({ path, seed }: KeptSeed): void {
-  if (!readKeptSeeds().some((kept) => kept.path === path && kept.seed === seed))
-    appendFileSync(SEEDS, `${path}\t${seed}\n`);
+export function keepSeed({ job, seed }: KeptSeed): void {
+  if (!readKeptSeeds().some((kept) => kept.job === job && kept.seed === seed))
+    appendFileSync(SEEDS, `${job}\t${seed}\n`);
 }

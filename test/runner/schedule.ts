@@ -1,4 +1,4 @@
-/** Runs jobs side by side, each as soon as what it needs is there. */
+/** Builds the programs that jobs need, and then runs the jobs side by side. */
 import { availableParallelism } from "node:os";
 import { type Command, execute } from "./execute.ts";
 import { isPatient, PROGRAMS } from "./needs.ts";
@@ -29,6 +29,8 @@ function commandOf({ name, path, env, needs, seconds }: PlannedJob): Command {
     },
     // The file's own limit comes first, because it names the test that hangs.
     limitSeconds: limit + 60,
+    // node:test also passes a file that has no tests, exits early, or fails a test that is marked as to do.
+    lastWords: /^ok +\S+\.test\.ts: \d+ passed, \d+ ms$/m,
   };
 }
 
@@ -37,23 +39,11 @@ export class Schedule {
   readonly #signal: AbortSignal;
   /** Longest first, so that no long job runs alone at the end. */
   readonly #jobs: readonly PlannedJob[];
-  /** The groups of programs that are still to be built. */
-  readonly #building = new Map<string, Promise<void>>();
 
-  /** Starts to build the programs, one group after the other, since several use apt. */
   constructor(jobs: readonly PlannedJob[], summary: Summary, signal: AbortSignal) {
     this.#summary = summary;
     this.#signal = signal;
     this.#jobs = jobs.toSorted((a, b) => b.seconds - a.seconds);
-    let last = Promise.resolve();
-    for (const group of Object.keys(PROGRAMS)) {
-      if (!jobs.some(({ needs }) => needs.includes(group))) continue;
-      last = last.then(async () => {
-        await this.step("test/cluster/build", group);
-        this.#building.delete(group);
-      });
-      this.#building.set(group, last);
-    }
   }
 
   /** Runs a command that is not a job. Resolves with whether it passed. */
@@ -63,6 +53,10 @@ export class Schedule {
 
   /** Pods and the members of other tests would make each other time out, so only patient jobs run beside Kubernetes. */
   async runJobs(checks: readonly string[]): Promise<void> {
+    // The compiler keeps all processors busy, so jobs beside it would gain nothing, and could time out.
+    for (const group of Object.keys(PROGRAMS))
+      if (this.#jobs.some(({ needs }) => needs.includes(group)))
+        await this.step("test/cluster/build", group);
     const lanes = Object.groupBy(
       this.#jobs,
       ({ needs }) => ["kubernetes", "quiet"].find((need) => needs.includes(need)) ?? "others",
@@ -77,7 +71,6 @@ export class Schedule {
       await this.#work(others);
     };
     await Promise.all(Array.from({ length: SLOTS }, (_, slot) => fill(slot)));
-    await Promise.all(this.#building.values());
     await this.#work(quiet);
   }
 
@@ -91,19 +84,14 @@ export class Schedule {
     queue: PlannedJob[],
     mayRun: (job: PlannedJob) => boolean = () => true,
   ): Promise<void> {
-    while (queue.some(mayRun)) {
-      const at = queue.findIndex(
-        (job) => mayRun(job) && !job.needs.some((need) => this.#building.has(need)),
-      );
-      const [job] = at < 0 ? [] : queue.splice(at, 1);
-      await (job === undefined ? Promise.race(this.#building.values()) : this.#run(commandOf(job)));
+    for (let job = queue.find(mayRun); job !== undefined; job = queue.find(mayRun)) {
+      queue.splice(queue.indexOf(job), 1);
+      await this.#run(commandOf(job));
     }
   }
 
   async #onKubernetes(jobs: PlannedJob[]): Promise<void> {
-    if (jobs.length === 0) return;
-    for (const need of jobs.flatMap(({ needs }) => needs)) await this.#building.get(need);
-    if (this.#signal.aborted) return;
+    if (jobs.length === 0 || this.#signal.aborted) return;
     if (await this.step(E2E, "--up", ...jobs.map(({ path }) => path))) await this.#work(jobs);
     // This runs after an interruption too.
     const down = "test/cluster/down";

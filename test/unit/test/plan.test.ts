@@ -45,7 +45,7 @@ describe("the tests of this repository", () => {
 
   it("include the file of every kept seed", () => {
     assert.deepEqual(
-      kept.filter((each) => !files.some(({ path }) => path === each.path)),
+      kept.filter((each) => !files.some(({ path }) => path === each.job.split(" ")[0])),
       [],
     );
   });
@@ -54,7 +54,10 @@ describe("the tests of this repository", () => {
 describe("a test file", () => {
   it("has a job for each part, for network threads, for its long form, and for each kept seed", () => {
     const text = "// @always\n// @parts 2\n// @threads\n// @long 1\n";
-    const jobs = jobsOf({ path: PATH, text }, [{ path: PATH, seed: "7" }]);
+    const jobs = jobsOf({ path: PATH, text }, [
+      { job: PATH, seed: "7" },
+      { job: `${PATH} TEST_LONG=1 TEST_PART=1/1`, seed: "8" },
+    ]);
     assert.deepEqual(
       jobs.map(({ name, when }) => name.replace(PATH, when)),
       [
@@ -63,6 +66,7 @@ describe("a test file", () => {
         "share QUORATE_NETWORK_THREADS=2",
         "long TEST_LONG=1 TEST_PART=1/1",
         "share SEED=7",
+        "long TEST_LONG=1 TEST_PART=1/1 SEED=8",
       ],
     );
   });
