@@ -1,3 +1,4 @@
+// @always
 /** A new cluster from a copy of a running member's data directory, as a snapshot of its volume contains it. */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";

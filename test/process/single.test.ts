@@ -1,3 +1,4 @@
+// @always
 /** A single member as a process, and how the program ends with invalid flags or directories. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -1,3 +1,4 @@
+// @always
 /**
  * Two clusters that exchange their roles again and again while a client writes. STANDBY_SWITCHES=100 and STANDBY_MEMBERS=3 make
  * it longer, with more members.
