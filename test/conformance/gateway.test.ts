@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Cluster } from "../support/cluster.ts";
+import { until } from "../support/tools.ts";
 import { b64, differences, GatewaySession, type GatewayStep } from "./support/gateway.ts";
 import { Normalizer } from "./support/normalize.ts";
 import { withTwins } from "./support/twins.ts";
@@ -242,23 +243,16 @@ function webSockets({ clientUrl }: { readonly clientUrl: string }): {
   const open = async (path: string): Promise<WebSocket & { next: () => Promise<string> }> => {
     const socket = new WebSocket(clientUrl.replace("http", "ws") + path);
     const queue: string[] = [];
-    let wake = (): void => {};
     let closed = false;
-    socket.onmessage = ({ data }) => {
-      queue.push(String(data));
-      wake();
-    };
-    socket.onclose = () => {
-      closed = true;
-      wake();
-    };
+    socket.onmessage = ({ data }) => queue.push(String(data));
+    socket.onclose = () => (closed = true);
     await new Promise((resolve, reject) => {
       socket.onopen = resolve;
       socket.onerror = () => reject(new Error(`no WebSocket at ${path}`));
     });
     socket.onerror = null;
     const next = async (): Promise<string> => {
-      while (queue.length === 0 && !closed) await new Promise<void>((resolve) => (wake = resolve));
+      await until(`a message at ${path}`, 60_000, () => queue.length > 0 || closed);
       const text = queue.shift() ?? "(closed)";
       said.push(normalizer.text(text.replaceAll(/(?<=[,:]) (?=["{[])/g, "")));
       return text;

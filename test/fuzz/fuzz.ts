@@ -3,7 +3,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { mutate } from "./mutate.ts";
 import type { Target } from "./targets.ts";
 
-/** One input may take this long. The processors are shared, so a limit has to be generous. */
+/** The processor time that one input may take. Unlike the elapsed time, it does not depend on what else the machine does. */
 const INPUT_MS_MAX = 2_000;
 
 export interface FuzzOptions {
@@ -20,10 +20,10 @@ export async function fuzz(target: Target, options: FuzzOptions): Promise<number
   const began = performance.now();
   let count = 0;
   for (; count < options.inputsMax; count++) {
-    const now = performance.now();
-    if (now - began > options.millisecondsMax) break;
+    if (performance.now() - began > options.millisecondsMax) break;
     const input = mutate(random, samples);
     const kept = Buffer.from(input);
+    const before = process.cpuUsage();
     try {
       await target.parse(input);
     } catch (error) {
@@ -32,7 +32,8 @@ export async function fuzz(target: Target, options: FuzzOptions): Promise<number
         cause: error,
       });
     }
-    const tookMs = performance.now() - now;
+    const { user, system } = process.cpuUsage(before);
+    const tookMs = (user + system) / 1000;
     if (tookMs > INPUT_MS_MAX) {
       throw new Error(`${tookMs.toFixed(0)} ms for input ${count}: ${kept.toString("base64")}`);
     }
