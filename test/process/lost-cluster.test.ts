@@ -13,6 +13,7 @@ import { Cluster } from "../support/cluster.ts";
 import { clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { QUICK } from "./support.ts";
+import { SEED } from "../support/seed.ts";
 
 const LOSSES = Number(process.env.LOSSES ?? 2);
 const WRITERS = 4;
@@ -47,8 +48,7 @@ async function promoteTwice(client) {
 
 describe("a cluster that is lost", { timeout: 120_000 + LOSSES * 60_000 }, () => {
   it("loses nothing that is older than its standby says", async (context) => {
-    const seed = Number(process.env.SEED ?? Date.now() % 1e6);
-    const random = new Prng(seed);
+    const random = new Prng(SEED);
     let current = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
     let lostMax = 0;
     let lostMsMax = 0;
@@ -72,7 +72,7 @@ describe("a cluster that is lost", { timeout: 120_000 + LOSSES * 60_000 }, () =>
           const kept = new Set(rows.map(({ keyText }) => keyText));
           const missing = acknowledged.filter(({ key }) => !kept.has(key));
           const older = missing.filter(({ atMs }) => atMs < asOfUnixMs);
-          assert.deepEqual(older, [], `seed ${seed}, as of ${asOfUnixMs}`);
+          assert.deepEqual(older, [], `seed ${SEED}, as of ${asOfUnixMs}`);
           const [first] = missing;
           const last = acknowledged.at(-1);
           lostMax = Math.max(lostMax, missing.length);

@@ -171,7 +171,7 @@ describe("entries that this build proposes", { skip: NO_RELEASED_BUILD }, () => 
         for (const machine of members) assert.deepEqual(await finish(machine), expected);
       },
     );
-    await fc.assert(property, { numRuns: runs(200), seed: 20262 });
+    await fc.assert(property, { numRuns: runs(200) });
   });
 
   it("stop a release that cannot apply them, which opens the store of a member that has", async () => {

@@ -17,9 +17,9 @@ import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";
 import { configMap } from "../../operator-model/contract/subject.ts";
 import { WIDGETS, WIDGET_DEFINITION } from "../../operator-model/contract/widgets.ts";
+import { SEED } from "../../support/seed.ts";
 
 const NAMESPACE = "default";
-const SEED = 20_260_105;
 
 describe("a reflector of a real API server", () => {
   let cluster: Cluster;

@@ -8,6 +8,7 @@ import { Cluster } from "../../support/cluster.ts";
 import { until } from "../../support/tools.ts";
 import { QUICK } from "../support.ts";
 import { TcpProxy } from "./support.ts";
+import { SEED } from "../../support/seed.ts";
 
 const ATTEMPT_MS = 300;
 const FOR_MS = 2_500;
@@ -43,9 +44,8 @@ describe("a client with unreliable connections", () => {
   }
 
   it("applies no write twice, loses no acknowledged one, and applies none that it reported as failed", async (context) => {
-    const seed = Math.floor(Math.random() * 1e9);
-    context.diagnostic(`seed ${seed}`);
-    const prng = new Prng(seed);
+    context.diagnostic(`seed ${SEED}`);
+    const prng = new Prng(SEED);
     await using client = new Client({
       endpoints: proxies.map(({ endpoint }) => endpoint),
       attemptTimeoutMs: ATTEMPT_MS,

@@ -7,8 +7,6 @@ import { BoltWriter } from "../../../src/bbolt/writer.ts";
 import { type Content, planOf, readFile, writeFile } from "../../unit/src/bbolt/fixture.ts";
 import { runs } from "../../support/runs.ts";
 
-const SEED = 20_261_122;
-
 /** The rows of a bucket: few or many, with values between nothing and several pages. */
 const rows = fc
   .tuple(
@@ -52,7 +50,7 @@ describe("a database file", () => {
         assert.equal(bytes.length % PAGE_BYTES, 0);
         assert.deepEqual(await readFile(bytes), sorted(written));
       }),
-      { seed: SEED, numRuns: runs(150) },
+      { numRuns: runs(150) },
     );
   });
 
@@ -100,7 +98,7 @@ describe("a database file", () => {
       fc.asyncProperty(fc.nat(bytes.length - 1), async (length) => {
         await assert.rejects(readFile(bytes.subarray(0, length)), isCorruption);
       }),
-      { seed: SEED, numRuns: runs(100) },
+      { numRuns: runs(100) },
     );
   });
 
@@ -126,7 +124,7 @@ describe("a database file", () => {
           assert.deepEqual(shapeOf(found), shapeOf(written));
         },
       ),
-      { seed: SEED, numRuns: runs(400) },
+      { numRuns: runs(400) },
     );
     assert.ok(refused > runs(400) / 8, `refused ${refused} of ${runs(400)}`);
   });

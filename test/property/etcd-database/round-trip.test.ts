@@ -8,8 +8,6 @@ import { MachineFixture } from "../../unit/src/state-machine/fixture.ts";
 import { databaseOf, machineFrom } from "../../unit/node/cli/offline/fixture.ts";
 import { runs } from "../../support/runs.ts";
 
-const SEED = 20_261_123;
-
 type Step =
   | { readonly kind: "put"; readonly key: number; readonly size: number; readonly lease: number }
   | { readonly kind: "delete"; readonly from: number; readonly count: number }
@@ -106,7 +104,7 @@ describe("the data of a member", () => {
         await fixture.turns(60);
         assert.deepEqual(await summary(restored), await summary(fixture));
       }),
-      { seed: SEED, numRuns: runs(60) },
+      { numRuns: runs(60) },
     );
   });
 });

@@ -25,7 +25,7 @@ describe("the gateway's JSON", () => {
           const back = decodeJson(messageSpec(name), text) as Fields;
           assert.deepEqual(plain(name, back), plain(name, record));
         }),
-        { numRuns: runs(30), seed: 1 },
+        { numRuns: runs(30) },
       );
     });
   }
@@ -57,7 +57,7 @@ describe("the gateway's JSON", () => {
         }
         assert.equal(whole, valid, text);
       }),
-      { numRuns: runs(2_000), seed: 2 },
+      { numRuns: runs(2_000) },
     );
   });
 
@@ -86,7 +86,7 @@ describe("the gateway's JSON", () => {
           texts,
         );
       }),
-      { numRuns: runs(200), seed: 3 },
+      { numRuns: runs(200) },
     );
   });
 });

@@ -24,6 +24,7 @@ import { Status, type ServerCall } from "../../../../src/grpc/service.ts";
 import { plainQuery } from "../../../../src/mvcc/range.ts";
 import { entryData, text } from "../../../unit/src/state-machine/fixture.ts";
 import "../../../support/seed.ts";
+import "../../../support/seed.ts";
 
 function sum(phases: Phases): number {
   return Object.values(phases).reduce((total, ms) => total + ms, 0);
@@ -82,7 +83,7 @@ describe("marks", () => {
           else assert.equal(answer, found[1]);
         },
       ),
-      { seed: 20, numRuns: 60 },
+      { numRuns: 60 },
     );
   });
 });
@@ -158,7 +159,7 @@ describe("phases", () => {
           assert.equal(sum(readPhases(times, start, end)), length);
         },
       ),
-      { seed: 21, numRuns: 500 },
+      { numRuns: 500 },
     );
   });
 
@@ -314,7 +315,6 @@ describe("--log-format=console", () => {
         const line = toConsoleLine(JSON.stringify({ ...event, reason, msg }));
         assert.equal(line.indexOf("\n"), line.length - 1);
       }),
-      { seed: 22 },
     );
   });
 

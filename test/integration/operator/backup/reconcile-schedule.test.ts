@@ -22,6 +22,7 @@ import {
   at,
   backupSpec,
 } from "../../../unit/operator/backup/sandbox.ts";
+import { SEED } from "../../../support/seed.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -267,7 +268,7 @@ describe("a QuorateBackupSchedule", () => {
   });
 
   it("creates each backup once and keeps enough of them, even if the operator is killed at random calls", async () => {
-    for (let seed = 1; seed <= 4; seed++) {
+    for (let seed = SEED; seed < SEED + 4; seed++) {
       const prng = new Prng(seed);
       const sandbox = await scheduled({ retention: { keepLast: 3 } });
       sandbox.api.faults.hook = ({ manager }) => {

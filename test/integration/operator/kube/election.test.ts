@@ -9,6 +9,7 @@ import { present } from "../../../operator-model/contract/subject.ts";
 import { FakeApi } from "../../../operator-model/fake-api/fake-api.ts";
 import { unreachable } from "../../../operator-model/fake-api/faults.ts";
 import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { SEED } from "../../../support/seed.ts";
 
 const TIMES = { leaseMs: 15_000, renewDeadlineMs: 10_000, retryMs: 2_000 };
 const REF = { namespace: "default", name: "quorate-operator" };
@@ -140,7 +141,7 @@ describe("leader election", () => {
   });
 
   it("never has two leaders, whichever calls fail", async () => {
-    for (let seed = 1; seed <= 30; seed++) {
+    for (let seed = SEED; seed < SEED + 30; seed++) {
       const random = new Prng(seed);
       const arena = new Arena();
       const names = ["a", "b", "c"];

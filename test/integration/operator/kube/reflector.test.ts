@@ -10,6 +10,7 @@ import { configMap } from "../../../operator-model/contract/subject.ts";
 import { FakeApi } from "../../../operator-model/fake-api/fake-api.ts";
 import { unreachable } from "../../../operator-model/fake-api/faults.ts";
 import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { SEED } from "../../../support/seed.ts";
 
 interface Stage {
   readonly time: VirtualTime;
@@ -188,7 +189,7 @@ describe("a reflector", () => {
   });
 
   it("has the same objects as the API server after any sequence of writes and faults", async () => {
-    for (let seed = 1; seed <= 40; seed++) {
+    for (let seed = SEED; seed < SEED + 40; seed++) {
       const random = new Prng(seed);
       const on = stage({ random: random.fork("reflector") });
       on.reflector.start();

@@ -30,6 +30,7 @@ import { Prng } from "../../../../src/base/prng.ts";
 import { encodeRecord } from "../../../../src/mvcc/record.ts";
 import { failReads } from "../../../support/bad-sector.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { SEED } from "../../../support/seed.ts";
 
 const root = mkdtempSync(join(tmpdir(), "value-files-"));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -486,7 +487,7 @@ describe("value files", () => {
     assert.equal(filesOf(directory).length, 2);
   });
 
-  for (let seed = 1; seed <= Number(process.env["VALUE_SEEDS"] ?? 4); seed++) {
+  for (let seed = SEED; seed < SEED + 4; seed++) {
     it(`keep every record under writes, rewrites, conversions, and restarts at once (seed ${seed})`, async () => {
       const random = new Prng(seed);
       const directory = fresh();
