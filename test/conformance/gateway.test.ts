@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Cluster } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { b64, differences, GatewaySession, type GatewayStep } from "./support/gateway.ts";
+import { b64, differences, GatewaySession, type GatewayStep, plain } from "./support/gateway.ts";
 import { Normalizer } from "./support/normalize.ts";
 import { withTwins } from "./support/twins.ts";
 
@@ -254,7 +254,7 @@ function webSockets({ clientUrl }: { readonly clientUrl: string }): {
     const next = async (): Promise<string> => {
       await until(`a message at ${path}`, 60_000, () => queue.length > 0 || closed);
       const text = queue.shift() ?? "(closed)";
-      said.push(normalizer.text(text.replaceAll(/(?<=[,:]) (?=["{[])/g, "")));
+      said.push(normalizer.text(plain(text)));
       return text;
     };
     return Object.assign(socket, { next });

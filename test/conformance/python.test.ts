@@ -2,6 +2,7 @@
 /** Python's clients, etcd3gw over JSON and etcd3 over gRPC, get the same results from Quorate as from etcd. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { plain } from "./support/gateway.ts";
 import { runPython } from "./support/python.ts";
 import { withTwins } from "./support/twins.ts";
 
@@ -15,7 +16,7 @@ describe("Python's clients", () => {
         const [expected, actual] = await Promise.all(
           [etcd, quorate].map((cluster) => runPython(script, [cluster.member(0).endpoint])),
         );
-        assert.equal(actual?.stdout, expected?.stdout, actual?.stderr);
+        assert.equal(plain(actual.stdout), plain(expected.stdout), actual.stderr);
         assert.equal(expected?.code, 0, expected?.stderr);
         assert.equal(actual?.code, 0);
         assert.equal(actual?.stdout.trimEnd().split("\n").length, lines);

@@ -98,7 +98,7 @@ export class GatewaySession {
 }
 
 /** Go's protojson inserts random spaces, so that no client relies on the exact bytes. */
-function plain(text: string): string {
+export function plain(text: string): string {
   return text
     .replaceAll("\u00a0", " ")
     .replaceAll(/proto: +/g, "proto: ")
