@@ -45,7 +45,10 @@ export const FOLDER_NEEDS: Readonly<Record<string, readonly string[]>> = {
 
 /** The tests in these folders have a simulated clock, or only generous deadlines. */
 const PATIENT_FOLDERS = [
+  "fuzz",
   "integration/operator/cluster",
+  "integration/src/mvcc",
+  "integration/src/state-machine",
   "mutation",
   "operator-model",
   "property",
