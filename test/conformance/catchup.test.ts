@@ -5,12 +5,12 @@ import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { type Fields, MemberClient, hashes } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
-import { recordTiming } from "../support/timings.ts";
+import { recordTiming, timedSize } from "../support/timings.ts";
 import { percentile, run, tool, until } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
 import { withQuorate } from "./support/twins.ts";
 
-const MISSED = Number(process.env["CATCHUP_WRITES"] ?? 200_000);
+const MISSED = timedSize(200_000);
 const PUTS_PER_SECOND = 300;
 /** The log must be too short for the missing entries. */
 const FLAGS = ["--snapshot-count=5000", "--snapshot-catchup-entries=5000"];

@@ -1,6 +1,7 @@
+// @long 1
 /**
- * Starts the real etcd once for every setting at zero, empty and negative. `test/unit/node/config/edge-settings.test.ts` relies
- * on the recorded results. With RECORD=1, this test writes them.
+ * Starts a member once for every setting at zero, empty and negative that etcd accepts. The long form starts the real etcd instead,
+ * to check the recorded results, on which `test/unit/node/config/edge-settings.test.ts` relies too. With RECORD=1, it writes them.
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -8,23 +9,29 @@ import { describe, it } from "node:test";
 
 import { commandOf } from "../support/cluster.ts";
 import { EDGE_SETTINGS, etcdServesWith, type Recording } from "../support/edge-settings.ts";
+import { IS_LONG } from "../support/parts.ts";
 import { firstStart } from "./support/first-start.ts";
 
+const IS_RECORDING = process.env["RECORD"] === "1";
+
 describe("a setting at zero, empty or negative", () => {
-  it("lets etcd serve as recorded", async () => {
-    const recording: Recording = {};
-    const differing: string[] = [];
-    for (const setting of EDGE_SETTINGS) {
-      const { serves } = await firstStart(commandOf("etcd"), setting);
-      if (serves) ((recording[setting.name] ??= {})[setting.source] ??= []).push(setting.value);
-      if (serves !== etcdServesWith(setting)) differing.push(setting.title);
-    }
-    if (process.env["RECORD"] === "1") {
-      const file = new URL("../fixtures/etcd/edge-settings.json", import.meta.url);
-      writeFileSync(file, JSON.stringify(recording));
-    }
-    assert.deepEqual(differing, []);
-  });
+  if (IS_LONG || IS_RECORDING) {
+    it("lets etcd serve as recorded", async () => {
+      const recording: Recording = {};
+      const differing: string[] = [];
+      for (const setting of EDGE_SETTINGS) {
+        const { serves } = await firstStart(commandOf("etcd"), setting);
+        if (serves) ((recording[setting.name] ??= {})[setting.source] ??= []).push(setting.value);
+        if (serves !== etcdServesWith(setting)) differing.push(setting.title);
+      }
+      if (IS_RECORDING) {
+        const file = new URL("../fixtures/etcd/edge-settings.json", import.meta.url);
+        writeFileSync(file, JSON.stringify(recording));
+      }
+      assert.deepEqual(differing, []);
+    });
+    return;
+  }
 
   // Once they are read, variables and keys do not differ from flags.
   for (const setting of EDGE_SETTINGS.filter((each) => each.source === "flag")) {

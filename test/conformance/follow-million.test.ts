@@ -5,18 +5,18 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Cluster } from "../support/cluster.ts";
 import { clientOf, followStatus, startStandby, switchTo } from "../support/following.ts";
-import { recordTiming } from "../support/timings.ts";
+import { recordTiming, timedSize } from "../support/timings.ts";
 import { tool, until, percentile } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
 import { succeed } from "./support/migration.ts";
 
-const KEYS = 1_000_000;
+const KEYS = timedSize(1_000_000);
 const WRITERS = 25;
 /** Together, the writers put 500 times a second. */
 const EVERY_MS = 50;
 const QUOTA = "--quota-backend-bytes=8589934592";
 
-describe("a million keys of an etcd", () => {
+describe(`${KEYS} keys of an etcd`, () => {
   it("are followed and taken over while clients write", async (context) => {
     const etcd = await Cluster.start({ product: "etcd", members: 1, flags: [QUOTA] });
     await using from = clientOf(etcd);

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
-import { recordTiming } from "../support/timings.ts";
+import { recordTiming, timedSize } from "../support/timings.ts";
 import { run, tool } from "../support/tools.ts";
 import { withQuorate } from "./support/twins.ts";
 
-const KEYS = 1_000_000;
+const KEYS = timedSize(1_000_000);
 const CLIENTS = 10;
 
 async function load(endpoint: string): Promise<void> {
@@ -29,7 +29,7 @@ async function putUntil(client: Client, name: string, stop: AbortSignal): Promis
   return longest;
 }
 
-describe("a million keys", () => {
+describe(`${KEYS} keys`, () => {
   it("are loaded, are served again after SIGKILL, and are read at once while puts continue", async (context) => {
     await withQuorate(
       { members: 1, flags: ["--quota-backend-bytes=8589934592"] },
@@ -65,7 +65,7 @@ describe("a million keys", () => {
         stop.abort();
         const longestMs = Math.max(...(await Promise.all(putting)));
         context.diagnostic(
-          `1 M keys: back ${backMs.toFixed(0)} ms after SIGKILL; read in ${readMs.toFixed(0)} ms, the longest put beside it ${longestMs.toFixed(0)} ms`,
+          `${KEYS} keys: back ${backMs.toFixed(0)} ms after SIGKILL; read in ${readMs.toFixed(0)} ms, the longest put beside it ${longestMs.toFixed(0)} ms`,
         );
         assert.equal(code, 0, stderr.slice(-1000));
         assert.ok(stdout.split("\n").length > KEYS, "every key was read");

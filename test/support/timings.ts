@@ -31,7 +31,13 @@ export const TIMINGS = {
   "pause when a follower is removed": { test: "process/removal", limit: 2_000 },
 } as const;
 
+const FILE = process.env["TIMINGS_FILE"];
+
+/** For a load that takes minutes. The benchmark runs the test with all of it, and other runs with a fifth. */
+export function timedSize(size: number): number {
+  return FILE === undefined ? size / 5 : size;
+}
+
 export function recordTiming(name: keyof typeof TIMINGS, figure: number): void {
-  const file = process.env["TIMINGS_FILE"];
-  if (file !== undefined) appendFileSync(file, `${name}\t${figure}\n`);
+  if (FILE !== undefined) appendFileSync(FILE, `${name}\t${figure}\n`);
 }
