@@ -16,7 +16,7 @@ import { IS_LONG, partOf } from "../support/parts.ts";
 
 /** Histories to try for each bug. Most need one, a few need a hundred. */
 const COUNT = 400;
-const LIMITS = { budgetMs: 600_000, strokes: 8 };
+const LIMITS = { strokes: 8 };
 
 describe("the sweep finds", () => {
   // After a change of the operator, the search for a rare bug takes minutes. The short form has only the common ones.

@@ -6,7 +6,6 @@ import { themeNamed } from "./themes.ts";
 export interface SweepOrder {
   readonly first: number;
   readonly count: number;
-  readonly budgetMs: number;
   readonly strokes: number;
   /** Theme of all runs; chosen by each seed unless given. */
   readonly theme?: string;
@@ -23,10 +22,8 @@ export interface History {
 Error.stackTraceLimit = 0;
 
 const order = workerData as SweepOrder;
-const { first, count, budgetMs, strokes } = order;
-const end = performance.now() + budgetMs;
+const { first, count, strokes } = order;
 for (const { seed, theme } of order.only ?? inTurn()) {
-  if (performance.now() >= end) break;
   const about = theme === undefined ? {} : { theme: themeNamed(theme) };
   const verdict = await runSchedule(seed, { strokes, ...about });
   parentPort?.postMessage(verdict);

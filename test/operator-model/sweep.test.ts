@@ -10,7 +10,7 @@ import { sweep } from "./sweep.ts";
 const COUNT = Number(process.env["SWEEP_COUNT"] ?? (IS_LONG ? 2_000 : 20));
 
 it("no history of edits, failures and killed operators breaks an invariant, loses a write or never settles", async () => {
-  const order = { ...partOfRange(SEED, COUNT), budgetMs: Infinity, strokes: 8 };
+  const order = { ...partOfRange(SEED, COUNT), strokes: 8 };
   const { verdicts, complaints, summary } = await sweep(order);
   console.log(summary);
   assert.deepEqual(complaints, []);
