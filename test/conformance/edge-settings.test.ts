@@ -1,7 +1,8 @@
 // @long 1
 /**
- * Starts a member once for every setting at zero, empty and negative that etcd accepts. The long form starts the real etcd instead,
- * to check the recorded results, on which `test/unit/node/config/edge-settings.test.ts` relies too. With RECORD=1, it writes them.
+ * Starts a member once for every setting at zero, empty and negative that etcd accepts. The long form starts the real etcd
+ * instead, to check the recorded results. With RECORD=1, it writes them. `test/unit/node/config/edge-settings.test.ts` relies
+ * on them too.
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
