@@ -16,7 +16,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a rollout stops the next pod while another member is unhealthy",
     theme: "members",
-    first: 35,
+    first: 43,
     edits: [["operator/cluster/plan/rollout.ts", "if (isDown(next)) return null;", "return null;"]],
     rule: /operator-9/,
   },
@@ -36,7 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a disk is deleted before its member was removed",
     theme: "members",
-    first: 9,
+    first: 24,
     edits: [
       [
         "operator/cluster/plan/replace-member.ts",
@@ -49,7 +49,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member list that cannot be read counts as empty",
     theme: "members",
-    first: 59,
+    first: 66,
     edits: [
       [
         "operator/cluster/observe/observe.ts",
@@ -67,7 +67,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a first member that lost its disk gets another ticket",
     theme: "members",
-    first: 19,
+    first: 20,
     edits: [
       [
         "operator/cluster/plan/bootstrap.ts",
@@ -80,7 +80,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a journal overwrites that of another operator",
     theme: "members",
-    first: 5,
+    first: 8,
     edits: [
       [
         "operator/cluster/act/act.ts",
@@ -93,7 +93,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a killed restore that may have replaced the data is abandoned",
     theme: "restore",
-    first: 12,
+    first: 25,
     edits: [["operator/cluster/plan/restore-job.ts", "(inPlace ? harmless : lasting)", "inPlace"]],
     rule: /./,
   },
@@ -137,7 +137,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a new CA signs before every member trusts it",
     theme: "certificates",
-    first: 5,
+    first: 7,
     edits: [
       ["operator/cluster/plan/ca-rotation.ts", "trusted.includes(print)", 'print !== ""'],
       [
@@ -221,7 +221,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member is replaced because an alarm names it",
     theme: "corruption",
-    first: 29,
+    first: 43,
     edits: [
       [
         "operator/cluster/plan/corruption-repair.ts",
@@ -274,7 +274,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a member is removed while an alarm is raised",
     theme: "volumes",
-    first: 52,
+    first: 26,
     edits: [
       [
         "operator/cluster/plan/remove-member.ts",
@@ -287,14 +287,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a rollout continues while NOSPACE is raised",
     theme: "volumes",
-    first: 8,
+    first: 10,
     edits: [["operator/cluster/plan/rollout.ts", "if (!isClear)", "if (false)"]],
     rule: /operator-9: the pod \S+ was deleted while the alarm/,
   },
   {
     claim: "a member is defragmented while another one is unhealthy",
     theme: "volumes",
-    first: 25,
+    first: 100,
     edits: [
       ["operator/cluster/plan/space-repair.ts", "if (absent !== undefined) {", "if (false) {"],
     ],
@@ -303,14 +303,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a rollout stops a pod while a backup reads",
     theme: "backups",
-    first: 88,
+    first: 174,
     edits: [["operator/cluster/plan/rollout.ts", "if (isBackupReading(observed))", "if (false)"]],
     rule: /operator-9: the pod \S+ was deleted while the backup/,
   },
   {
     claim: "a supplied certificate is used before every member trusts its CA",
     theme: "issuers",
-    first: 15,
+    first: 17,
     edits: [["operator/cluster/model/certificates.ts", "held !== null && !isKnown ? held :", ""]],
     rule: /TLS/,
   },
@@ -343,7 +343,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a restored cluster keeps the old password",
     theme: "named logins",
-    first: 70,
+    first: 72,
     edits: [
       [
         "operator/cluster/plan/restore-job.ts",
@@ -369,7 +369,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a version is accepted while a member is two minor versions behind",
     theme: "versions",
-    first: 14,
+    first: 26,
     edits: [
       [
         "operator/cluster/plan/spec-acceptance.ts",
@@ -382,7 +382,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a cluster goes down a minor version without a task",
     theme: "versions",
-    first: 37,
+    first: 38,
     edits: [
       [
         "operator/cluster/plan/spec-acceptance.ts",
@@ -408,7 +408,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "an operation that waits for a lost quorum blocks the recovery",
     theme: "quorum",
-    first: 24,
+    first: 25,
     edits: [
       ["operator/cluster/plan/plan.ts", "planRecoveryPreemption(view, operation, next)", "null"],
     ],
@@ -417,7 +417,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "the next healthy member goes before the last replacement votes",
     theme: "people",
-    first: 14,
+    first: 21,
     edits: [
       [
         "operator/cluster/model/safe-copies.ts",
@@ -444,7 +444,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a drain may evict one member while the operator stops another",
     theme: "drains",
-    first: 7,
+    first: 25,
     edits: [
       ["operator/cluster/plan/evictions.ts", "planReservation(view, budget, voter, admit) ?? ", ""],
     ],
@@ -475,14 +475,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "a task that is created again runs again",
     theme: "people",
-    first: 7,
-    edits: [
-      [
-        "operator/cluster/plan/task-records.ts",
-        "const action = spec.restore ?? spec.recoverQuorum ?? spec.replaceMember;",
-        "const action = undefined;",
-      ],
-    ],
+    first: 8,
+    edits: [["operator/cluster/plan/task-records.ts", ": earlierRunOf(record, task);", ": null;"]],
     rule: /once: the task \S+ runs again/,
   },
   {

@@ -56,6 +56,8 @@ export async function runSchedule(
   sandbox.onAction = (action) => {
     if (trace) console.log(describe(sandbox, action));
     if (chaos.mayInterfere) chaos.provoke(action, surprises);
+    // An alarm counts from when the judges see it, and the next reconcile begins at once.
+    if (action.kind === "journal") judges.look();
   };
   theme.prepare?.(scene);
   let next = 0;

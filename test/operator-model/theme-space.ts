@@ -9,7 +9,7 @@ const LOOK_MS = 20_000;
 export const volumes: Theme = {
   name: "volumes",
   prepare: watchRoom,
-  strokes: [enlarge, fillUp, delayVolumes, resizePods],
+  strokes: [enlarge, fillUp, delayVolumes, resizePods, scaleIn],
   surprises: [fillUp],
   missing: ({ sandbox }) => {
     const { size } = sandbox.cluster.spec.storage;
@@ -30,6 +30,11 @@ function enlarge({ sandbox, chaos }: Scene): boolean {
   chaos.note(`volumes of ${size}`);
   sandbox.edit({ storage: { size } });
   return true;
+}
+
+/** Without this, few histories would have a removal for NOSPACE to surprise. */
+function scaleIn({ chaos }: Scene): void {
+  chaos.scaleTo(chaos.replicas > 3 ? 3 : 1);
 }
 
 /** Volumes do not grow for some minutes. */
