@@ -247,7 +247,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     claim: "an alarm waits for an operation that waits for the alarm",
     theme: "corruption",
-    first: 259,
+    first: 26,
     edits: [
       ["operator/cluster/plan/plan.ts", "planRepairPreemption(view, operation, next)", "null"],
       [

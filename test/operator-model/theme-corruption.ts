@@ -1,11 +1,12 @@
 /** Members with a divergent history, and disks that cannot be read. */
+import { sleep } from "../../src/process/time.ts";
 import { idOf } from "./consensus.ts";
 import { spareVoters } from "./soundness.ts";
 import type { Scene, Theme } from "./themes.ts";
 
 export const corruption: Theme = {
   name: "corruption",
-  strokes: [diverge, damage],
+  strokes: [diverge, diverge, damage, damage, divergeInRollout],
   surprises: [diverge, diverge, damage],
   missing: ({ sandbox: { world } }) => {
     const [alarm] = world.alarms;
@@ -17,6 +18,16 @@ export const corruption: Theme = {
     return odd === undefined ? null : `${odd.name} is a member, and its history differs`;
   },
 };
+
+/** Most rollouts begin after the last event, so an alarm would seldom meet one by chance. */
+async function divergeInRollout(scene: Scene): Promise<void> {
+  const { sandbox, chaos } = scene;
+  chaos.note("log-level error");
+  sandbox.edit({ server: { extraArgs: { "log-level": "error" } } });
+  for (let left = 120; left > 0 && sandbox.journal?.operation?.type !== "Roll"; left--)
+    await sleep(sandbox.time, 1_000);
+  diverge(scene);
+}
 
 /** Raises a CORRUPT alarm that names the divergent member, another one, or none. Sometimes no member diverges. */
 function diverge({ sandbox: { world }, chaos, random }: Scene): void {
