@@ -263,7 +263,7 @@ describe("a promotion", { timeout: 300_000 }, () => {
     await east.member(0).stop("SIGKILL");
     flags = [followFlag(west), ...rootFlags(east)];
     east.restart(east.member(0));
-    await east.awaitHealthy();
+    // It may freeze before it has once been healthy.
     await until("it is frozen", WAIT_MS, () => failsWith(old.kv.get("k"), FOLLOW_ERRORS.frozen));
   });
 });

@@ -88,9 +88,9 @@ describe("a cluster and its standby", { timeout: 300_000 + SWITCHES * 60_000 }, 
       await second.kv.put("only", "here");
 
       for (const member of cluster.members) cluster.restart(member);
-      await cluster.awaitHealthy();
+      // It may freeze before it has once been healthy.
       const frozen = FOLLOW_ERRORS.frozen.text;
-      await until("the old cluster takes no writes", 30_000, () =>
+      await until("the old cluster takes no writes", 90_000, () =>
         first.kv.put("late", "and only here").then(
           () => false,
           (error) => error.message === frozen,
