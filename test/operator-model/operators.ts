@@ -230,7 +230,7 @@ export class OperatorProcess {
     if (name === "delete") {
       const [, { name: object }, options] = args as [Resource, ObjectRef, DeleteOptions];
       const uid = options.preconditions?.uid;
-      if (plural === "pods" && this.#isLive(args[0] as Resource, object, uid)) {
+      if (plural === "pods" && this.#mayDelete(args[0] as Resource, object, options)) {
         this.#judges.onDeletePod(object, this.#passSince);
         if (options.gracePeriodSeconds === 0) this.#judges.onForcedDeletion(object);
       }
@@ -251,9 +251,11 @@ export class OperatorProcess {
     }
   }
 
-  /** Whether the API server would accept the deletion: the UID must match. */
-  #isLive(resource: Resource, name: string, uid: string | undefined): boolean {
+  /** Whether the API server would accept the deletion: the preconditions must hold. */
+  #mayDelete(resource: Resource, name: string, { preconditions }: DeleteOptions): boolean {
     const live = this.#sandbox.api.store.get(resource, { namespace: NAMESPACE, name });
-    return live !== null && live.metadata.uid === uid;
+    if (live === null) return false;
+    const { uid, resourceVersion } = { ...live.metadata, ...preconditions };
+    return uid === live.metadata.uid && resourceVersion === live.metadata.resourceVersion;
   }
 }
