@@ -58,6 +58,7 @@ export interface Opened {
   readonly dataDir: DataDir;
   readonly identity: Identity;
   readonly wal: Wal;
+  readonly logDevice: Pick<FileLogDevice, "setHasPeers">;
   readonly machine: StateMachine;
   readonly hardState: HardState;
   readonly requestIds: RequestIds;
@@ -246,7 +247,7 @@ async function openLogAndStore(
   const { logger } = options;
   const msSince = (began: number): number => Math.round(performance.now() - began);
   const logBegan = performance.now();
-  const { wal, recovery } = await openWal(options, dataDir, identity);
+  const { wal, recovery, logDevice } = await openWal(options, dataDir, identity);
   undo.defer(ignoreErrors(() => wal.close()));
   const logMs = msSince(logBegan);
   const requestIds = new RequestIds(identity.memberId, Date.now());
@@ -264,7 +265,8 @@ async function openLogAndStore(
   const replay = recovery.lastIndex - machine.appliedIndex;
   const found = { keys: keyCount, revision, indexAt: loadedCheckpoint?.main ?? 0, replay };
   logger.info({ logMs, storeMs, indexMs: msSince(indexBegan), ...found }, "opened log and store");
-  return { identity, wal, machine, hardState: recovery.hardState, requestIds, openMachine };
+  const { hardState } = recovery;
+  return { identity, wal, logDevice, machine, hardState, requestIds, openMachine };
 }
 
 /** Begins a run. */
@@ -434,7 +436,7 @@ async function openWal(
   options: OpenOptions,
   dataDir: DataDir,
   identity: Identity,
-): ReturnType<typeof Wal.open> {
+): Promise<Awaited<ReturnType<typeof Wal.open>> & Pick<Opened, "logDevice">> {
   const { config, logger } = options;
   const threadChoice = new WriteThreadChoice(() => options.stats.readActivity);
   const device = FileLogDevice.open({
@@ -444,7 +446,7 @@ async function openWal(
     times: options.stats.slowLogWrites,
   });
   try {
-    return await Wal.open({
+    const opened = await Wal.open({
       device,
       logger,
       clock: performance,
@@ -459,6 +461,7 @@ async function openWal(
         options.stats.logBatchBytes.observe(bytes);
       },
     });
+    return { ...opened, logDevice: device };
   } catch (error) {
     await device.close(); // its thread would keep the process alive
     const isFull = error instanceof QuorateError && error.code === "resourceExhausted";

@@ -438,6 +438,8 @@ export class Member implements Replica {
     const known = members.length === 0 ? this.#options.opened.peers : members;
     this.links.update(known);
     this.peers.update(known);
+    const hasPeers = known.some(({ id }) => id !== this.identity.memberId);
+    this.#options.opened.logDevice.setHasPeers(hasPeers);
     this.#savePeers(known);
     this.#selfRemoval.onMembers();
   }

@@ -1,6 +1,6 @@
 /**
- * The files of the write-ahead log. Small writes run on the event loop if the disk is fast, others on a thread of their
- * own.
+ * The files of the write-ahead log. Writes run on a thread of their own. Only a member without peers makes small ones on the
+ * event loop, if its disk is fast.
  */
 import * as fs from "node:fs";
 import { open, rename, unlink } from "node:fs/promises";
@@ -29,7 +29,7 @@ export interface LogDeviceOptions {
   readonly sync: boolean;
   /** How often the thread polls for the next request before it sleeps. Default 0. */
   readonly spins?: number;
-  /** Decides which thread writes. By default the event loop makes small writes unless the disk has proved slow. */
+  /** Decides which thread writes while there are no peers. By default the event loop makes small writes to a fast disk. */
   readonly threadChoice?: WriteThreadChoice;
   /** Gets the time of each write as the writing thread has measured it, so without waits for the event loop. */
   readonly times?: SlowWrites;
@@ -55,8 +55,8 @@ const ZEROS = new Uint8Array(
 const BACKGROUND_STEP_SIZE = 256 * 1024;
 const BACKGROUND_PAUSE_MS = 20;
 /**
- * The thread starts this long after the first write that needs it. Its start takes a quarter of the processor time in which
- * a member starts, and the first writes to a disk are often slow.
+ * Without peers, the thread starts this long after the first write that needs it. Its start takes a quarter of the processor
+ * time in which a member starts, and the first writes to a disk are often slow.
  */
 const THREAD_DELAY_MS = 500;
 
@@ -77,6 +77,7 @@ export class FileLogDevice implements LogDevice {
   /** The buffer in which the caller builds batches. */
   #batch: SharedArrayBuffer = new SharedArrayBuffer(0);
   #busy = false;
+  #hasPeers = false;
 
   /** Opens the directory and deletes files of interrupted creations. Throws "storage". */
   static open(options: LogDeviceOptions): FileLogDevice {
@@ -231,12 +232,18 @@ export class FileLogDevice implements LogDevice {
     return new Uint8Array(this.#batch);
   }
 
+  /** With peers, the event loop never writes: one write that hangs would stop heartbeats, and the means to notice it. */
+  setHasPeers(hasPeers: boolean): void {
+    this.#hasPeers = hasPeers;
+    if (hasPeers) this.#startThread();
+  }
+
   write(name: string, offset: number, bytes: Uint8Array): Promise<void> {
     assert(!this.#busy, "one write is in flight");
     const { fd, size } = this.#file(name);
     assert(offset + bytes.length <= size, "a write stays within its file");
     this.#busy = true;
-    const thread = this.#threadChoice.usesEventLoop(bytes.length) ? null : this.#startedThread();
+    const thread = this.#threadFor(bytes.length);
     const written =
       thread === null
         ? this.#writeOnLoop(fd, offset, bytes)
@@ -251,12 +258,16 @@ export class FileLogDevice implements LogDevice {
     });
   }
 
-  /** The log's thread; null until it has started. Until then writes are faster without it. */
-  #startedThread(): LogThread | null {
-    this.#threadStart ??= setTimeout(() => {
-      this.#thread = new LogThread(this.#batch, this.#spins);
-    }, THREAD_DELAY_MS).unref();
+  /** Null if the event loop writes. Until the thread has started, writes are faster without it. */
+  #threadFor(bytes: number): LogThread | null {
+    if (this.#hasPeers) return this.#thread;
+    if (this.#threadChoice.usesEventLoop(bytes)) return null;
+    this.#threadStart ??= setTimeout(() => this.#startThread(), THREAD_DELAY_MS).unref();
     return this.#thread?.isReady === true ? this.#thread : null;
+  }
+
+  #startThread(): void {
+    this.#thread ??= new LogThread(this.#batch, this.#spins);
   }
 
   /** Writes on the event loop, but after the current turn, so that its messages are sent first. */

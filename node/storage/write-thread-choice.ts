@@ -1,7 +1,7 @@
 /**
- * Decides which thread writes a batch of the log. On a fast disk, passing a small batch to the log's thread costs as
- * much as writing it, and more if the processors are busy. The event loop then writes it itself. If the disk has been
- * slow recently, the thread writes, so that reads do not wait for the disk.
+ * Decides which thread writes a batch of the log of a member without peers. On a fast disk, passing a small batch to the log's
+ * thread costs as much as writing it, and more if the processors are busy. The event loop then writes it itself. If the disk has
+ * been slow recently, the thread writes, so that reads do not wait for the disk.
  */
 
 /** One block, the size of a batch from few clients. Larger batches are worth the use of a second processor. */

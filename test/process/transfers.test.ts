@@ -81,7 +81,7 @@ describe("a snapshot for a member that is behind", () => {
   it("is installed after a log write that hangs, and replaces only the store in use", async () => {
     await withSlowableMembers(3, FLAGS, async (cluster) => {
       const { leader, behind } = await roles(cluster);
-      await withClient(leader, (client) => putMany(client, "k", 8, VALUE_BYTES)); // starts the thread that writes the log
+      await withClient(leader, (client) => putMany(client, "k", 8, VALUE_BYTES));
       await awaitCaughtUp(behind, leader, WAIT_MS);
       const store = (number: number): string => join(behind.dataDir, "member", `store.${number}`);
       const isUsed = (number: number): boolean => existsSync(store(number));
