@@ -33,7 +33,7 @@ const RESTARTS = 2;
 export const KUBERNETES = "kube-apiserver";
 
 /** A build is preferred to its sources, since that is what users run. */
-function commandOf(side: string): string[] {
+export function commandOf(side: string): string[] {
   if (side === "etcd") return [tool("etcd")];
   const folder = side === "quorate" ? ROOT : resolve(side);
   const main = ["dist/bin/quorate.js", "node/main.ts"]

@@ -127,7 +127,11 @@ type Cell = string | number;
 /** Empty without rows. */
 export function toTable(heads: readonly string[], rows: readonly (readonly Cell[])[]): string {
   if (rows.length === 0) return "";
-  return [heads, heads.map((_, at) => (at === 0 ? "---" : "---:")), ...rows].map(toLine).join("\n");
+  return [toHead(heads), ...rows.map(toLine)].join("\n");
+}
+
+export function toHead(heads: readonly string[]): string {
+  return [heads, heads.map((_, at) => (at === 0 ? "---" : "---:"))].map(toLine).join("\n");
 }
 
 export function toLine(cells: readonly Cell[]): string {

@@ -3,16 +3,19 @@
  *
  *   npm run bench -- [TABLE…] [--rounds 3] [--keys 60000] [--json FILE] [--a quorate] [--b etcd]
  *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
+ *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--b none] [--logs FOLDER] [--json FILE]
  *   npm run bench -- --check
  *
  * The tables are in `TABLES`; the default is all but `small`. The exit code is 1 if a floor is missed. `--b ../other` compares
  * with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
+ *
+ * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.
  */
-import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { buildSlowDisk } from "../support/sickness.ts";
 import { Pki } from "../support/tls.ts";
 import { BARS, KEYS, THREE_MEMBERS } from "./bars.ts";
 import { failures, measureChecked } from "./check.ts";
@@ -20,6 +23,7 @@ import { Comparison, type Setting } from "./comparison.ts";
 import { Figures } from "./figures.ts";
 import { durableWriteSeconds, EchoServer, watchSteal } from "./limits.ts";
 import { compareLoad } from "./load.ts";
+import { compareSick } from "./sick.ts";
 import { compareSmall, workloadsWithBars } from "./small-values.ts";
 
 interface Table {
@@ -31,10 +35,13 @@ interface Table {
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    rounds: { type: "string", default: "3" },
+    rounds: { type: "string" },
     keys: { type: "string", default: `${KEYS}` },
     nodes: { type: "string", default: "1" },
     only: { type: "string", default: "" },
+    seconds: { type: "string" },
+    list: { type: "boolean", default: false },
+    logs: { type: "string" },
     json: { type: "string" },
     check: { type: "boolean", default: false },
     a: { type: "string", default: "quorate" },
@@ -42,11 +49,13 @@ const { values, positionals } = parseArgs({
   },
 });
 const sides = { a: values.a, b: values.b };
-const rounds = Number(values.rounds);
+const isSick = positionals.join() === "sick";
+const rounds = Number(values.rounds ?? (isSick ? 1 : 3));
 const folder = mkdtempSync(join(tmpdir(), "bench-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
 // Ctrl-C also ends the members and the client. This process stays, to remove their files.
-process.on("SIGINT", () => {});
+const interruption = new AbortController();
+process.on("SIGINT", () => interruption.abort());
 const secure = { tls: new Pki(folder), httpApart: true };
 
 const DISK_DELAY_MS = 2;
@@ -75,7 +84,10 @@ const TABLES: Readonly<Record<string, Table>> = {
   },
   slow: {
     title: `Three members with mutual TLS, ${values.keys} keys, ${DISK_DELAY_MS} ms added to each durable write`,
-    measure: (figures) => load(figures, { members: 3, ...secure, wrapper: buildSlowDisk() }),
+    async measure(figures) {
+      const wrapper = [await buildSlowDisk(folder), `${DISK_DELAY_MS * 1000}`];
+      await load(figures, { members: 3, ...secure, wrapper });
+    },
   },
   small: {
     title: `Small values, ${values.nodes} member(s)`,
@@ -90,12 +102,6 @@ function load(figures: Figures, setting: Setting): Promise<void> {
   return compareLoad(figures, setting, rounds, [`--keys=${values.keys}`]);
 }
 
-function buildSlowDisk(): string[] {
-  const program = join(folder, "slow-disk");
-  execFileSync("cc", ["-O2", "-o", program, join(import.meta.dirname, "slow-disk.c")]);
-  return [program, `${DISK_DELAY_MS * 1000}`];
-}
-
 /** Returns the complaints. */
 async function printTables(names: readonly string[]): Promise<string[]> {
   const missed: string[] = [];
@@ -103,7 +109,7 @@ async function printTables(names: readonly string[]): Promise<string[]> {
   for (const name of names) {
     const table = TABLES[name];
     if (table === undefined)
-      return [`no table ${name}: there are ${Object.keys(TABLES).join(", ")}`];
+      return [`no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick by itself`];
     console.error(`== ${table.title}`);
     const figures = new Figures(sides, table.hasFloors ? BARS : null);
     const stolenShare = watchSteal();
@@ -131,6 +137,8 @@ console.log(
 );
 const names =
   positionals.length > 0 ? positionals : Object.keys(TABLES).filter((name) => name !== "small");
-const complaints = await (values.check ? check() : printTables(names));
+const sick = (): Promise<string[]> =>
+  compareSick({ ...values, sides, rounds, tls: secure.tls, interrupted: interruption.signal });
+const complaints = await (values.check ? check() : isSick ? sick() : printTables(names));
 for (const complaint of complaints) console.error(complaint);
 if (complaints.length > 0) process.exitCode = 1;

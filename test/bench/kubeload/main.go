@@ -45,6 +45,10 @@ var (
 
 func main() {
 	flag.Parse()
+	if *sick {
+		runSickTrial()
+		return
+	}
 	// Never touched, so it takes no memory. Without it, so small a heap would be collected hundreds of times a second.
 	ballast := make([]byte, 64<<20)
 	defer runtime.KeepAlive(ballast)
@@ -64,7 +68,7 @@ func main() {
 		}
 	}
 	go failWhenStuck()
-	client = connect()
+	client = connect(clientv3.Config{Endpoints: split(*endpoints), DialTimeout: 10 * time.Second})
 	for _, name := range split(*names) {
 		phase := phases[name]
 		phase.on.learn()
@@ -74,8 +78,8 @@ func main() {
 	}
 }
 
-func connect() *clientv3.Client {
-	config := clientv3.Config{Endpoints: split(*endpoints), DialTimeout: 10 * time.Second, Logger: zap.NewNop()}
+func connect(config clientv3.Config) *clientv3.Client {
+	config.Logger = zap.NewNop()
 	if *caFile != "" {
 		config.TLS = must(transport.TLSInfo{TrustedCAFile: *caFile, CertFile: *certFile, KeyFile: *keyFile}.ClientConfig())
 	}

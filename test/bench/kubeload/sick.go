@@ -1,0 +1,285 @@
+// The client of `npm run bench -- sick`. It prints a line when its load is steady, reads one when the fault has begun, and prints
+// an `outcome` after -interval and the time for recovery.
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	requestEvery   = time.Second / 50
+	requestTimeout = 5 * time.Second
+	goodWithin     = 250 * time.Millisecond
+	leaseSeconds   = 8
+	// Long enough for a renewal, which shows where its stream is.
+	warmUp = 3500 * time.Millisecond
+	// Requests count from this long after the fault began.
+	grace = 3 * time.Second
+	// Watches and leases are still judged after the fault, since a member that wakes up may act on what it believed before.
+	recovery      = 3 * time.Second
+	compactEvery  = 10 * time.Second
+	watchedPrefix = "/watched/"
+)
+
+var (
+	sick   = flag.Bool("sick", false, "runs the trial of a sick member instead of phases")
+	pinned = flag.String("pinned", "", "with -sick: the requests, and the watch and the lease of this endpoint, know no other")
+	floods = flag.Bool("flood", false, "with -sick: -callers further callers write as fast as they can")
+)
+
+type outcome struct {
+	Requests int64 `json:"requests"`
+	// Requests that failed or took longer than goodWithin.
+	Bad int64 `json:"bad"`
+	// The longest time without an event, of any watch.
+	SilenceSeconds float64 `json:"silenceSeconds"`
+	// How often the client library gave up a watch. kube-apiserver would list again.
+	WatchesEnded int `json:"watchesEnded"`
+	LeasesEnded  int `json:"leasesEnded"`
+	// The writes of -flood that succeeded.
+	Flooded int64 `json:"flooded"`
+}
+
+func runSickTrial() {
+	all := split(*endpoints)
+	client = connectLikeKubernetes(all...)
+	inParallel(*callers, *keys, func(i int) { check(put(client, watchedPrefix, i)) })
+	var residents []*resident
+	for _, endpoint := range all {
+		residents = append(residents, settle(endpoint, all))
+	}
+	measured := &load{client: client}
+	if *pinned != "" {
+		measured.client = connectLikeKubernetes(*pinned)
+		// The other members have clients too, whose writes the watches must report.
+		others := slices.DeleteFunc(slices.Clone(all), func(endpoint string) bool { return endpoint == *pinned })
+		go (&load{client: connectLikeKubernetes(others...)}).run()
+	}
+	go measured.run()
+	time.Sleep(warmUp)
+	fmt.Println("ready")
+	must(bufio.NewReader(os.Stdin).ReadString('\n'))
+
+	began := time.Now()
+	for _, r := range residents {
+		r.begin()
+	}
+	var flooded atomic.Int64
+	during, stop := context.WithTimeout(background, *interval)
+	defer stop()
+	if *floods {
+		flood(during, connectLikeKubernetes(all...), &flooded)
+	}
+	time.Sleep(time.Until(began.Add(grace)))
+	measured.isCounting.Store(true)
+	<-during.Done()
+	measured.isCounting.Store(false)
+	time.Sleep(recovery)
+
+	total := outcome{Requests: measured.sent.Load(), Flooded: flooded.Load()}
+	total.Bad = total.Requests - measured.good.Load()
+	for _, r := range residents {
+		r.addTo(&total)
+	}
+	for _, r := range residents {
+		if r.hasLostLease() {
+			total.LeasesEnded++
+		}
+	}
+	check(json.NewEncoder(os.Stdout).Encode(total))
+}
+
+// The settings are those of k8s.io/apiserver/pkg/storage/storagebackend/factory/etcd3.go.
+func connectLikeKubernetes(endpoints ...string) *clientv3.Client {
+	return connect(clientv3.Config{
+		Endpoints: endpoints, DialTimeout: 20 * time.Second, DialKeepAliveTime: 30 * time.Second, DialKeepAliveTimeout: 10 * time.Second,
+	})
+}
+
+func put(c *clientv3.Client, prefix string, index int) error {
+	const bytesMin, bytesMax = 512, 8 << 10
+	ctx, cancel := context.WithTimeout(background, requestTimeout)
+	defer cancel()
+	value := text[rand.IntN(len(text)-bytesMax):][:bytesMin+rand.IntN(bytesMax-bytesMin+1)]
+	_, err := c.Put(ctx, fmt.Sprint(prefix, index), string(value))
+	return err
+}
+
+func getOne(c *clientv3.Client, prefix string, index int) error {
+	ctx, cancel := context.WithTimeout(background, requestTimeout)
+	defer cancel()
+	response, err := c.Get(ctx, fmt.Sprint(prefix, index))
+	if err == nil && len(response.Kvs) != 1 {
+		fail("%s%d is missing", prefix, index)
+	}
+	return err
+}
+
+// A load sends requests at a fixed rate, whether or not earlier ones have been answered.
+type load struct {
+	client     *clientv3.Client
+	isCounting atomic.Bool
+	sent, good atomic.Int64
+}
+
+func (l *load) run() {
+	random := rand.New(rand.NewPCG(3, 3))
+	pair := []func(*clientv3.Client, string, int) error{put, getOne}
+	for due := time.Now(); ; {
+		// In a fixed order, the client's round robin could send all puts to one member.
+		for _, which := range random.Perm(len(pair)) {
+			due = due.Add(requestEvery)
+			time.Sleep(time.Until(due))
+			index, deadline, counts := random.IntN(*keys), due.Add(goodWithin), l.isCounting.Load()
+			if counts {
+				l.sent.Add(1)
+			}
+			go func() {
+				if pair[which](l.client, watchedPrefix, index) == nil && counts && time.Now().Before(deadline) {
+					l.good.Add(1)
+				}
+			}()
+		}
+	}
+}
+
+// flood ignores errors, which the measured requests show as well. Compactions keep a long run within the quota.
+func flood(during context.Context, c *clientv3.Client, written *atomic.Int64) {
+	for range *callers {
+		go func() {
+			for during.Err() == nil {
+				if put(c, "/flood/", rand.IntN(10_000)) == nil {
+					written.Add(1)
+				}
+			}
+		}()
+	}
+	go func() {
+		for during.Err() == nil {
+			response, err := c.Get(during, "/")
+			time.Sleep(compactEvery)
+			if err == nil {
+				c.Compact(during, response.Header.Revision)
+			}
+		}
+	}()
+}
+
+// A resident is a client with a watch and a renewed lease, both begun on one member.
+type resident struct {
+	endpoint string
+	memberID uint64
+	lease    clientv3.LeaseID
+
+	sync.Mutex
+	// The members that answered last.
+	watchAt, leaseAt uint64
+	lastEvent        time.Time
+	silence          time.Duration
+	watchesEnded     int
+	isLeaseEnded     bool
+}
+
+// settle learns the other endpoints only after its streams are open. They stay where they are, and may move once they end.
+func settle(endpoint string, all []string) *resident {
+	c := connectLikeKubernetes(endpoint)
+	granted := must(c.Grant(background, leaseSeconds))
+	r := &resident{endpoint: endpoint, memberID: granted.MemberId, lease: granted.ID}
+	renewals := must(c.KeepAlive(background, r.lease))
+	<-renewals
+	events := c.Watch(clientv3.WithRequireLeader(background), watchedPrefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+	created := <-events
+	check(created.Err())
+	if endpoint != *pinned {
+		c.SetEndpoints(all...)
+	}
+	go r.follow(c, events, created.Header.Revision)
+	go func() {
+		for renewal := range renewals {
+			r.change(func() { r.leaseAt = renewal.MemberId })
+		}
+		r.change(func() { r.isLeaseEnded = true })
+	}()
+	return r
+}
+
+func (r *resident) change(change func()) {
+	r.Lock()
+	defer r.Unlock()
+	change()
+}
+
+// follow opens the watch again whenever the library gives it up, and fails if an event is lost or repeated.
+func (r *resident) follow(c *clientv3.Client, events clientv3.WatchChan, revision int64) {
+	versions := map[string]int64{}
+	for {
+		for response := range events {
+			if response.CompactRevision != 0 {
+				revision = response.CompactRevision - 1
+				clear(versions)
+			}
+			for _, event := range response.Events {
+				key := string(event.Kv.Key)
+				if before, isKnown := versions[key]; isKnown && event.Kv.Version != before+1 {
+					fail("the watch of %s got version %d of %s after version %d", r.endpoint, event.Kv.Version, key, before)
+				}
+				versions[key], revision = event.Kv.Version, event.Kv.ModRevision
+				r.change(func() {
+					r.silence = max(r.silence, time.Since(r.lastEvent))
+					r.watchAt, r.lastEvent = response.Header.MemberId, time.Now()
+				})
+			}
+		}
+		r.change(func() { r.watchesEnded++ })
+		time.Sleep(100 * time.Millisecond)
+		events = c.Watch(clientv3.WithRequireLeader(background), watchedPrefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
+	}
+}
+
+func (r *resident) begin() {
+	r.change(func() {
+		if r.isLeaseEnded {
+			fail("before the fault, the lease of %s has ended: is the machine busy?", r.endpoint)
+		}
+		if r.watchAt != r.memberID || r.leaseAt != r.memberID {
+			fail("before the fault, %s (%x) has its watch at %x and its lease at %x", r.endpoint, r.memberID, r.watchAt, r.leaseAt)
+		}
+		r.lastEvent, r.silence, r.watchesEnded = time.Now(), 0, 0
+	})
+}
+
+func (r *resident) addTo(total *outcome) {
+	r.change(func() {
+		total.SilenceSeconds = max(total.SilenceSeconds, r.silence.Seconds(), time.Since(r.lastEvent).Seconds())
+		total.WatchesEnded += r.watchesEnded
+	})
+}
+
+// A lease has ended if the library has given it up, or if the cluster has, which the library may not know yet.
+func (r *resident) hasLostLease() (isLost bool) {
+	for range 12 {
+		ctx, cancel := context.WithTimeout(background, requestTimeout)
+		response, err := client.TimeToLive(ctx, r.lease)
+		cancel()
+		if err == nil {
+			r.change(func() { isLost = r.isLeaseEnded || response.TTL < 0 })
+			return isLost
+		}
+		time.Sleep(time.Second)
+	}
+	fail("the cluster does not answer after the fault")
+	return
+}

@@ -1,0 +1,93 @@
+/** The trials of `npm run bench -- sick`. A name begins with its group, which `--only` can select. */
+import type { Fault } from "../support/sickness.ts";
+
+export interface Row {
+  readonly name: string;
+  /** "full load" is no fault, but must not look like one. */
+  readonly fault: Fault | "full load";
+  /** With "all", no member is worse than another: the leader must stay, and no call may be turned away. */
+  readonly on: "leader" | "follower" | "all";
+  /** The floor: the highest share of bad requests. */
+  readonly badPercentMax?: number;
+  readonly seconds?: number;
+  readonly members?: number;
+  readonly hasTls?: true;
+  /** The fault begins again every `2 * cycleSeconds`, and lasts half of that. */
+  readonly cycleSeconds?: number;
+  /** The client knows only the sick member, as under kubeadm. It cannot be helped, so it is only compared with the other side. */
+  readonly isPinned?: true;
+  /** A cut affects only the link to one peer, which is the leader if a follower is sick. */
+  readonly isOneLink?: true;
+}
+
+type Case = Omit<Row, "on">;
+
+const writes = (ms: number): Case => ({
+  name: ms === Infinity ? "durable writes never return" : `durable writes take ${ms} ms`,
+  fault: { kind: "writes", ms },
+});
+const reads = (ms: number): Case => ({
+  name: ms === Infinity ? "reads never return" : `reads take ${ms} ms`,
+  fault: { kind: "reads", ms },
+});
+const late = (ms: number): Case => ({
+  name: `peer traffic is ${ms} ms late each way`,
+  fault: { kind: "late", ms },
+});
+/** The load needs about 900 kbit/s from the leader to each follower. */
+const thin = (kbitPerSecond: number): Case => ({
+  name: `peer links carry ${kbitPerSecond} kbit/s`,
+  fault: { kind: "thin", kbitPerSecond },
+});
+const starved = (runsMs: number, everyMs: number): Case => ({
+  name: `the process runs ${runsMs} ms in every ${everyMs}`,
+  fault: { kind: "starved", runsMs, everyMs },
+});
+const CUT: Case = { name: "peers are cut off", fault: { kind: "cut" } };
+
+const BASIC: readonly Case[] = [
+  { ...writes(Infinity), badPercentMax: 2 },
+  { ...writes(300), badPercentMax: 2 },
+  { ...late(200), badPercentMax: 15 },
+  { ...CUT, badPercentMax: 15 },
+  { ...starved(50, 500), badPercentMax: 20 },
+];
+
+function group(title: string, cases: readonly Case[], shared: Partial<Row> = {}): Row[] {
+  const places = shared.on === undefined ? (["leader", "follower"] as const) : [shared.on];
+  return cases.flatMap((each) =>
+    places.map((on) => ({ ...each, ...shared, on, name: `${title}: ${each.name}, ${on}` })),
+  );
+}
+
+const WITHOUT_FLOORS = BASIC.map(({ name, fault }) => ({ name, fault }));
+
+export const DEFAULT_ROWS: RegExp = /^basic/;
+
+export const ROWS: readonly Row[] = [
+  ...group("basic", BASIC),
+  ...group("TLS", BASIC, { hasTls: true }),
+  ...group("five members", BASIC, { members: 5 }),
+  ...group("reads", [reads(Infinity), reads(500)]),
+  ...group("links", [
+    { name: "nothing arrives from peers", fault: { kind: "cut", only: "in" } },
+    { name: "nothing reaches peers", fault: { kind: "cut", only: "out" } },
+    { name: "nothing reaches one peer", fault: { kind: "cut", only: "out" }, isOneLink: true },
+    { name: "one peer is cut off", fault: { kind: "cut" }, isOneLink: true },
+    ...[250, 750, 2000].map(thin),
+  ]),
+  ...group("strength", [
+    ...[30, 100, 1000].map(writes),
+    ...[20, 70, 600].map(late),
+    starved(50, 150),
+    starved(50, 2000),
+  ]),
+  ...group("comes and goes", WITHOUT_FLOORS, { seconds: 40, cycleSeconds: 4 }),
+  ...group("one endpoint", WITHOUT_FLOORS, { isPinned: true }),
+  ...group(
+    "control",
+    [writes(50), writes(300), late(20), late(200), { name: "full load", fault: "full load" }],
+    { on: "all", seconds: 30 },
+  ),
+  ...group("five minutes", BASIC, { seconds: 300 }),
+];

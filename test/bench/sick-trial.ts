@@ -1,0 +1,190 @@
+/** One fault on a new cluster, under the load of `kubeload/sick.go`. */
+import assert from "node:assert/strict";
+import { copyFileSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Cluster, type Member } from "../support/cluster.ts";
+import { parseMetrics, scrape, valueOf } from "../support/scrape.ts";
+import { type Fault, Sickness } from "../support/sickness.ts";
+import type { Pki } from "../support/tls.ts";
+import { Running, tool, until } from "../support/tools.ts";
+import { commandOf } from "./comparison.ts";
+import { median } from "./figures.ts";
+import type { Row } from "./sick-rows.ts";
+
+/** `kubeload/sick.go` explains the fields. */
+interface Seen {
+  readonly requests: number;
+  readonly bad: number;
+  readonly silenceSeconds: number;
+  readonly watchesEnded: number;
+  readonly leasesEnded: number;
+  readonly flooded: number;
+}
+
+export interface Outcome extends Seen {
+  readonly badPercent: number;
+  readonly leaderChanges: number;
+  readonly redirectedCalls: number;
+}
+
+export interface Trial {
+  readonly row: Row;
+  /** A product, or the folder of a checkout. */
+  readonly side: string;
+  readonly seconds: number;
+  readonly tls: Pki;
+  /** A folder for the members' logs. */
+  readonly logs: string | undefined;
+}
+
+const KEYS = 200;
+/** Twice as many values as Quorate caches, so that gets need the disk. */
+const UNCACHED_KEYS = 16_000;
+/** For the client's start and end, which take seconds unless the cluster hangs. */
+const SLACK_MS = 180_000;
+
+export async function runTrial(trial: Trial): Promise<Outcome> {
+  const { row, side, logs } = trial;
+  const { fault } = row;
+  const options = {
+    product: side === "etcd" ? side : "quorate",
+    command: commandOf(side),
+    members: row.members ?? 3,
+    flags: [`--quota-backend-bytes=${8 * 2 ** 30}`],
+    ...(row.hasTls ? { tls: trial.tls } : {}),
+  } as const;
+  let outcome: Outcome | undefined;
+  const body = async (cluster: Cluster, harm: Harm): Promise<void> => {
+    outcome = await observe(trial, cluster, harm);
+    if (logs === undefined) return;
+    const folder = join(logs, `${row.name} ${side}`.replaceAll(/\W+/g, "-"));
+    mkdirSync(folder, { recursive: true });
+    for (const { name, logFile } of cluster.members)
+      copyFileSync(logFile, join(folder, `${name}.log`));
+  };
+  // The proxy between members would limit a full load.
+  if (fault === "full load")
+    await (await Cluster.start(options)).use((cluster) => body(cluster, async () => {}));
+  else
+    await Sickness.use(options, (sickness, cluster) =>
+      body(cluster, (victims, leader) => inflict(trial, sickness, fault, victims, leader)),
+    );
+  assert.ok(outcome);
+  return outcome;
+}
+
+/** Begins the fault at once, and resolves when it has ended. */
+type Harm = (victims: readonly Member[], leader: Member) => Promise<void>;
+
+async function observe({ row, seconds }: Trial, cluster: Cluster, harm: Harm): Promise<Outcome> {
+  const leader = await leaderOf(cluster);
+  const victim = row.on === "follower" ? otherThan(leader, cluster) : leader;
+  const floods = row.fault === "full load";
+  const client = new Running(
+    [
+      tool("kubeload"),
+      "--sick",
+      `--endpoints=${cluster.endpoints}`,
+      `--interval=${seconds}s`,
+      `--keys=${isAboutReads(row) ? UNCACHED_KEYS : KEYS}`,
+      `--flood=${floods}`,
+      `--pinned=${row.isPinned ? victim.endpoint : ""}`,
+      ...(cluster.tls?.clientFlags ?? []),
+    ],
+    { timeoutMs: seconds * 1000 + SLACK_MS },
+  );
+  try {
+    await until("the load is steady", SLACK_MS, () => {
+      assert.equal(client.child.exitCode ?? client.child.signalCode, null, client.stderr);
+      return client.stdout !== "";
+    });
+    const before = await countersOf(cluster);
+    assert.ok(leader === (await leaderOf(cluster)), "the leader changed before the fault");
+    client.child.stdin?.end("\n");
+    await harm(row.on === "all" ? cluster.members : [victim], leader);
+    const { code, stdout, stderr } = await client.finished;
+    assert.equal(code, 0, stderr);
+    const seen = JSON.parse(stdout.slice(stdout.indexOf("\n"))) as Seen;
+    assert.ok(!floods || seen.flooded > 10 * seen.requests, `only ${seen.flooded} writes of load`);
+    for (const member of cluster.members)
+      assert.ok(member.running, `${member.name} has ended:\n${member.logTail()}`);
+    const after = await countersOf(cluster);
+    const growth = (name: keyof Counters): number[] =>
+      after.map((counters, at) => counters[name] - (before[at]?.[name] ?? 0));
+    return {
+      ...seen,
+      badPercent: (100 * seen.bad) / seen.requests,
+      // What a majority saw. A member that was cut off also counts the leader that it finds again.
+      leaderChanges: median(growth("leaderChanges")),
+      redirectedCalls: growth("redirectedCalls").reduce((sum, each) => sum + each),
+    };
+  } finally {
+    client.child.kill();
+  }
+}
+
+export function isAboutReads({ fault }: Row): boolean {
+  return fault !== "full load" && fault.kind === "reads";
+}
+
+/** Fails if the fault has not held up each victim. */
+async function inflict(
+  { row, seconds }: Trial,
+  sickness: Sickness,
+  fault: Fault,
+  victims: readonly Member[],
+  leader: Member,
+): Promise<void> {
+  const began = performance.now();
+  const reach = (at: number): Promise<void> =>
+    sleep(Math.max(0, began + Math.min(at, seconds) * 1000 - performance.now()));
+  const faultOf = (victim: Member): Fault =>
+    row.isOneLink && fault.kind === "cut"
+      ? { ...fault, peer: victim === leader ? otherThan(leader, sickness.cluster) : leader }
+      : fault;
+  const { cycleSeconds = seconds } = row;
+  for (let at = 0; at < seconds; at += 2 * cycleSeconds) {
+    if (at > 0) await reach(at);
+    const bouts = victims.map((victim) => sickness.begin(victim, faultOf(victim)));
+    await reach(at + cycleSeconds);
+    const missed = victims.filter((_, index) => bouts[index]?.hits() === 0);
+    for (const bout of bouts) bout.end();
+    assert.equal(missed.length, 0, `the fault had no effect on ${missed[0]?.name}`);
+  }
+}
+
+function otherThan(member: Member, cluster: Cluster): Member {
+  return cluster.member(member === cluster.member(0) ? 1 : 0);
+}
+
+interface Counters {
+  readonly isLeader: number;
+  readonly leaderChanges: number;
+  readonly redirectedCalls: number;
+}
+
+function countersOf({ members, tls }: Cluster): Promise<Counters[]> {
+  const read = async ({ name, clientUrl }: Member): Promise<Counters> => {
+    const metrics =
+      tls === null
+        ? await scrape(clientUrl)
+        : parseMetrics((await tls.get(`${clientUrl}/metrics`)).body);
+    const required = (metric: string): number =>
+      valueOf(metrics.get(metric)) ?? assert.fail(`${name} has no ${metric}`);
+    const redirected = metrics.get("quorate_server_redirected_calls_total")?.samples ?? [];
+    return {
+      isLeader: required("etcd_server_is_leader"),
+      leaderChanges: required("etcd_server_leader_changes_seen_total"),
+      redirectedCalls: redirected.reduce((sum, { value }) => sum + value, 0),
+    };
+  };
+  return Promise.all(members.map(read));
+}
+
+async function leaderOf(cluster: Cluster): Promise<Member> {
+  const counters = await countersOf(cluster);
+  const [leader, second] = cluster.members.filter((_, at) => counters[at]?.isLeader === 1);
+  assert.ok(leader !== undefined && second === undefined, "there is no single leader");
+  return leader;
+}
