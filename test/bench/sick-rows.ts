@@ -82,7 +82,7 @@ export const ROWS: readonly Row[] = [
     starved(50, 150),
     starved(50, 2000),
   ]),
-  ...group("comes and goes", WITHOUT_FLOORS, { seconds: 40, cycleSeconds: 4 }),
+  ...group("comes and goes", WITHOUT_FLOORS, { seconds: 40, cycleSeconds: 5 }),
   ...group("one endpoint", WITHOUT_FLOORS, { isPinned: true }),
   ...group(
     "control",

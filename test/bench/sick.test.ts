@@ -1,4 +1,4 @@
-// @needs etcd, kubeload
+// @needs quiet, etcd, kubeload
 /** `npm run bench -- sick` measures and judges. It runs on etcd, whose answer to a stalled disk is known. */
 import assert from "node:assert/strict";
 import { join } from "node:path";

@@ -88,7 +88,8 @@ export async function compareSick(options: SickOptions): Promise<string[]> {
       // etcd reads through a memory map, which the fault cannot reach.
       const isImmune = side === "etcd" && isAboutReads(row);
       const onFailure = (error: unknown): null => {
-        complaints.push(`trial failed in ${row.name}, with ${side}: ${String(error)}`);
+        console.error(String(error));
+        complaints.push(`trial failed in ${row.name}, with ${side}`);
         return null;
       };
       outcomes.push(

@@ -24,8 +24,6 @@ const (
 	requestTimeout = 5 * time.Second
 	goodWithin     = 250 * time.Millisecond
 	leaseSeconds   = 8
-	// Long enough for a renewal, which shows where its stream is.
-	warmUp = 3500 * time.Millisecond
 	// Requests count from this long after the fault began.
 	grace = 3 * time.Second
 	// Watches and leases are still judged after the fault, since a member that wakes up may act on what it believed before.
@@ -69,7 +67,10 @@ func runSickTrial() {
 		go (&load{client: connectLikeKubernetes(others...)}).run()
 	}
 	go measured.run()
-	time.Sleep(warmUp)
+	// The next renewal, about three seconds later, shows where each stream is now. Meanwhile the load warms the members up.
+	for _, r := range residents {
+		<-r.renewed
+	}
 	fmt.Println("ready")
 	must(bufio.NewReader(os.Stdin).ReadString('\n'))
 
@@ -183,6 +184,8 @@ type resident struct {
 	endpoint string
 	memberID uint64
 	lease    clientv3.LeaseID
+	// Closed by the second renewal, or by the end of the lease.
+	renewed chan struct{}
 
 	sync.Mutex
 	// The members that answered last.
@@ -197,7 +200,7 @@ type resident struct {
 func settle(endpoint string, all []string) *resident {
 	c := connectLikeKubernetes(endpoint)
 	granted := must(c.Grant(background, leaseSeconds))
-	r := &resident{endpoint: endpoint, memberID: granted.MemberId, lease: granted.ID}
+	r := &resident{endpoint: endpoint, memberID: granted.MemberId, lease: granted.ID, renewed: make(chan struct{})}
 	renewals := must(c.KeepAlive(background, r.lease))
 	<-renewals
 	events := c.Watch(clientv3.WithRequireLeader(background), watchedPrefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
@@ -208,8 +211,11 @@ func settle(endpoint string, all []string) *resident {
 	}
 	go r.follow(c, events, created.Header.Revision)
 	go func() {
+		report := sync.OnceFunc(func() { close(r.renewed) })
+		defer report()
 		for renewal := range renewals {
 			r.change(func() { r.leaseAt = renewal.MemberId })
+			report()
 		}
 		r.change(func() { r.isLeaseEnded = true })
 	}()
