@@ -1,4 +1,4 @@
-/** Clusters of Quorate or etcd whose members can fall sick and recover while they run. Needs Linux 5.19 and `cc`, but not root. */
+/** Clusters of Quorate or etcd whose members can fall sick and recover while they run. Needs Linux 5.19 and `cc`, no root. */
 import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster, type ClusterOptions, freePorts, type Member } from "./cluster.ts";
