@@ -4,6 +4,8 @@
  * Another member may lead without this one knowing. So a lease is renewed only shortly after a quorum has confirmed this
  * member as the leader. Any later leader was elected after that, and adds an election timeout to each lease.
  *
+ * A lease does not expire while its renewal waits for that confirmation, or for this member's disk.
+ *
  * After a stall (more than half an election timeout between two ticks), no lease expires until a quorum has confirmed it.
  */
 import { toError } from "../../src/api/api-errors.ts";
@@ -56,6 +58,8 @@ export class LeaseManager {
   /** The same by the wall clock. The monotonic clock stands still while the machine is suspended. */
   #confirmedAtUnixMs = 0;
   #isFrozen = false;
+  /** The renewals that wait for a confirmation. */
+  readonly #waiting = new Set<{ readonly id: bigint }>();
   expiredCount = 0;
   renewedCount = 0;
 
@@ -82,6 +86,7 @@ export class LeaseManager {
   /** Called when another member leads, and when the cluster begins to follow another one. */
   onLeadershipLost(): void {
     this.#confirming = null;
+    this.#waiting.clear();
     this.#context.machine.lessor.demote();
   }
 
@@ -89,6 +94,7 @@ export class LeaseManager {
     const { alarms, lessor } = this.#context.machine;
     const now = this.#clock.now();
     this.#noteStall(now);
+    for (const { id } of this.#waiting) lessor.postpone(id, now);
     if (!lessor.isPrimary || this.#confirming !== null) return;
     const wasFrozen = this.#isFrozen;
     this.#isFrozen = alarms.isFrozen;
@@ -145,10 +151,15 @@ export class LeaseManager {
   async #renewSlowly(id: bigint): Promise<Renewal> {
     const askedAtMs = this.#clock.now();
     const askedAtUnixMs = this.#clock.wall();
+    const waiting = { id };
+    this.#waiting.add(waiting);
+    this.#context.machine.lessor.postpone(id, askedAtMs);
     try {
       await linearize(this.#context);
     } catch {
       return { kind: "lost" };
+    } finally {
+      this.#waiting.delete(waiting);
     }
     if (askedAtMs >= this.#confirmedAtMs) this.#confirmedAtUnixMs = askedAtUnixMs;
     this.#confirmedAtMs = Math.max(this.#confirmedAtMs, askedAtMs);

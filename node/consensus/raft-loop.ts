@@ -49,6 +49,8 @@ export class RaftLoop {
   readonly proposals: Proposals;
   readonly reads: LinearizableReads;
   readonly timeline: Timeline = new Timeline();
+  /** Called when the known leader changes, or is lost. */
+  readonly leaderWatchers: Set<() => void> = new Set();
   turns = 0;
   /** Counts the parts of entries that were applied in several turns. */
   slices = 0;
@@ -411,6 +413,7 @@ export class RaftLoop {
     this.#softState = next;
     if (before.leader !== NO_MEMBER && next.leader !== before.leader) {
       this.proposals.failSent("leaderChanged");
+      for (const watcher of this.leaderWatchers) watcher();
     }
     this.#options.events.onSoftState(next, before);
     if (next.leader !== NO_MEMBER) this.schedule(); // proposals and reads were held until now

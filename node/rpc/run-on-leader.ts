@@ -44,7 +44,7 @@ export function forwarding<Request, Response>(rpc: LeaderRpc<Request, Response>)
 
 /**
  * Calls `local` if this member leads, otherwise `remote` with the leader's id. Retries while there is no leader. A read is also
- * retried after a lost connection; a write is not, since it may have taken effect.
+ * retried after a lost connection or a change of leader; a write is not, since it may have taken effect.
  */
 export async function runOnLeader<Result>(
   context: LeaderContext,
@@ -55,7 +55,8 @@ export async function runOnLeader<Result>(
   const deadline = performance.now() + requestTimeoutMs(context.config);
   for (;;) {
     try {
-      return await (context.isLeader() ? local() : remote(context.leader()));
+      const attempt = context.isLeader() ? local() : remote(context.leader());
+      return await (kind === "read" ? whileLeaderStays(context, attempt) : attempt);
     } catch (thrown) {
       const { code, message } = QuorateError.from(thrown);
       const canRetry = NOT_EXECUTED.has(message) || (kind === "read" && code === "unavailable");
@@ -64,4 +65,16 @@ export async function runOnLeader<Result>(
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }
+}
+
+/** A leader that has lost its office to a stalled disk or a cut link may never answer. */
+function whileLeaderStays<Result>(
+  { loop }: LeaderContext,
+  attempt: Promise<Result>,
+): Promise<Result> {
+  const { promise, resolve, reject } = Promise.withResolvers<Result>();
+  const onChange = (): void => reject(toError(API_ERRORS.notLeader));
+  loop.leaderWatchers.add(onChange);
+  attempt.then(resolve, reject);
+  return promise.finally(() => loop.leaderWatchers.delete(onChange));
 }

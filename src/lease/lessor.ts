@@ -342,6 +342,14 @@ export class Lessor {
     return { kind: "renewed", ttl: lease.ttl };
   }
 
+  /** Gives a lease that has not expired its full time again. Unlike a renewal, this does not hold under the next leader. */
+  postpone(id: bigint, nowMs: number): void {
+    const lease = this.#leases.get(id);
+    if (!this.#primary || lease === undefined) return;
+    const [deadlineMs, untilMs] = [this.#deadlineOf(lease), nowMs + lease.ttl * 1000];
+    if (deadlineMs > nowMs && deadlineMs < untilMs) this.#expiries.set(lease.expiry, untilMs);
+  }
+
   timeToLive(id: bigint, nowMs: number): LeaseTime | undefined {
     const lease = this.#leases.get(id);
     if (lease === undefined) return undefined;

@@ -213,6 +213,25 @@ describe("the lease manager", () => {
     await cluster.close();
   });
 
+  it("does not revoke a lease while its renewal waits for the leader's disk, but revokes the others", async () => {
+    const leader = await LeaseLeader.of(3);
+    const { cluster, member, manager } = leader;
+    await leader.grant(1);
+    let renewed: Renewal[] = [];
+    await cluster.withHeldDisk(member, async () => {
+      leader.grant(2).catch(() => {}); // The followers commit it, and the leader cannot apply it.
+      await leader.tick(1);
+      renewed = watched(manager.renew(7n));
+      await leader.tick(3 * TTL_S * 10);
+      assert.deepEqual(renewed, []);
+      const { lessor } = cluster.member(1).machine;
+      assert.deepEqual([lessor.has(7n), lessor.has(100n)], [true, false]);
+    });
+    await leader.tick(1);
+    assert.deepEqual(renewed, [{ kind: "renewed", ttl: TTL_S }]);
+    await cluster.close();
+  });
+
   it("does not renew leases on a follower", async () => {
     const leader = await LeaseLeader.of(1);
     leader.manager.onLeadershipLost();
