@@ -53,6 +53,10 @@ const MEMBER = {
     "initialElectionTickAdvance",
   ),
   "pre-vote": free(boolean(true, "ask whether an election can be won before it is called"), "preVote"),
+  "avoid-when-impaired": free(
+    boolean(true, "give up leadership, readiness, and clients while this member is much slower than its peers"),
+    "avoidImpaired",
+  ),
   "strict-reconfig-check": owned(boolean(true, "refuse membership changes that would cost the quorum"), "strictReconfigCheck"),
   "max-learners": owned(integer(1, "learners that the cluster may have at one time", { min: 0 }), "maxLearners"),
   "store-format": free(

@@ -2,17 +2,22 @@
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Replica } from "./replica.ts";
 
-/** If this member leads, transfers leadership to the recently active voter that has most of the log. */
-export async function transferLeadershipAway(context: Replica): Promise<void> {
+/**
+ * If this member leads, transfers leadership to the recently active voter that has most of the log, and to an impaired one only
+ * if there is no other. Returns whether it has tried.
+ */
+export async function transferLeadershipAway(context: Replica): Promise<boolean> {
   const status = context.raftStatus();
-  if (status.role !== "leader") return;
+  if (status.role !== "leader") return false;
   const voters = status.progress.filter(
     (peer) => !peer.isLearner && peer.recentlyActive && !status.suspended.has(peer.id),
   );
-  const [best] = voters.toSorted((a, b) => b.match - a.match);
-  if (best === undefined) return;
+  const healthy = voters.filter(({ id }) => !context.health.isPeerImpaired(id));
+  const [best] = (healthy.length > 0 ? healthy : voters).toSorted((a, b) => b.match - a.match);
+  if (best === undefined) return false;
   const moved = await context.transferLeadership(best.id);
   context.logger.info({ to: best.id, moved }, "transferred leadership");
+  return true;
 }
 
 /** If the member `id` leads, transfers leadership away from it. Its removal goes on even if that fails. */

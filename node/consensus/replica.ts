@@ -2,6 +2,7 @@
  * A member as a participant in Raft: who it is, who leads, and how to read and change the replicated state. A part that needs
  * more of the member extends this interface in its own folder.
  */
+import type { Impairment } from "../../src/api/impairments.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -12,12 +13,19 @@ import type { Identity } from "../storage/data-dir.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import type { RequestIds } from "./request-ids.ts";
 
+/** See `health-monitor.ts`. */
+export interface Health {
+  readonly impairment: Impairment | null;
+  isPeerImpaired(peer: MemberId): boolean;
+}
+
 export interface Replica {
   readonly config: Config;
   readonly identity: Identity;
   readonly logger: Logger;
   readonly stats: MemberStats;
   readonly loop: RaftLoop;
+  readonly health: Health;
   readonly requestIds: RequestIds;
   /** Replaced when a snapshot is installed, so read it at each use. */
   readonly machine: StateMachine;

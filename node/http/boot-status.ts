@@ -1,5 +1,6 @@
 /** The answer to `/boot`: how far the member has started. It is available before the member runs and after it has stopped. */
 import type { BootPhase, BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
+import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
 import type { Formats } from "../../src/base/releases.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { lookupFaultOf } from "../../src/client/lookups.ts";
@@ -33,6 +34,7 @@ export interface LiveMember {
   /** `refusal`: why so many peers reject this member that it cannot be part of a quorum; empty if they do not. */
   readonly links: { refusal(): string };
   readonly admission: { readonly problem: string | null };
+  readonly health: { readonly impairment: Impairment | null };
   leader(): bigint;
   neededFormats(): Formats;
 }
@@ -69,7 +71,11 @@ export class BootStatus {
   get reason(): string {
     const member = this.#member;
     if (member?.admission.problem != null) return member.admission.problem;
-    if (member === null || member.leader() !== NO_MEMBER) return this.#reason;
+    if (member === null) return this.#reason;
+    if (member.leader() !== NO_MEMBER) {
+      const { impairment } = member.health;
+      return impairment === null ? this.#reason : describeImpairment(impairment);
+    }
     const refusal = member.links.refusal();
     return refusal === ""
       ? `there is no leader${dnsProblemOf(member)}`

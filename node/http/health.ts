@@ -1,5 +1,6 @@
 /** The health checks: /health, /livez and /readyz of etcd, and /ready. */
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
+import { describeImpairment } from "../../src/api/impairments.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { HttpResponse } from "../../src/grpc/service.ts";
 import { plainQuery } from "../../src/mvcc/range.ts";
@@ -158,6 +159,7 @@ async function unreadyReason(context: HealthContext): Promise<string | null> {
   if (context.machine.alarms.isCorrupt(context.identity.memberId))
     return "alarm CORRUPT of this member";
   if (context.freshness.error !== null) return context.freshness.error.text;
+  if (context.health.impairment !== null) return describeImpairment(context.health.impairment);
   try {
     await readHere(context);
     return null;

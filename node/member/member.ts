@@ -15,6 +15,7 @@ import { NO_MEMBER, type Index, type MemberId, type SnapshotMark } from "../../s
 import type { Wal } from "../../src/wal/wal.ts";
 import { systemRandom } from "../runtime/random.ts";
 import { ClusterVersion } from "../consensus/cluster-version.ts";
+import { HealthMonitor } from "../consensus/health-monitor.ts";
 import { requestTimeoutMs, type Config } from "../config/config.ts";
 import { DEFAULT_PEER_URL } from "../config/flags.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
@@ -27,6 +28,7 @@ import { isDiskFull } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
 import { SpaceQuota } from "./space-quota.ts";
 import { catchUp } from "../rpc/fresh-reads.ts";
+import { Redirects } from "../rpc/redirects.ts";
 import { RestartGate } from "../rpc/restart-gate.ts";
 import { askLeader } from "../rpc/run-on-leader.ts";
 import { Freshness } from "../follow/freshness.ts";
@@ -94,6 +96,8 @@ export class Member implements Replica {
     await askLeader(this, catchUp, {});
   });
   readonly restartGate: RestartGate;
+  readonly health: HealthMonitor;
+  readonly redirects: Redirects = new Redirects(this);
   readonly authenticator: Authenticator;
   readonly peers: PeerCalls;
   readonly responses: ResponseBudget;
@@ -150,6 +154,7 @@ export class Member implements Replica {
     this.#storage = new MemberRaftStorage(opened.wal, () => this.#machine, opened.hardState);
     this.#raft = this.#buildRaft();
     this.loop = this.#buildLoop();
+    this.health = new HealthMonitor(this);
     this.restartGate = new RestartGate(this, opened);
     this.peers = new PeerCalls(
       (id) => this.#machine.members.get(id),

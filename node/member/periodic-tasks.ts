@@ -8,6 +8,7 @@ import type { Authenticator } from "../auth/authenticator.ts";
 import { AutoCompaction } from "./auto-compaction.ts";
 import { DiskWatch, type DiskContext } from "./disk-watch.ts";
 import type { ClusterVersion } from "../consensus/cluster-version.ts";
+import type { HealthMonitor } from "../consensus/health-monitor.ts";
 import type { LeaseManager } from "../consensus/lease-manager.ts";
 import type { SelfRemoval } from "./self-removal.ts";
 import type { LogRetention } from "./log-retention.ts";
@@ -19,17 +20,20 @@ import type { Links } from "../peer/links.ts";
 import type { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
+import type { Redirects } from "../rpc/redirects.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly authenticator: Authenticator;
   readonly freshness: Freshness;
+  readonly health: HealthMonitor;
   readonly holders: LeaseHolders;
   readonly integrity: Integrity;
   readonly leases: LeaseManager;
   readonly links: Links;
   readonly recorder: Recorder;
+  readonly redirects: Redirects;
   readonly space: StoreSpace;
   readonly storeFormat: FormatKeeper;
   readonly usage: Usage;
@@ -94,6 +98,8 @@ export class PeriodicTasks {
     this.#lastTickMs = now;
     this.#context.recorder.onHeartbeat(late);
     loop.tick();
+    this.#context.health.tick(now, late);
+    this.#context.redirects.tick();
     this.#context.holders.tick(now);
     leases.tick();
     // A removed leader still needs its connections to transfer leadership. Any other removed member probes its peers

@@ -5,6 +5,7 @@ import type { MemoryReport } from "../../src/api/boot.ts";
 import { buildMemoryReport } from "../config/memory.ts";
 import { heapLimitBytes, memoryLimitBytes } from "../runtime/process-limits.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
+import { IMPAIRMENTS } from "../../src/api/impairments.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../src/process/metrics.ts";
 import { lacksDiskSpace } from "../member/disk-watch.ts";
 import type { Member } from "../member/member.ts";
@@ -25,6 +26,7 @@ export function exposeQuorate(registry: Registry, parts: QuorateParts): void {
   exposeBudgets(registry, parts.member);
   exposeMemory(registry, parts.member);
   exposeLoop(registry, parts);
+  exposeHealth(registry, parts.member);
   exposeRaft(registry, parts.member);
   exposeLog(registry, parts.member);
   exposeStore(registry, parts.member);
@@ -57,6 +59,26 @@ function exposeBudgets(registry: Registry, member: Member): void {
     "Size of a memory budget.",
     ["budget"],
     () => budgets.map(([budget, limit]): Sample => [{ budget }, limit]),
+  );
+}
+
+function exposeHealth(registry: Registry, { health, redirects }: Member): void {
+  exposeLabeled(
+    registry,
+    "gauge",
+    "quorate_server_impaired",
+    "1 while this member is much slower than a quorum of its peers, for this cause.",
+    ["cause"],
+    () =>
+      Object.keys(IMPAIRMENTS).map((cause): Sample => [
+        { cause },
+        Number(health.impairment === cause),
+      ]),
+  );
+  prefixed(registry, "quorate_server_").counter(
+    "redirected_calls_total",
+    "Calls and streams that this member has ended while it was impaired, so that their clients try another member.",
+    () => redirects.count,
   );
 }
 

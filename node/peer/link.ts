@@ -45,7 +45,10 @@ export interface LinkEvents {
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 /** With more bytes queued, news is dropped, so that it does not delay Raft. */
 const NEWS_QUEUED_BYTES_MAX = 8 * 1024 * 1024;
-/** The peer answers a probe each second. After so long without an answer it counts as unreachable. */
+/**
+ * The peer answers a probe each second, or returns its window while a message is still arriving. After so long without either it
+ * counts as unreachable.
+ */
 const SILENCE_MS_MAX = 4_000;
 
 export class Link {
@@ -166,7 +169,7 @@ export class Link {
       this.#reportLoss();
       return;
     }
-    const bytes = encodePeerMessages({ handshake: null, messages, leaseNews: null });
+    const bytes = encodePeerMessages({ handshake: null, messages, leaseNews: null, health: null });
     this.bytesSent += bytes.length;
     stream.send(bytes);
     stream.flush();
@@ -199,7 +202,12 @@ export class Link {
   #sendProbe(stream: ClientStream): void {
     this.#probedAtMs = performance.now();
     stream.send(
-      encodePeerMessages({ handshake: this.#makeHandshake(), messages: [], leaseNews: null }),
+      encodePeerMessages({
+        handshake: this.#makeHandshake(),
+        messages: [],
+        leaseNews: null,
+        health: null,
+      }),
     );
     stream.flush();
   }

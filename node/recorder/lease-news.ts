@@ -4,7 +4,7 @@
  * lost is not repeated: the next renewal tells it again.
  */
 import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
-import { encodePeerMessages } from "../../src/api/gen/peer.ts";
+import { encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
@@ -80,7 +80,7 @@ export class LeaseNewsExchange {
     const active = links.all().filter(({ isActive }) => isActive);
     if (active.length > 0) {
       const leaseNews = this.#build(nowMs);
-      const bytes = copyBytes(encodePeerMessages({ handshake: null, messages: [], leaseNews }));
+      const bytes = copyBytes(encodePeerMessages(peerMessages({ leaseNews })));
       for (const link of active) link.sendNews(bytes);
     }
     this.#changed = [];

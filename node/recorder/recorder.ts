@@ -102,6 +102,7 @@ export class Recorder {
       leaderlessMs: this.#leader.leaderlessMs,
       applyBacklog: loop.applyBacklog,
       stuck: this.#serving?.stuck() ?? "",
+      impairment: this.#context.health.impairment ?? "",
       loopDelayMs: this.#delays.loopDelayMs,
       peers: this.#peers.vitals(),
       disk: { ...this.#delays.vitals(), ...this.#space.vitals() },

@@ -4,6 +4,7 @@ import type { HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
+import type { HealthMonitor } from "../consensus/health-monitor.ts";
 import type { LeaseManager } from "../consensus/lease-manager.ts";
 import type { LogReaders } from "../consensus/log-readers.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -21,6 +22,7 @@ import type { StoreFormat } from "../storage/data-dir.ts";
 import type { LogTimes } from "../storage/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { DiskReads } from "./disk-reads.ts";
+import type { Redirects } from "./redirects.ts";
 import type { ResponseBudget } from "./response-budget.ts";
 import type { RestartGate } from "./restart-gate.ts";
 
@@ -42,6 +44,7 @@ export interface KvContext extends CallContext, Quota {
 
 export interface WatchContext extends CallContext {
   readonly freshness: Freshness;
+  readonly redirects: Redirects;
   readonly watch: WatchStore;
 }
 
@@ -49,6 +52,7 @@ export interface LeaseContext extends CallContext, Quota {
   readonly holders: LeaseHolders;
   readonly leases: LeaseManager;
   readonly peers: PeerCalls;
+  readonly redirects: Redirects;
 }
 
 /** For membership and versions, which depend on the state of the peers. */
@@ -96,5 +100,6 @@ export interface RpcContext
     LogContext,
     FollowContext,
     ReportContext {
+  readonly health: HealthMonitor;
   readonly restartGate: RestartGate;
 }

@@ -39,6 +39,7 @@ import type { ClientConnection } from "../recorder/lease-holder.ts";
 import type { CallContext, LeaseContext } from "./context.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
 import { identify, lostIdentity, outdated, renewed, type Principal } from "./principal.ts";
+import type { ResumableStream } from "./redirects.ts";
 import type { LeaderCall, Unary } from "./row.ts";
 import { runOnLeader } from "./run-on-leader.ts";
 
@@ -96,7 +97,7 @@ export function openKeepAlive(context: LeaseContext, call: StreamCall): StreamRe
 }
 
 /** Responses are sent in the order of the requests. */
-class KeepAliveCall implements StreamReceiver, Renewer {
+class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
   readonly #context: LeaseContext;
   readonly #call: StreamCall;
   readonly #connection: ClientConnection;
@@ -110,6 +111,7 @@ class KeepAliveCall implements StreamReceiver, Renewer {
     this.#context = context;
     this.#call = call;
     this.#connection = context.holders.connectionOf(call);
+    context.redirects.onOpen(call, this);
   }
 
   get #user(): string {
@@ -146,7 +148,14 @@ class KeepAliveCall implements StreamReceiver, Renewer {
     if (this.#pending === null) this.#call.end(Status.ok, "");
   }
 
-  onClose(): void {}
+  onClose(): void {
+    this.#context.redirects.onClose(this.#call);
+  }
+
+  /** The client repeats a renewal until it gets an answer. */
+  prepareToResume(): boolean {
+    return true;
+  }
 
   /**
    * A renewal needs the same permission as a revocation. A stream may outlive its token: its user stays authenticated until the
@@ -212,15 +221,17 @@ async function renewedTtl(
   id: bigint,
   first: ReturnType<LeaseContext["leases"]["renew"]>,
 ): Promise<number> {
-  const renewal = await first;
-  if (renewal.kind === "renewed") return renewal.ttl;
+  if (!(first instanceof Promise) && first.kind === "renewed") return first.ttl;
+  let begun = first instanceof Promise ? first : null;
   return await runOnLeader(
     context,
     "read",
     async () => {
-      const again = await context.leases.renew(id);
-      if (again.kind !== "renewed") throw toError(API_ERRORS.notLeader);
-      return again.ttl;
+      const attempt = begun ?? context.leases.renew(id);
+      begun = null;
+      const renewal = await attempt;
+      if (renewal.kind !== "renewed") throw toError(API_ERRORS.notLeader);
+      return renewal.ttl;
     },
     (leader) => context.peers.renewLease(leader, id),
   );

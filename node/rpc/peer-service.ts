@@ -1,7 +1,7 @@
 /** The service for other members, on the peer port. */
 import { decodeCommand } from "../../src/api/gen/command.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
-import { decodePeerMessages, encodePeerMessages } from "../../src/api/gen/peer.ts";
+import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import type {
   CondemnRequest,
   CondemnResponse,
@@ -158,6 +158,7 @@ class PeerStream implements StreamReceiver {
         else this.#context.loop.receive(received);
       }
       if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
+      if (batch.health !== null) this.#context.health.onReport(from, batch.health);
       this.#received.set(from, (this.#received.get(from) ?? 0) + message.length);
     } catch (error) {
       // Any other error is a bug in this member and must not look like a lost connection.
@@ -203,7 +204,7 @@ class PeerStream implements StreamReceiver {
     const error = foreign === "" ? admission.meet(theirs, this) : foreign;
     const evidence = foreign === "" ? admission.evidenceFor(from) : null;
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
-    this.#call.send(encodePeerMessages({ handshake, messages: [], leaseNews: null }));
+    this.#call.send(encodePeerMessages(peerMessages({ handshake })));
     if (error === "") {
       this.#theirs = theirs;
       this.#context.links.onPeerHandshake(theirs, this);

@@ -33,7 +33,7 @@ export function readOnlyTxn(
   );
 }
 
-function isSerializable({ success, failure }: TxnRequest): boolean {
+export function isSerializable({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every(
     ({ request: op }) => op?.kind === "requestRange" && op.value.serializable,
   );

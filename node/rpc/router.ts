@@ -1,5 +1,6 @@
 /** Turns the rows of `rpcs.ts` into the methods that clients can call, by path. */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { DecodeError } from "../../src/api/reader.ts";
 import {
   type Method,
   type Router,
@@ -74,17 +75,19 @@ function buildMethod(
       onCancel: null,
     };
   const admit = buildAdmission(context, rpc);
+  const redirect = buildRedirection(context, rpc);
   const guard = new Guard(context, accessOf(rpc), spec.decodeRequest, row);
   const unary = (handler: Unary, onCancel: ((call: ServerCall) => void) | null = null): Method => ({
     kind: "unary",
     handle: (call, message) => {
-      if (admit(call)) guard.request(call, message, handler);
+      if (!redirect(call, message) && admit(call)) guard.request(call, message, handler);
     },
     onCancel,
   });
   const stream = (open: (call: StreamCall) => StreamReceiver): Method => ({
     kind,
     open: (call) => {
+      if (row.open !== undefined && redirect(call)) return IGNORE_ALL;
       if (!admit(call)) return IGNORE_ALL;
       const receiver = open(call);
       return call.header("hasleader") === "true" ? watchdog.guard(call, receiver) : receiver;
@@ -93,7 +96,7 @@ function buildMethod(
   if (row.open !== undefined)
     return stream((call) => guard.stream(call, () => row.open(context, call, parts)));
   if (row.answer !== undefined)
-    return stream((call) => receiveRequest(guard, call, row.answer(context, call)));
+    return stream((call) => receiveRequest(guard, redirect, call, row.answer(context, call)));
   if (row.handle !== undefined) return unary(row.handle, row.onCancel);
   if (row.onLeader !== undefined) return unary(forwarding(row.onLeader));
   if (row.compose !== undefined)
@@ -102,6 +105,32 @@ function buildMethod(
   return unary((_, call, message, principal) =>
     proposeCall(context, call, CommandField[row.proposes], message, answer, principal),
   );
+}
+
+/** Returns true if it has sent the call to another member. A stream that its row opens has no request yet. */
+type Redirection = (call: ServerCall, message?: Uint8Array) => boolean;
+
+function buildRedirection({ redirects }: RpcContext, { spec, row }: Rpc): Redirection {
+  const { redirected } = row;
+  if (redirected === undefined) return () => false;
+  const applies = (message?: Uint8Array): boolean => {
+    try {
+      return (
+        redirected === true || (message !== undefined && redirected(spec.decodeRequest(message)))
+      );
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      return false; // The handler reports it.
+    }
+  };
+  return (call, message) =>
+    redirects.isActive && applies(message) && redirects.redirect(call, message);
+}
+
+/** A stream that this member has ended would have stayed open until the watchdog ends it. */
+function lacksLeader(context: RpcContext, call: ServerCall): boolean {
+  if (context.leader() !== NO_MEMBER || call.header("hasleader") !== "true") return false;
+  return !context.redirects.isResumed(call);
 }
 
 /** The function ends a call with an error, and returns false, if this member cannot serve it now. */
@@ -115,8 +144,7 @@ function buildAdmission(
     const { problem } = context.admission;
     if (problem !== null && !isAlwaysSafe) call.end(Status.unavailable, problem);
     else if (learner !== "served" && context.isLearner()) fail(call, nonVoterError(context));
-    else if (context.leader() === NO_MEMBER && call.header("hasleader") === "true")
-      fail(call, API_ERRORS.noLeader);
+    else if (lacksLeader(context, call)) fail(call, API_ERRORS.noLeader);
     else if (since === undefined || allMembersServe(context, since)) return true;
     // The error of an etcd that does not have the method.
     else call.end(Status.unimplemented, `unknown method ${spec.name} for service ${spec.service}`);
@@ -127,6 +155,7 @@ function buildAdmission(
 /** Checks the first message of a stream like a unary request, and ignores any further ones. */
 function receiveRequest(
   guard: Guard<unknown>,
+  redirect: Redirection,
   call: StreamCall,
   stream: RequestStream,
 ): StreamReceiver {
@@ -135,6 +164,7 @@ function receiveRequest(
     onMessage: (message) => {
       if (isReceived) return;
       isReceived = true;
+      if (redirect(call, message)) return;
       guard.request(call, message, (_context, _call, request, principal) =>
         stream.onRequest(request, principal),
       );

@@ -68,6 +68,8 @@ export interface Admission<Request> {
   readonly learner?: "served";
   /** Also served by a member that cannot catch up after a crash, from the state that it has. See `restart-gate.ts`. */
   readonly diagnostic?: true;
+  /** An impaired member sends the call to its peers; with a function, only such requests. See `redirects.ts`. */
+  readonly redirected?: true | ((request: Request) => boolean);
   /** Until all members implement this version, none serves the call: a client could otherwise lose it by reconnecting. */
   readonly since?: MinorVersion;
   /** Runs before the permission is checked, as in etcd: an invalid request gets the same error from every user. */
@@ -107,6 +109,7 @@ type UnaryRow<Request, Response> =
 type StreamRow<Request> =
   // Checked before any message, and again when users or roles change. So the check cannot depend on a request.
   | (Pick<Admission<Request>, "learner" | "diagnostic" | "since"> & {
+      readonly redirected?: true;
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
       readonly open: (
         context: RpcContext,

@@ -38,6 +38,7 @@ import * as maintenance from "./maintenance.ts";
 import { openObserve } from "./observe.ts";
 import { cancelRange } from "./range.ts";
 import { RangeStream } from "./range-stream.ts";
+import { isSerializable } from "./read-txn.ts";
 import type { Access, AnyRow, Row, Unchecked } from "./row.ts";
 import { hash } from "./snapshot.ts";
 import * as usage from "./usage.ts";
@@ -65,6 +66,8 @@ const READ_LISTED = {
   check: "user",
 } as const;
 
+const isLinearizable = ({ serializable }: RangeRequest): boolean => !serializable;
+
 type Services = Omit<typeof SERVICES, "Peer">;
 
 const RPCS: {
@@ -78,7 +81,7 @@ const RPCS: {
       diagnostic: true,
       handle: auth.authStatus,
     },
-    authenticate: { access: PUBLIC, handle: auth.authenticate },
+    authenticate: { access: PUBLIC, redirected: true, handle: auth.authenticate },
     userAdd: { proposes: "authUserAdd", handle: auth.userAdd },
     userGet: {
       access: {
@@ -190,31 +193,40 @@ const RPCS: {
     range: {
       access: READ_RANGE,
       validate: checkRange,
+      redirected: isLinearizable,
       learner: "served",
       handle: kv.range,
       onCancel: cancelRange,
     },
-    put: { proposes: "put", validate: checkPut, handle: kv.put },
-    deleteRange: { proposes: "deleteRange", validate: checkDeleteRange, handle: kv.deleteRange },
+    put: { proposes: "put", validate: checkPut, redirected: true, handle: kv.put },
+    deleteRange: {
+      proposes: "deleteRange",
+      validate: checkDeleteRange,
+      redirected: true,
+      handle: kv.deleteRange,
+    },
     txn: {
       proposes: "txn",
       validate: (request, { config }) => checkTxn(request, config.maxTxnOps),
       needsNoUser: isEmptyTxn,
+      redirected: (request) => !isSerializable(request),
       handle: kv.txn,
     },
-    compact: { proposes: "compaction", handle: kv.compact },
+    compact: { proposes: "compaction", redirected: true, handle: kv.compact },
     rangeStream: {
       access: READ_RANGE,
       validate: checkRangeStream,
+      redirected: isLinearizable,
       since: { major: 3, minor: 7 },
       answer: (context, call) => new RangeStream(context, call),
     },
   },
   Lease: {
-    leaseGrant: { proposes: "leaseGrant", handle: lease.grant },
-    leaseRevoke: { proposes: "leaseRevoke", handle: lease.revoke },
+    leaseGrant: { proposes: "leaseGrant", redirected: true, handle: lease.grant },
+    leaseRevoke: { proposes: "leaseRevoke", redirected: true, handle: lease.revoke },
     leaseKeepAlive: {
       access: checkedLater(entryPermission("leaseRevoke").needs),
+      redirected: true,
       open: lease.openKeepAlive,
     },
     leaseTimeToLive: {
@@ -277,7 +289,11 @@ const RPCS: {
     },
   },
   Watch: {
-    watch: { access: checkedLater("`read` on every key watched"), open: openWatch },
+    watch: {
+      access: checkedLater("`read` on every key watched"),
+      redirected: true,
+      open: openWatch,
+    },
   },
 };
 

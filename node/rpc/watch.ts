@@ -22,6 +22,7 @@ import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts
 import { certificateName } from "../recorder/lease-holders.ts";
 import { headerOf } from "./headers.ts";
 import { identify, identityOf, lostIdentity, type Principal } from "./principal.ts";
+import type { ResumableStream } from "./redirects.ts";
 import { WaitingMessages } from "./waiting-messages.ts";
 import { sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
@@ -47,7 +48,7 @@ export function clientOfWatcher({ stream: { sink } }: Watcher): WatchClient {
   return sink instanceof WatchCall ? sink.client : { address: "", user: "" };
 }
 
-class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
+class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, ResumableStream {
   readonly #context: WatchContext;
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
@@ -57,12 +58,15 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
   #waiting: WaitingMessages | null = null;
   /** Sent with the next `canceled` response. */
   #cancelReason = "";
+  readonly #openedRevision: number;
 
   constructor(context: WatchContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
     this.#stream = context.watch.open(this);
+    this.#openedRevision = context.machine.store.revision;
     context.authenticator.openStreams.add(this);
+    context.redirects.onOpen(call, this);
   }
 
   get client(): WatchClient {
@@ -137,7 +141,19 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream {
 
   onClose(): void {
     this.#context.authenticator.openStreams.delete(this);
+    this.#context.redirects.onClose(this.#call);
     this.#context.watch.close(this.#stream);
+  }
+
+  /** The client resumes each watcher after the last revision that it has heard of, which must not be compacted. */
+  prepareToResume(): boolean {
+    const { machine, watch } = this.#context;
+    const { notifiedCount, watchers } = this.#stream;
+    if (notifiedCount === watchers.size && watch.requestProgress(this.#stream)) return true;
+    const { compactRevision } = machine.store;
+    return [...watchers.values()].every(
+      ({ startRevision }) => (startRevision || this.#openedRevision) >= compactRevision,
+    );
   }
 
   /** Cancels the watchers of keys that the user may no longer read. Ends the stream if another cluster has taken over. */

@@ -11,6 +11,8 @@ export interface TakenWrites {
 /** Sums up the writes since the last `take`. A histogram cannot tell the longest. */
 export class SlowWrites {
   readonly slowMs: number;
+  /** Duration of the last write. */
+  lastMs = 0;
   #sums = noWrites();
 
   constructor(slowMs: number) {
@@ -19,6 +21,7 @@ export class SlowWrites {
 
   observe(ms: number, isOnLoop: boolean = false): void {
     const sums = this.#sums;
+    this.lastMs = ms;
     sums.count++;
     sums.totalMs += ms;
     if (ms > sums.worstMs) sums.worstMs = ms;

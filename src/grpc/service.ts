@@ -66,6 +66,11 @@ export interface ServerCall {
   onConnectionDrained(callback: () => void): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
   end(status: Status, text: string): void;
+  /**
+   * Ends the call with REFUSED_STREAM, which promises the client that nothing was executed. Only before anything was sent.
+   * Absent from calls that have no HTTP/2 stream of their own.
+   */
+  refuse?(): void;
 }
 
 /** Makes the parts of a reply. */
@@ -139,7 +144,7 @@ export interface CallObserver {
   onStart(method: Method, path: string, call?: ServerCall): void;
   /** `elapsedMs` is measured from the request's headers to the status. Aborted calls end with CANCELLED. */
   onEnd(method: Method, path: string, status: Status, elapsedMs: number, call?: ServerCall): void;
-  /** Called before `onEnd` for any status but OK. `text` is empty for an aborted call. */
+  /** Called before `onEnd` for any status but OK, unless the call was refused. `text` is empty for an aborted call. */
   onFailed?(
     method: Method,
     call: ServerCall,

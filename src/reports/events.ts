@@ -110,6 +110,7 @@ function shownVitals(
     memberId: idText(id),
     oldestUnixMs: response.oldestUnixMs,
     stuck: printable(vitals.stuck),
+    impairment: printable(vitals.impairment),
     peers: vitals.peers.map((peer) => ({ ...peer, id: idText(peer.id), name: nameOf(peer.id) })),
     certificates: vitals.certificates.map((one) => ({ ...one, use: printable(one.use) })),
     disk: vitals.disk ?? diskVitals({}),

@@ -461,14 +461,19 @@ export interface MemberVitals {
   process: ProcessVitals | null;
   certificates: readonly CertificateVitals[];
   traffic: TrafficVitals | null;
+  /** A name in src/api/impairments.ts while the member is impaired, else empty. */
+  impairment: string;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "" };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.impairment !== "") {
+    w.string(114, m.impairment);
+  }
   if (m.traffic !== null) {
     const before = w.size;
     appendTrafficVitals(w, m.traffic);
@@ -526,7 +531,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -594,6 +599,10 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
         const outer = r.enter();
         m.traffic = mergeTrafficVitals(r, (m.traffic) ?? trafficVitals());
         r.leave(outer);
+        break;
+      }
+      case 114: {
+        m.impairment = r.string();
         break;
       }
       default:

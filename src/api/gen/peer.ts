@@ -88,14 +88,21 @@ export interface PeerMessages {
   messages: readonly RaftMessage[];
   /** Older builds ignore it. */
   leaseNews: LeaseNews | null;
+  /** Older builds ignore it. */
+  health: HealthReport | null;
 }
 
 export function peerMessages(init: Partial<PeerMessages> | null = null): PeerMessages {
-  const m: PeerMessages = { handshake: null, messages: [], leaseNews: null };
+  const m: PeerMessages = { handshake: null, messages: [], leaseNews: null, health: null };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendPeerMessages(w: Writer, m: PeerMessages): void {
+  if (m.health !== null) {
+    const before = w.size;
+    appendHealthReport(w, m.health);
+    w.wrap(34, before);
+  }
   if (m.leaseNews !== null) {
     const before = w.size;
     appendLeaseNews(w, m.leaseNews);
@@ -119,7 +126,7 @@ export function encodePeerMessages(m: PeerMessages): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_PeerMessages: ReadonlySet<number> = new Set([1, 2, 3]);
+const KNOWN_PeerMessages: ReadonlySet<number> = new Set([1, 2, 3, 4]);
 
 export function mergePeerMessages(r: Reader, m: PeerMessages): PeerMessages {
   let messagesList: RaftMessage[] | null = null;
@@ -144,6 +151,12 @@ export function mergePeerMessages(r: Reader, m: PeerMessages): PeerMessages {
         r.leave(outer);
         break;
       }
+      case 34: {
+        const outer = r.enter();
+        m.health = mergeHealthReport(r, (m.health) ?? healthReport());
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_PeerMessages);
     }
@@ -153,6 +166,108 @@ export function mergePeerMessages(r: Reader, m: PeerMessages): PeerMessages {
 
 export function decodePeerMessages(buffer: Uint8Array, start = 0, end: number = buffer.length): PeerMessages {
   return mergePeerMessages(openReader(buffer, start, end), peerMessages());
+}
+
+/** See node/consensus/health-monitor.ts. */
+export interface HealthReport {
+  /** The sender's longest recent delays, for each cause in src/api/impairments.ts. */
+  processMs: number;
+  diskMs: number;
+  networkMs: number;
+  leaderLinkMs: number;
+  isImpaired: boolean;
+  /** By the sender's monotonic clock. */
+  sentMs: number;
+  /** `sent_ms` of the receiver's last report, or 0 if there was none, and how long ago that report arrived. */
+  echoMs: number;
+  heldMs: number;
+}
+
+export function healthReport(init: Partial<HealthReport> | null = null): HealthReport {
+  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendHealthReport(w: Writer, m: HealthReport): void {
+  if (m.heldMs !== 0) {
+    w.int(64, m.heldMs);
+  }
+  if (m.echoMs !== 0) {
+    w.int(56, m.echoMs);
+  }
+  if (m.sentMs !== 0) {
+    w.int(48, m.sentMs);
+  }
+  if (m.isImpaired) {
+    w.bool(40, m.isImpaired);
+  }
+  if (m.leaderLinkMs !== 0) {
+    w.int(32, m.leaderLinkMs);
+  }
+  if (m.networkMs !== 0) {
+    w.int(24, m.networkMs);
+  }
+  if (m.diskMs !== 0) {
+    w.int(16, m.diskMs);
+  }
+  if (m.processMs !== 0) {
+    w.int(8, m.processMs);
+  }
+}
+
+export function encodeHealthReport(m: HealthReport): Uint8Array {
+  const w = openWriter();
+  appendHealthReport(w, m);
+  return w.finish();
+}
+
+const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
+
+export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.processMs = r.uint32();
+        break;
+      }
+      case 16: {
+        m.diskMs = r.uint32();
+        break;
+      }
+      case 24: {
+        m.networkMs = r.uint32();
+        break;
+      }
+      case 32: {
+        m.leaderLinkMs = r.uint32();
+        break;
+      }
+      case 40: {
+        m.isImpaired = r.bool();
+        break;
+      }
+      case 48: {
+        m.sentMs = r.uint64();
+        break;
+      }
+      case 56: {
+        m.echoMs = r.uint64();
+        break;
+      }
+      case 64: {
+        m.heldMs = r.uint64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_HealthReport);
+    }
+  }
+  return m;
+}
+
+export function decodeHealthReport(buffer: Uint8Array, start = 0, end: number = buffer.length): HealthReport {
+  return mergeHealthReport(openReader(buffer, start, end), healthReport());
 }
 
 export interface Handshake {

@@ -212,12 +212,13 @@ export class WatchStore {
     return true;
   }
 
-  /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */
-  requestProgress(stream: WatchStream): void {
+  /** Answers a WatchProgressRequest with one response if all watchers of the stream are up to date. Returns whether it has. */
+  requestProgress(stream: WatchStream): boolean {
     this.#flushAll();
-    if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
-    for (const watcher of stream.watchers.values()) if (!this.#hasAll(watcher)) return;
+    if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return false;
+    for (const watcher of stream.watchers.values()) if (!this.#hasAll(watcher)) return false;
     this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
+    return true;
   }
 
   /** Called by the write path after each entry that changed the key space, in the same turn. `changes` are in order. */

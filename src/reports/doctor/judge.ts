@@ -7,6 +7,7 @@ import { correlate, type Election, type Incident } from "./correlate.ts";
 import { eventFaults } from "./event-rules.ts";
 import type { Evidence } from "./evidence.ts";
 import { type FaultKind, joined, runsOf, sum } from "./fault.ts";
+import { withImpairments } from "./impairment-rules.ts";
 import { linkFaults } from "./link-rules.ts";
 import { stateFaults } from "./state-rules.ts";
 import { counted, list } from "./words.ts";
@@ -26,7 +27,8 @@ const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 export function judge(evidence: Evidence, fill = ""): Diagnosis {
   const { unixMs, sinceUnixMs } = evidence;
   const own = [...stateFaults(evidence, fill), ...eventFaults(evidence)];
-  const incidents = correlate(evidence, [...own, ...linkFaults(evidence, own)])
+  const faults = withImpairments(evidence, [...own, ...linkFaults(evidence, own)]);
+  const incidents = correlate(evidence, faults)
     .map((incident) => ({ ...incident, severity: severityOf(incident) }))
     .filter((one) => one.severity !== null && (one.isOngoing || lastMs(one) >= sinceUnixMs));
   const findings: Finding[] = [];

@@ -194,6 +194,14 @@ const CLUSTER: readonly AlertCase[] = [
     labels: A,
   },
   {
+    alert: "QuorateMemberImpaired",
+    severities: WARNING,
+    at: "10m",
+    fires: { 'quorate_server_impaired{instance="a",cause="disk"}': "1x60" },
+    quiet: { 'quorate_server_impaired{instance="a",cause="disk"}': "1 1 0x60" },
+    labels: A,
+  },
+  {
     alert: "QuorateMemberRebuilt",
     severities: WARNING,
     at: "1m",

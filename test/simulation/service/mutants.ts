@@ -46,8 +46,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "a member that lags reports a lease gone": {
     file: "node/rpc/lease.ts",
-    find: "const renewal = await first;",
-    replace: "const renewal = await first; if (!context.machine.lessor.has(id)) return 0;",
+    find: "let begun =",
+    replace: "if (!context.machine.lessor.has(id)) { await first; return 0; } let begun =",
     claim: "a lease lives as long as promised",
   },
   "a watch resumes one revision late": {

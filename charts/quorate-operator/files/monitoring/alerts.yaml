@@ -182,6 +182,18 @@ groups:
           description: >-
             Its disk is empty, is an older copy, or has another history than the majority. Its log and
             `quorate ctl doctor` say which. Save the disk before you erase it.
+      - alert: QuorateMemberImpaired
+        expr: |
+          max without (cause) (quorate_server_impaired{job=~".*(etcd|quorate).*|.+/.+"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A member is much slower than its peers, and clients avoid it.
+          description: >-
+            The cluster tolerates one failure less. `quorate ctl doctor` says whether its disk, its network, or its
+            CPU is the cause.
       - alert: QuorateMemberRebuilt
         expr: |
           quorate_integrity_rebuilt{job=~".*(etcd|quorate).*|.+/.+"} == 1

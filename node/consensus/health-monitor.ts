@@ -1,0 +1,203 @@
+/**
+ * Measures how long this member makes requests wait, exchanges that with its peers, and transfers leadership away from an
+ * impaired leader. Readiness, metrics, and the redirection of clients all read `impairment`. Older members send no reports, and
+ * so never count as healthy peers.
+ */
+import { encodePeerMessages, type HealthReport, peerMessages } from "../../src/api/gen/peer.ts";
+import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
+import { majority } from "../../src/raft/quorum.ts";
+import type { MemberId } from "../../src/raft/types.ts";
+import type { Wal } from "../../src/wal/wal.ts";
+import type { Link } from "../peer/link.ts";
+import type { Links } from "../peer/links.ts";
+import { type Delays, ImpairmentJudge } from "./impairment.ts";
+import { transferLeadershipAway } from "./leadership-transfer.ts";
+import type { Replica } from "./replica.ts";
+
+const REPORTS_PER_ELECTION = 5;
+/** Until the next echo arrives, the last one ages by up to an interval on each side. One more allows for late timers. */
+const ECHO_INTERVALS = 3;
+/** Messages wait behind each other on a link that carries more. */
+const BUSY_BYTES_PER_MS = 4_000;
+/** An event loop that has used more of the elapsed time was late because of its own work. */
+const BUSY_CPU_SHARE = 1 / 4;
+/** Stands for a peer that was never heard, or a leader that is unknown. */
+const ENDLESS_MS = 1_000_000;
+/** In election timeouts. The leader accepts no writes during an attempt. */
+const TRANSFER_PAUSE_ELECTIONS = 3;
+const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
+
+interface HealthContext extends Replica {
+  readonly links: Links;
+  readonly wal: Wal;
+}
+
+interface Heard {
+  readonly report: HealthReport;
+  readonly delays: Delays;
+  readonly atMs: number;
+}
+
+export class HealthMonitor {
+  readonly #context: HealthContext;
+  readonly #judge: ImpairmentJudge;
+  readonly #intervalMs: number;
+  readonly #heard = new Map<MemberId, Heard>();
+  /** This member's delays during the last election timeout. Peers get the longest, so that equal faults look equal. */
+  #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
+  #impairment: Impairment | null = null;
+  #cpuMs = 0;
+  /** The bytes that all links had sent at the last report, and whether they were busy before that. */
+  #traffic = { bytes: 0, isBusy: false };
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
+  #transferAtMs = 0;
+
+  constructor(context: HealthContext) {
+    const { electionMs, heartbeatMs } = context.config;
+    this.#context = context;
+    this.#judge = new ImpairmentJudge(electionMs);
+    this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
+  }
+
+  /** Why clients should avoid this member. Null if it is healthy, or if the healthy members are no quorum without it. */
+  get impairment(): Impairment | null {
+    return this.#impairment;
+  }
+
+  isPeerImpaired(peer: MemberId): boolean {
+    return this.#heard.get(peer)?.report.isImpaired === true;
+  }
+
+  onReport(peer: MemberId, report: HealthReport): void {
+    const { processMs, diskMs, networkMs, leaderLinkMs } = report;
+    const delays = {
+      process: processMs,
+      disk: diskMs,
+      network: networkMs,
+      leaderLink: leaderLinkMs,
+    };
+    this.#heard.set(peer, { report, delays, atMs: performance.now() });
+  }
+
+  /** Called at each heartbeat, which came `lateMs` late. */
+  tick(nowMs: number, lateMs: number): void {
+    const { config, identity, links, machine } = this.#context;
+    const all = links.all();
+    if (all.length === 0 && this.#impairment === null) return;
+    const { voters } = machine.membership();
+    const others = all.filter(({ peer }) => voters.includes(peer));
+    const quorum = majority(voters.length);
+    const needed = quorum - Number(voters.includes(identity.memberId));
+    const own = this.#measure(nowMs, lateMs, others, needed);
+    this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < config.electionMs);
+    this.#recent.push({ delays: own, atMs: nowMs });
+
+    const peers = this.#currentReports(others);
+    const delays = peers.map((peer) => peer.delays);
+    const cause = this.#judge.causeOf(this.#withoutOwnWork(own, lateMs), delays, quorum);
+    this.#judge.observe(cause, config.heartbeatMs + lateMs);
+    if (cause === "disk") this.#probeDisk();
+    const isDispensable = peers.filter(({ report }) => !report.isImpaired).length >= quorum;
+    this.#setImpairment(isDispensable && config.avoidImpaired ? this.#judge.impairment : null, own);
+
+    if (nowMs - this.#reportedAtMs > this.#intervalMs - config.heartbeatMs / 2)
+      this.#report(nowMs, own);
+    if (this.#impairment !== null && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
+  }
+
+  /** `needed` of the `voters` make a quorum together with this member. */
+  #measure(nowMs: number, lateMs: number, voters: readonly Link[], needed: number): Delays {
+    const { stats, wal } = this.#context;
+    // The other figures are outdated, because the event loop has yet to see what has happened meanwhile.
+    if (lateMs > this.#judge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
+    const roundTrips = voters.map((link) => this.#roundTripOf(link, nowMs));
+    const leaderAt = voters.findIndex(({ peer }) => peer === this.#context.leader());
+    return {
+      process: lateMs,
+      disk: Math.max(stats.slowLogWrites.lastMs, nowMs - (wal.writeBeganMs ?? nowMs)),
+      network: needed <= 0 ? 0 : (roundTrips.toSorted((a, b) => a - b)[needed - 1] ?? ENDLESS_MS),
+      leaderLink: this.#context.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
+    };
+  }
+
+  /** Work would follow leadership and clients to the next member, so the delays that it causes do not count. */
+  #withoutOwnWork(delays: Delays, lateMs: number): Delays {
+    const { user, system } = process.threadCpuUsage();
+    const cpuMs = (user + system) / 1000 - this.#cpuMs;
+    this.#cpuMs += cpuMs;
+    const isBusy = cpuMs > BUSY_CPU_SHARE * (this.#context.config.heartbeatMs + lateMs);
+    return {
+      ...delays,
+      ...(isBusy && { process: 0 }),
+      ...(this.#traffic.isBusy && { network: 0, leaderLink: 0 }),
+    };
+  }
+
+  /** It grows without bound while the link fails in either direction. */
+  #roundTripOf(link: Link, nowMs: number): number {
+    const heard = this.#heard.get(link.peer);
+    if (heard === undefined || heard.report.echoMs === 0) return ENDLESS_MS;
+    const { echoMs, heldMs } = heard.report;
+    const overdueMs = nowMs - echoMs - ECHO_INTERVALS * this.#intervalMs;
+    return Math.max(0, heard.atMs - echoMs - heldMs, overdueMs);
+  }
+
+  /**
+   * Leaves out the peers that have fallen silent while others have not. If all fell silent at once, this member is probably the
+   * one that is cut off, and their last reports still count.
+   */
+  #currentReports(voters: readonly Link[]): Heard[] {
+    const all = voters.flatMap(({ peer }) => this.#heard.get(peer) ?? []);
+    const newestMs = Math.max(...all.map(({ atMs }) => atMs));
+    return all.filter(({ atMs }) => newestMs - atMs < this.#context.config.electionMs);
+  }
+
+  /** In an idle cluster, one slow write would otherwise stand for the disk until the next one. */
+  #probeDisk(): void {
+    const { wal } = this.#context;
+    if (wal.writeBeganMs === null && wal.queued === 0 && !wal.full) wal.append([], null, () => {});
+  }
+
+  #setImpairment(impairment: Impairment | null, own: Delays): void {
+    if (impairment === this.#impairment) return;
+    this.#impairment = impairment;
+    const { logger } = this.#context;
+    if (impairment === null) return logger.info({}, "this member no longer counts as impaired");
+    const fields = { cause: impairment, delayMs: Math.round(own[impairment]) };
+    logger.warn(fields, describeImpairment(impairment));
+  }
+
+  #report(nowMs: number, current: Delays): void {
+    const links = this.#context.links.all();
+    const bytes = links.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
+    const bytesMax = BUSY_BYTES_PER_MS * links.length * (nowMs - this.#reportedAtMs);
+    this.#traffic = { bytes, isBusy: bytes - this.#traffic.bytes > bytesMax };
+    this.#reportedAtMs = nowMs;
+    const longest = (cause: Impairment): number => {
+      // A peer or a leader that was unknown a moment ago says nothing about the network.
+      const known = this.#recent.map(({ delays }) => delays[cause]).filter((ms) => ms < ENDLESS_MS);
+      return Math.ceil(Math.min(ENDLESS_MS, Math.max(current[cause], ...known)));
+    };
+    const own = {
+      processMs: longest("process"),
+      diskMs: longest("disk"),
+      networkMs: longest("network"),
+      leaderLinkMs: longest("leaderLink"),
+      isImpaired: this.#judge.impairment !== null,
+      sentMs: Math.ceil(nowMs),
+    };
+    for (const link of links) {
+      if (!link.isActive) continue;
+      const heard = this.#heard.get(link.peer);
+      const echoMs = heard?.report.sentMs ?? 0;
+      const heldMs = Math.round(nowMs - (heard?.atMs ?? nowMs));
+      link.sendNews(encodePeerMessages(peerMessages({ health: { ...own, echoMs, heldMs } })));
+    }
+  }
+
+  async #maybeTransfer(nowMs: number): Promise<void> {
+    if (nowMs < this.#transferAtMs) return;
+    this.#transferAtMs = nowMs + TRANSFER_PAUSE_ELECTIONS * this.#context.config.electionMs;
+    if (!(await transferLeadershipAway(this.#context))) this.#transferAtMs = nowMs;
+  }
+}

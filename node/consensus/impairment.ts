@@ -1,0 +1,61 @@
+/**
+ * Judges whether a member is impaired: clearly slower than a quorum of the other voters, for long enough. If all members are
+ * equally slow, none is impaired. The judgment is pure; `health-monitor.ts` measures and acts.
+ */
+import type { Impairment } from "../../src/api/impairments.ts";
+
+/** For each possible cause of an impairment, how long it makes a request wait, in milliseconds. */
+export type Delays = Readonly<Record<Impairment, number>>;
+
+/** Shorter delays are harmless. etcd's guide to tuning also expects a round trip within a tenth of the election timeout. */
+const HARMLESS_ELECTIONS = 1 / 10;
+const HARMLESS_MS_MIN = 100;
+/** A member is clearly slower than another one if its delay is more than this many times as long. */
+const CLEARLY = 4;
+/** The following are in election timeouts. A member is impaired once it has been slower for so long. */
+const IMPAIRED_AFTER = 1;
+/** A single pause says nothing about the time after it, however long it was. */
+const SAMPLE_MAX = 0.4;
+/** With `RECOVERY_RATE`, this keeps a member impaired for up to six election timeouts, in case its fault comes back. */
+const EVIDENCE_MAX = 3;
+const RECOVERY_RATE = 1 / 2;
+
+export class ImpairmentJudge {
+  readonly harmlessMs: number;
+  readonly #electionMs: number;
+  /** Grows while the member is slower than its peers, and shrinks otherwise. */
+  #evidenceMs = 0;
+  #impairment: Impairment | null = null;
+
+  constructor(electionMs: number) {
+    this.#electionMs = electionMs;
+    this.harmlessMs = Math.max(HARMLESS_MS_MIN, HARMLESS_ELECTIONS * electionMs);
+  }
+
+  get impairment(): Impairment | null {
+    return this.#impairment;
+  }
+
+  /** The first cause for which `own` is clearly worse than the delays of `quorum` of the `peers`; null if there is none. */
+  causeOf(own: Delays, peers: readonly Delays[], quorum: number): Impairment | null {
+    const causes = Object.keys(own) as Impairment[];
+    const isWorse = (cause: Impairment): boolean =>
+      own[cause] > this.harmlessMs &&
+      peers.filter((peer) => own[cause] > CLEARLY * peer[cause]).length >= quorum;
+    return causes.find(isWorse) ?? null;
+  }
+
+  /** Takes the result of `causeOf` for the last `elapsedMs`. */
+  observe(cause: Impairment | null, elapsedMs: number): void {
+    const electionMs = this.#electionMs;
+    const weightMs = Math.min(elapsedMs, SAMPLE_MAX * electionMs);
+    if (cause !== null) {
+      this.#evidenceMs = Math.min(this.#evidenceMs + weightMs, EVIDENCE_MAX * electionMs);
+      if (this.#evidenceMs >= IMPAIRED_AFTER * electionMs) this.#impairment ??= cause;
+      return;
+    }
+    const rate = this.#impairment === null ? 1 : RECOVERY_RATE;
+    this.#evidenceMs = Math.max(0, this.#evidenceMs - rate * weightMs);
+    if (this.#evidenceMs === 0) this.#impairment = null;
+  }
+}

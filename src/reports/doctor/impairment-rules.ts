@@ -1,0 +1,44 @@
+/** Adds the members' own judgment that they are impaired. The other rules usually know more about the cause. */
+import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
+import type { Evidence } from "./evidence.ts";
+import { type Fault, type FaultKind, now } from "./fault.ts";
+
+/** The faults that explain each impairment. The first is reported if none was found. */
+const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> = {
+  process: ["stalled", "paused", "throttled", "memory"],
+  disk: ["slowDisk", "stuck"],
+  network: ["slowNetwork", "partition", "stalled", "paused", "throttled"],
+  leaderLink: ["slowNetwork", "partition", "behind"],
+};
+const EFFECT =
+  "It counts as impaired, so it is not ready, does not lead, and sends Go clients to its peers. The cluster tolerates one failure less.";
+
+export function withImpairments(evidence: Evidence, faults: readonly Fault[]): Fault[] {
+  const all = [...faults];
+  for (const { name: member, vitals } of evidence.members) {
+    if (vitals === null || !Object.hasOwn(IMPAIRMENTS, vitals.impairment)) continue;
+    const impairment = vitals.impairment as Impairment;
+    const kinds = KINDS[impairment];
+    const at = all.findIndex(
+      (fault) =>
+        fault.member === member &&
+        fault.isOngoing &&
+        fault.severity !== null &&
+        kinds.includes(fault.kind),
+    );
+    const known = all[at];
+    if (known !== undefined) all[at] = { ...known, effect: known.effect ?? EFFECT };
+    else {
+      const cause = `${member} is impaired: ${IMPAIRMENTS[impairment]}.`;
+      all.push({
+        ...now(evidence),
+        kind: kinds[0],
+        member,
+        severity: "warning",
+        cause,
+        effect: EFFECT,
+      });
+    }
+  }
+  return all;
+}

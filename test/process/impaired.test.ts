@@ -1,0 +1,278 @@
+/** A member that is much slower than its peers gives up leadership, readiness, and clients. Equally slow members do not. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type ClientHttp2Stream, connect, constants } from "node:http2";
+import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  encodePutRequest,
+  encodeRangeRequest,
+  putRequest,
+  rangeRequest,
+} from "../../src/api/gen/kv.ts";
+import {
+  decodeWatchResponse,
+  encodeWatchRequest,
+  watchCreateRequest,
+} from "../../src/api/gen/watch.ts";
+import type { Cluster, Member } from "../support/cluster.ts";
+import { awaitFinding } from "../support/doctor.ts";
+import { scrape } from "../support/scrape.ts";
+import { type Fault, Sickness } from "../support/sickness.ts";
+import { until } from "../support/tools.ts";
+import { awaitLeader, readAll, statusFields, withClient } from "./support.ts";
+
+const THREE = { product: "quorate", members: 3 } as const;
+const STALL: Fault = { kind: "writes", ms: Infinity };
+const SLOW_DISK: Fault = { kind: "writes", ms: 300 };
+/** Three times as long as a verdict takes. */
+const VERDICT_MS = 3_000;
+
+async function impairmentOf(member: Member): Promise<string | null> {
+  const { samples = [] } = (await scrape(member.clientUrl)).get("quorate_server_impaired") ?? {};
+  return samples.find(({ value }) => value === 1)?.labels.get("cause") ?? null;
+}
+
+async function awaitImpairment(member: Member, causes: RegExp): Promise<void> {
+  await until(`${member.name} is impaired: ${causes}`, 30_000, async () =>
+    causes.test(String(await impairmentOf(member))),
+  );
+}
+
+async function readiness(member: Member): Promise<string> {
+  return (await (await fetch(`${member.clientUrl}/ready`)).text()).trim();
+}
+
+async function awaitAllReady({ members }: Cluster): Promise<void> {
+  for (const member of members)
+    await until(`${member.name} is ready`, 30_000, async () => (await readiness(member)) === "ok");
+}
+
+/** Gives every disk something to do, without waiting for a sick one. */
+function nudge(member: Member): void {
+  const request = { key: Buffer.from("nudge"), value: Buffer.from("1") };
+  withClient(member, (client) => client.call("KV/Put", request)).catch(() => {});
+}
+
+/** Also gives new members the time to learn that their peers are healthy, which nothing shows. */
+async function roles(cluster: Cluster): Promise<[Member, Member, Member]> {
+  await sleep(VERDICT_MS / 2);
+  const leader = await awaitLeader(cluster);
+  const [one, other] = cluster.members.filter((member) => member !== leader);
+  assert.ok(one !== undefined && other !== undefined);
+  return [leader, one, other];
+}
+
+/** One HTTP/2 connection that repeats nothing by itself, so that each attempt shows. */
+class Connection implements Disposable {
+  readonly #session;
+  readonly #headers;
+
+  constructor(member: Member, headers: Record<string, string> = {}) {
+    this.#session = connect(member.clientUrl).on("error", () => {});
+    this.#headers = { "user-agent": "grpc-go/1.84.0", ...headers };
+  }
+
+  /** `ended` is "refused", "ok", or the text of the error. */
+  open(method: string, message: Uint8Array): { stream: ClientHttp2Stream; ended: Promise<string> } {
+    const frame = Buffer.concat([Buffer.alloc(5), message]);
+    frame.writeUInt32BE(message.length, 1);
+    const stream = this.#session.request({
+      ":method": "POST",
+      ":path": `/etcdserverpb.${method}`,
+      "content-type": "application/grpc",
+      ...this.#headers,
+    });
+    const { promise: ended, resolve } = Promise.withResolvers<string>();
+    const onStatus = (headers: Record<string, unknown>): void => {
+      if (headers["grpc-status"] === undefined) return;
+      resolve(headers["grpc-status"] === "0" ? "ok" : String(headers["grpc-message"]));
+    };
+    stream.on("response", onStatus).on("trailers", onStatus).resume();
+    stream.on("error", (error) =>
+      resolve(stream.rstCode === constants.NGHTTP2_REFUSED_STREAM ? "refused" : error.message),
+    );
+    stream.end(frame);
+    return { stream, ended };
+  }
+
+  put(key: string, bytes = 1): Promise<string> {
+    const request = putRequest({ key: Buffer.from(key), value: Buffer.alloc(bytes) });
+    return this.open("KV/Put", encodePutRequest(request)).ended;
+  }
+
+  get(serializable: boolean): Promise<string> {
+    const request = rangeRequest({ key: Buffer.from("k"), serializable });
+    return this.open("KV/Range", encodeRangeRequest(request)).ended;
+  }
+
+  /** Resolves once the watcher exists, or the stream has ended. `revisions` has that of each response. */
+  async watch(progressNotify = false): Promise<{ ended: Promise<string>; revisions: number[] }> {
+    const value = watchCreateRequest({ key: Buffer.from("quiet"), progressNotify });
+    const request = encodeWatchRequest({ requestUnion: { kind: "createRequest", value } });
+    const { stream, ended } = this.open("Watch/Watch", request);
+    const revisions: number[] = [];
+    stream.on("data", (data: Buffer) =>
+      revisions.push(decodeWatchResponse(data.subarray(5)).header?.revision ?? 0),
+    );
+    await Promise.race([once(stream, "data").catch(() => {}), ended]);
+    return { ended, revisions };
+  }
+
+  [Symbol.dispose](): void {
+    this.#session.destroy();
+  }
+}
+
+const stateOf = (ended: Promise<string>): Promise<string> =>
+  Promise.race([ended, sleep(300, "open")]);
+
+it("a sick leader gives up leadership and readiness, says why, and does not lead again when it has recovered", async () => {
+  const cases: readonly (readonly [Fault, RegExp])[] = [
+    [STALL, /disk/],
+    [{ kind: "late", ms: 200 }, /network/],
+    [{ kind: "starved", runsMs: 50, everyMs: 500 }, /process/],
+  ];
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    for (const [fault, cause] of cases) {
+      const [sick, healthy] = await roles(cluster);
+      const bout = sickness.begin(sick, fault);
+      nudge(healthy);
+      await awaitImpairment(sick, cause);
+      const next = await awaitLeader(cluster, sick);
+      await until(`${sick.name} says why`, 30_000, async () =>
+        /is impaired/.test(await readiness(sick)),
+      );
+      assert.equal(await readiness(next), "ok");
+      bout.end();
+      await awaitAllReady(cluster);
+      assert.equal(await awaitLeader(cluster), next);
+    }
+  });
+});
+
+it("a follower is impaired while its link to the leader fails in one direction, and doctor names it", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader, sick, other] = await roles(cluster);
+    const bout = sickness.begin(sick, { kind: "cut", only: "out", peer: leader });
+    await awaitImpairment(sick, /leaderLink/);
+    assert.deepEqual([await impairmentOf(leader), await impairmentOf(other)], [null, null]);
+    const args = [`--endpoints=${cluster.endpoints}`];
+    await awaitFinding(args, "slowNetwork", sick.name, ({ effect }) => /impaired/.test(effect));
+    bout.end();
+    await awaitAllReady(cluster);
+  });
+});
+
+it("equally slow members keep their leader and their clients, and so does one with the flag", async () => {
+  const flagsOf = (at: number): string[] => [`--avoid-when-impaired=${at > 0}`];
+  await Sickness.use({ ...THREE, flagsOf }, async (sickness, cluster) => {
+    const { members } = cluster;
+    const { raftTerm } = await statusFields(await awaitLeader(cluster));
+    const cases: readonly (readonly [Fault, readonly Member[]])[] = [
+      [SLOW_DISK, members],
+      [{ kind: "late", ms: 100 }, members],
+      [SLOW_DISK, [cluster.member(0)]],
+    ];
+    for (const [fault, slow] of cases) {
+      const bouts = slow.map((member) => sickness.begin(member, fault));
+      for (const endMs = performance.now() + VERDICT_MS; performance.now() < endMs;) {
+        for (const member of members) {
+          using connection = new Connection(member);
+          assert.equal(await connection.put("k"), "ok");
+          assert.equal(await readiness(member), "ok");
+        }
+      }
+      for (const bout of bouts) bout.end();
+    }
+    assert.equal((await statusFields(cluster.member(0)))["raftTerm"], raftTerm);
+  });
+});
+
+it("an impaired member refuses a call of a Go client once, and becomes ready again when the quorum needs it", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader, sick, other] = await roles(cluster);
+    sickness.begin(sick, SLOW_DISK);
+    nudge(leader);
+    await awaitImpairment(sick, /disk/);
+
+    using alone = new Connection(sick);
+    assert.deepEqual([await alone.put("again"), await alone.put("again")], ["refused", "ok"]);
+    assert.deepEqual([await alone.get(false), await alone.get(false)], ["refused", "ok"]);
+    assert.equal(await alone.get(true), "ok");
+    assert.equal(await alone.open("Maintenance/Status", Buffer.alloc(0)).ended, "ok");
+    assert.equal(await alone.put("large", 300_000), "ok", "grpc-go would not repeat it");
+    using python = new Connection(sick, { "user-agent": "grpc-python/1.70.0" });
+    assert.equal(await python.put("python"), "ok");
+    using proxied = new Connection(sick, { "x-forwarded-proto": "https" });
+    assert.equal(await proxied.put("proxied"), "ok");
+
+    // Calls that do not come back have gone to another endpoint.
+    using roaming = new Connection(sick);
+    let count = 0;
+    await until("the member knows that the client has other endpoints", 30_000, async () => {
+      assert.equal(await roaming.put(`left${count++}`), "refused");
+      return (await roaming.get(false)) === "there is no connection available";
+    });
+    const keys = [...(await withClient(leader, readAll)).keys()];
+    assert.deepEqual(keys, ["again", "large", "nudge", "proxied", "python"]);
+
+    await other.stop("SIGKILL");
+    await until("it is ready", 30_000, async () => (await readiness(sick)) === "ok");
+    assert.equal(await alone.put("needed"), "ok");
+  });
+});
+
+it("a member that is cut off ends the watches that can resume, and takes them back if they have nowhere to go", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [, sick] = await roles(cluster);
+    using told = new Connection(sick, { hasleader: "true" });
+    using untold = new Connection(sick);
+    const [notified, quiet] = [await told.watch(true), await untold.watch()];
+    for (const key of ["a", "b", "c"]) await untold.put(key);
+    await withClient(sick, (client) => client.call("KV/Compact", { revision: 4 }));
+
+    sickness.begin(sick, { kind: "cut" });
+    assert.match(await notified.ended, /impaired: its link/);
+    assert.deepEqual(notified.revisions, [1, 4], "it can resume after the compaction");
+    assert.equal(await (await told.watch()).ended, "refused");
+    const resumed = await told.watch();
+    assert.deepEqual(resumed.revisions, [4]);
+    assert.equal(await stateOf(quiet.ended), "open", "it would resume at a compacted revision");
+    assert.equal(await resumed.ended, "etcdserver: no leader");
+
+    assert.equal(await untold.put("left"), "refused");
+    assert.match(await quiet.ended, /impaired/);
+  });
+});
+
+it("a lease that is renewed through any member outlives a stall of the leader's disk", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [sick, healthy] = await roles(cluster);
+    const TTL = 4;
+    const renew = (member: Member): Promise<void> =>
+      withClient(member, async (client) => {
+        const { ID } = await client.call("Lease/LeaseGrant", { TTL });
+        const stream = client.open("Lease/LeaseKeepAlive").on("error", () => {});
+        granted.get(member)?.resolve();
+        await stalled.promise;
+        // Like most clients, it waits for each answer.
+        for (let count = 0; count < 2 * TTL; count++) {
+          stream.write({ ID });
+          const [answer] = await once(stream, "data", { signal: AbortSignal.timeout(TTL * 1000) });
+          assert.equal(answer.TTL, `${TTL}`, member.name);
+          await sleep(1_000);
+        }
+      });
+    const granted = new Map(
+      cluster.members.map((member) => [member, Promise.withResolvers<void>()]),
+    );
+    const stalled = Promise.withResolvers<void>();
+    const renewing = Promise.all(cluster.members.map(renew));
+    await Promise.all([...granted.values()].map(({ promise }) => promise));
+    sickness.begin(sick, STALL);
+    await withClient(healthy, (client) => client.call("KV/Put", { key: Buffer.from("k") }));
+    stalled.resolve();
+    await renewing;
+  });
+});
