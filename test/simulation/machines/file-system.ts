@@ -192,7 +192,7 @@ function build(machine: Machine) {
   /** Performs a synchronous operation after the time that the disk takes. */
   const later = <T>(act: () => T): Promise<T> =>
     new Promise((resolve, reject) => {
-      machine.after(machine.diskMs * 2 * machine.random.next(), () => {
+      machine.afterDisk(() => {
         try {
           resolve(act());
         } catch (error) {

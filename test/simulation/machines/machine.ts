@@ -44,6 +44,8 @@ export class Machine implements Host {
   #isStopped = false;
   /** Events that are due while the process is stopped. */
   #held: (() => void)[] = [];
+  /** Operations that wait for the stalled disk; null while it works. */
+  #stalled: (() => void)[] | null = null;
 
   constructor(world: World, address: string) {
     this.world = world;
@@ -129,6 +131,20 @@ export class Machine implements Host {
       });
     });
     return planned;
+  }
+
+  /** Runs `act` once an asynchronous disk operation is done. */
+  afterDisk(act: () => void): void {
+    this.after(this.diskMs * 2 * this.random.next(), () => {
+      if (this.#stalled === null) act();
+      else this.#stalled.push(this.bind()(act));
+    });
+  }
+
+  setDiskStalled(isStalled: boolean): void {
+    const waiting = this.#stalled ?? [];
+    this.#stalled = isStalled ? waiting : null;
+    if (!isStalled) for (const act of waiting) this.world.schedule.after(0, act);
   }
 
   /** Begins a process. */

@@ -84,6 +84,8 @@ export class Network {
   readonly #cut = new Set<string>();
   /** `from>to` of links on which new pipes are refused. */
   readonly #refused = new Set<string>();
+  /** Milliseconds that a link, by `from>to`, takes longer than the others. */
+  readonly #late = new Map<string, number>();
   /** What waits for a cut link, in order. */
   #waiting: { readonly link: string; readonly act: () => void }[] = [];
 
@@ -204,7 +206,12 @@ export class Network {
     else this.#refused.delete(`${from}>${to}`);
   }
 
+  delay(from: string, to: string, lateMs: number): void {
+    this.#late.set(`${from}>${to}`, lateMs);
+  }
+
   healAll(): void {
+    this.#late.clear();
     this.#refused.clear();
     for (const link of this.#cut) {
       const [from = "", to = ""] = link.split(">");
@@ -318,7 +325,7 @@ export class Network {
         this.#packet = {
           link,
           sentAt: now,
-          delay: this.#delay(from === to),
+          delay: this.#delay(from === to) + (this.#late.get(link) ?? 0),
           arrivesAt: 0,
           acts: [],
         };

@@ -23,6 +23,7 @@ import { Mistakes } from "./mistakes.ts";
 import { Resets } from "./resets.ts";
 import { askAfterStart } from "./restarts.ts";
 import { drawSettings, type Part, type Settings } from "./settings.ts";
+import { Sickness } from "./sickness.ts";
 import { Snapshots } from "./snapshots.ts";
 import { Standby } from "./standby.ts";
 import { User } from "./user.ts";
@@ -255,7 +256,8 @@ class Cluster implements FaultTarget {
     this.#workload.stop();
     const ending = Promise.all([working, changingUsers, reading, following]);
     await this.#await("every request ends", ending, 2 * DRAIN_MS);
-    await this.#failOver();
+    await this.#playWithVoters("failover", Failovers);
+    await this.#playWithVoters("sickness", Sickness);
     await this.#hangTransfer();
     const comparing = this.#workload.compareMembers();
     await this.#await("watchers see the newest revision", comparing, DRAIN_MS);
@@ -348,11 +350,13 @@ class Cluster implements FaultTarget {
     await this.#play(new HungTransfers(this.#scenarioParts("hangs")));
   }
 
-  async #failOver(): Promise<void> {
-    if (!this.#settings.has("failover")) return;
+  async #playWithVoters(part: Part, Scenario: typeof Failovers | typeof Sickness): Promise<void> {
+    if (!this.#settings.has(part)) return;
     const listing = this.#administrator.list();
     await this.#await("a calm cluster serves", listing, DRAIN_MS);
-    await this.#play(new Failovers(this.#scenarioParts("failover"), await listing));
+    const list = (await listing).filter(({ isLearner }) => !isLearner);
+    const voters = this.members().filter((member) => hasMember(list, member));
+    await this.#play(new Scenario(this.#scenarioParts(part), voters));
   }
 
   #scenarioParts(part: Part): ScenarioParts {

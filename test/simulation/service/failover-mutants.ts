@@ -1,4 +1,4 @@
-/** Deliberate bugs in how a dead leader is replaced. */
+/** Deliberate bugs in how a dead or impaired leader is replaced. */
 import type { Mutant } from "./mutants.ts";
 
 const UNSEATS = {
@@ -63,6 +63,20 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     replace: "const CONFIRMED_ELECTIONS = Infinity;",
     claim: "a lease lives as long as promised",
     needs: ["failover"],
+  },
+  "an impaired leader keeps leading": {
+    file: "node/consensus/health-monitor.ts",
+    find: "if (nowMs < this.#transferAtMs) return;",
+    replace: "return;",
+    claim: "a healthy member leads",
+    needs: ["sickness"],
+  },
+  "a member counts as impaired although its peers are as slow": {
+    file: "node/consensus/impairment.ts",
+    find: "const CLEARLY = 4;",
+    replace: "const CLEARLY = 0.5;",
+    claim: "equally slow members keep their leader",
+    needs: ["sickness"],
   },
   "a leader's confirmation outlasts an early election": {
     file: "node/consensus/lease-manager.ts",

@@ -4,7 +4,6 @@
  */
 import { leaseGrantRequest, leaseTimeToLiveRequest } from "../../../src/api/gen/lease.ts";
 import { Lease, Maintenance } from "../../../src/api/gen/methods.ts";
-import type { Member as ApiMember } from "../../../src/api/gen/cluster.ts";
 import { renewOnce } from "../../history/leases.ts";
 import { check } from "../../history/violation.ts";
 import { FAST } from "../machines/network.ts";
@@ -31,11 +30,9 @@ export class Failovers {
   readonly #parts: ScenarioParts;
   readonly #voters: readonly Member[];
 
-  /** `list` tells which members are learners. */
-  constructor(parts: ScenarioParts, list: readonly ApiMember[]) {
+  constructor(parts: ScenarioParts, voters: readonly Member[]) {
     this.#parts = parts;
-    const urls = list.filter(({ isLearner }) => !isLearner).flatMap(({ peerUrls }) => peerUrls);
-    this.#voters = parts.members.filter(({ peerUrl }) => urls.includes(peerUrl));
+    this.#voters = voters;
   }
 
   /** Resolves with what has happened, for the statistics. Afterwards all members run and can reach each other. */

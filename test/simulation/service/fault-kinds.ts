@@ -183,6 +183,16 @@ export function faultKinds({
         );
       },
     },
+    "disk stalled": {
+      every: 8_000,
+      lasts: 4_000,
+      begin: (members) =>
+        each(
+          one(members),
+          ({ machine }) => machine.setDiskStalled(true),
+          ({ machine }) => machine.setDiskStalled(false),
+        ),
+    },
     "disk fails": {
       every: 8_000,
       lasts: 1_000,

@@ -46,7 +46,7 @@ const ROWS: readonly Row[] = [
     fault: "power fails, what was not synced is lost or torn",
     events: ["power lost", "power of all lost"],
   },
-  { id: "D7", fault: "disks are slow", events: ["disk slow"] },
+  { id: "D7", fault: "disks are slow", events: ["disk slow", "disk stalled"] },
   { id: "D8", fault: "a data directory is lost", events: ["data directory lost"] },
   { id: "C1", fault: "members are added and removed", events: ["voter added", "member removed"] },
   { id: "C2", fault: "learners join", events: ["learner added", "learner promoted"] },

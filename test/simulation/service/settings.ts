@@ -38,6 +38,7 @@ const SHARES = {
   resets: 0.1,
   /** Some members run the last release. Each shutdown upgrades them, or rolls them back. */
   released: 0.15,
+  sickness: 0.3,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
@@ -91,7 +92,8 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
   if (parts.has("mistakes")) parts.delete("hangs");
   // Nothing else may cause an election or reject a write.
   if (usesAuthentication || parts.has("standby") || parts.has("archive") || parts.has("mistakes"))
-    parts.delete("failover");
+    for (const part of ["failover", "sickness"]) parts.delete(part);
+  if (isUpgraded || parts.has("released")) parts.delete("sickness");
   const isArchived = parts.has("archive");
   const shortMs = changesMembers ? CHANGING_MS : pick(random, [1_500, 3_000, 5_000]);
   return {
@@ -106,7 +108,7 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
     flags: [
       ...drawFlags(random),
       ...(parts.has("hangs") ? SHORT_LOG : []),
-      ...(parts.has("failover") ? DEFAULT_TIMEOUTS : []),
+      ...(parts.has("failover") || parts.has("sickness") ? DEFAULT_TIMEOUTS : []),
       ...(parts.has("valueFiles") ? FREQUENT_SCRUB : []),
     ],
     load: {

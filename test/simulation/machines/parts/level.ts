@@ -11,9 +11,7 @@ const MEMTABLE_BYTES = [0, 2_048, 16_384, Infinity];
 
 /** Operations that LevelDB performs on threads of its own take as long as others of the disk. */
 function disk(): Promise<void> {
-  return new Promise((resolve) =>
-    machine.after(machine.diskMs * 2 * machine.random.next(), resolve),
-  );
+  return new Promise((resolve) => machine.afterDisk(resolve));
 }
 
 export const LevelBackend = {

@@ -11,9 +11,10 @@ export class LogThread {
 
   /** The data are in flight until the write is done, so a power failure may tear them. */
   async write(fd: number, offset: number, bytes: Uint8Array): Promise<ThreadWrite> {
-    const tookMs = machine.diskMs * 2 * machine.random.next();
+    const beganMs = machine.monotonicMs();
     const finish = machine.fs.beginWrite(fd, bytes, offset);
-    await new Promise<void>((resolve) => machine.after(tookMs, resolve));
+    await new Promise<void>((resolve) => machine.afterDisk(resolve));
+    const tookMs = machine.monotonicMs() - beganMs;
     return { errno: finish?.() === true ? 0 : EIO, tookMs };
   }
 
