@@ -42,7 +42,7 @@ export async function copyAside(dataDir: DataDir, label: string): Promise<string
     ...(await itemsOf(dataDir.wal, "wal", () => true)),
   ];
   const bytes = items.reduce((sum, item) => sum + (item.writtenOnce ? 0 : item.bytes), 0);
-  const { free } = diskSizeOf(dataDir.root);
+  const { free } = await diskSizeOf(dataDir.root);
   if (free < bytes + RESERVE_BYTES) {
     await rm(partial, { recursive: true });
     throw new QuorateError(

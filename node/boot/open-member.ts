@@ -126,7 +126,7 @@ export async function openMember(options: OpenOptions): Promise<Opened> {
  * `DiskError`.
  */
 export async function takeLock(dataDir: DataDir): Promise<{ close(): Promise<void> }> {
-  dataDir.space.measure(); // On a full disk, even the lock needs some of the reserve.
+  await dataDir.space.measure(); // On a full disk, even the lock needs some of the reserve.
   try {
     return await lockDirectory(dataDir.lockPath);
   } catch (error) {

@@ -1,4 +1,4 @@
-/** Measures the free space of the disk at each heartbeat. A leader that cannot write any more lets another member lead. */
+/** Watches the free space of the disk. A leader that cannot write any more lets another member lead. */
 import type { Wal } from "../../src/wal/wal.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -43,12 +43,12 @@ export class DiskWatch {
   tick(nowMs: number): void {
     const context = this.#context;
     const { config, dataDir, logger } = context;
-    const freeBytes = dataDir.space.measure();
+    dataDir.space.tick(nowMs);
     if (lacksDiskSpace(context) !== this.#wasFull) {
       this.#wasFull = !this.#wasFull;
       const fields = context.wal.full
         ? { walDir: dataDir.wal }
-        : { dataDir: dataDir.root, freeBytes };
+        : { dataDir: dataDir.root, freeBytes: dataDir.space.size.free };
       if (!this.#wasFull) logger.info({}, "disk has space again");
       else logger.error(fields, "disk is full: writes are rejected until there is space again");
     }

@@ -9,13 +9,14 @@
  * 5/8 work   the log creates no further file on this disk
  * 1/2 work   commits wait; the log and memory keep their data
  * ```
+ *
+ * A running member measures in the thread pool, since even `statfs` can hang on a sick disk.
  */
 import { randomBytes } from "node:crypto";
-import { rmSync, statSync, truncateSync } from "node:fs";
-import { appendFile } from "node:fs/promises";
+import { appendFile, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { diskSizeOf } from "./free-space.ts";
+import { type DiskSize, diskSizeNow, diskSizeOf } from "./free-space.ts";
 
 const MIB = 1024 * 1024;
 /** Two write buffers of LevelDB, as logs and as tables. */
@@ -37,6 +38,10 @@ const STEADY_MS = 1_000;
 /** The part of the reserve that only a start may use. */
 const START_BYTES = 2 * MIB;
 const POLL_MS = 100;
+/** The pause between measurements while space is plenty. Each commit still measures first. */
+const PLENTY_PAUSE_MS = 1_000;
+/** For a file system that does not tell its size, or that fails. The store and the log report the latter. */
+const UNLIMITED: DiskSize = { free: Infinity, total: Infinity };
 
 /** What the store has, and what it is about to write. */
 export interface StoreBytes {
@@ -50,6 +55,15 @@ export class DiskSpace {
   readonly #reserve: string;
   /** Null unless the member runs. Nothing waits then: a start or a stop must end, with an error if need be. */
   #store: (() => StoreBytes) | null = null;
+  #size: DiskSize = UNLIMITED;
+  #logSize: DiskSize = UNLIMITED;
+  /** Whether log and store are on one file system. Null until both directories exist. */
+  #isShared: boolean | null = null;
+  /** The size of the reserve. */
+  #heldBytes = 0;
+  /** The last measurement that was asked for; null once it is done. */
+  #measuring: Promise<number> | null = null;
+  #tickedAtMs = Number.NEGATIVE_INFINITY;
   #isFull = false;
   #isGrowing = false;
   #waiting = 0;
@@ -67,9 +81,9 @@ export class DiskSpace {
     return this.#isFull;
   }
 
-  /** Of the data directory's file system, in bytes. Infinite if it does not tell. */
-  get size(): { readonly free: number; readonly total: number } {
-    return sizeOf(this.#directory);
+  /** Of the data directory's file system; infinite if it does not tell. While the member runs, from the last measurement. */
+  get size(): DiskSize {
+    return this.#store === null ? sizeNow(this.#directory) : this.#size;
   }
 
   /** The store cannot write at all. */
@@ -79,25 +93,33 @@ export class DiskSpace {
 
   start(store: () => StoreBytes): void {
     this.#store = store;
-    this.measure();
+    this.#onSize(sizeNow(this.#directory));
   }
 
   stop(): void {
     this.#store = null;
   }
 
-  /** Adjusts the reserve, and returns the bytes that are free then. */
-  measure(): number {
-    const work = this.#workBytes();
-    const free = sizeOf(this.#directory).free;
-    const left = free - (this.#store?.().pendingBytes ?? 0);
-    this.#isFull = left < work * (this.#isFull ? FULL_UNTIL : FULL_BELOW);
-    const held = this.#heldBytes();
-    const wanted = this.#reserveFor(free, held, work);
-    if (wanted >= held + MIB && left > work * FULL_UNTIL + MIB) void this.#grow();
-    if (wanted > held - MIB) return free;
-    this.#shrink(wanted);
-    return sizeOf(this.#directory).free;
+  /** Called at each heartbeat. */
+  tick(nowMs: number): void {
+    if (this.#measuring !== null) return;
+    if (this.#isPlenty && nowMs - this.#tickedAtMs < PLENTY_PAUSE_MS) return;
+    this.#tickedAtMs = nowMs;
+    void this.measure();
+  }
+
+  /**
+   * Adjusts the reserve, and resolves with the bytes that are free then. Each measurement begins after the one before, whose
+   * result may predate the call. A disk that hangs thus takes only one thread of the pool.
+   */
+  async measure(): Promise<number> {
+    const wasRunning = this.#store !== null;
+    const begin = (): Promise<number> => this.#measureAlone(wasRunning);
+    const own = this.#measuring?.then(begin) ?? begin();
+    this.#measuring = own;
+    const free = await own;
+    if (this.#measuring === own) this.#measuring = null;
+    return free;
   }
 
   /** Whether the store can grow by this much before the disk counts as full. */
@@ -107,27 +129,59 @@ export class DiskSpace {
 
   /** Resolves once there is room for this step of the store, with whether it had to wait. */
   async roomFor(step: keyof typeof STEP_NEEDS): Promise<boolean> {
-    let hasWaited = false;
-    while (this.#store !== null && this.measure() < this.#workBytes() * STEP_NEEDS[step]) {
-      this.#waiting++;
-      await sleep(POLL_MS);
-      this.#waiting--;
-      hasWaited = true;
-    }
-    return hasWaited;
+    const lacksRoom = async (): Promise<boolean> =>
+      this.#store !== null && (await this.measure()) < this.#workBytes() * STEP_NEEDS[step];
+    if (!(await lacksRoom())) return false;
+    this.#waiting++;
+    do await sleep(POLL_MS);
+    while (await lacksRoom());
+    this.#waiting--;
+    return true;
   }
 
   /** The most that a new file of the log may take. */
-  logBytesMax(): number {
-    const isShared = statSync(this.#logDirectory).dev === statSync(this.#directory).dev;
-    if (!isShared) return sizeOf(this.#logDirectory).free;
-    return this.measure() - this.#workBytes() * LOG_LEAVES;
+  async logBytesMax(): Promise<number> {
+    if (this.#store === null || !this.#isPlenty) await this.measure();
+    return this.#logSize.free - (this.#isShared === false ? 0 : this.#workBytes() * LOG_LEAVES);
   }
 
   /** Whether the log should keep no entries for readers that are behind. */
   isLogDiskLow(): boolean {
-    const { free, total } = sizeOf(this.#logDirectory);
+    const { free, total } = this.#logSize;
     return free < total * LOG_FREE_SHARE_MIN;
+  }
+
+  get #isPlenty(): boolean {
+    return Math.min(this.#size.free, this.#logSize.free) > PLENTY_BYTES;
+  }
+
+  async #measureAlone(wasRunning: boolean): Promise<number> {
+    const size = await sizeOf(this.#directory);
+    this.#isShared ??= await areOnOneDisk(this.#directory, this.#logDirectory);
+    if (this.#isShared === false) this.#logSize = await sizeOf(this.#logDirectory);
+    const left = this.#onSize(size);
+    const { free } = size;
+    // Only this class creates the reserve, and not while space is plenty.
+    if (this.#store === null || this.#heldBytes > 0 || free <= PLENTY_BYTES)
+      this.#heldBytes = await bytesOf(this.#reserve);
+    // A stop must not be taken for a start, which may use all of the reserve.
+    if (wasRunning && this.#store === null) return free;
+    const [held, work] = [this.#heldBytes, this.#workBytes()];
+    const wanted = this.#reserveFor(free, held, work);
+    if (wanted >= held + MIB && left > work * FULL_UNTIL + MIB) void this.#grow();
+    if (wanted > held - MIB) return free;
+    await this.#shrink(wanted);
+    this.#onSize(await sizeOf(this.#directory));
+    return this.#size.free;
+  }
+
+  /** Returns what is left once the store has written its pending data. */
+  #onSize(size: DiskSize): number {
+    this.#size = size;
+    if (this.#isShared !== false) this.#logSize = size;
+    const left = size.free - (this.#store?.().pendingBytes ?? 0);
+    this.#isFull = left < this.#workBytes() * (this.#isFull ? FULL_UNTIL : FULL_BELOW);
+    return left;
   }
 
   #reserveFor(free: number, held: number, work: number): number {
@@ -143,14 +197,6 @@ export class DiskSpace {
     return Math.min(WORK_BYTES_MAX, WORK_BYTES_MIN + (this.#store?.().liveBytes ?? 0));
   }
 
-  #heldBytes(): number {
-    try {
-      return statSync(this.#reserve, { throwIfNoEntry: false })?.size ?? 0;
-    } catch {
-      return 0; // The store and the log report a disk that fails.
-    }
-  }
-
   /** Random bytes, since a file system that compresses would keep no room for zeros. */
   async #grow(): Promise<void> {
     if (this.#isGrowing || this.#store === null) return;
@@ -162,26 +208,42 @@ export class DiskSpace {
     } finally {
       this.#isGrowing = false;
     }
-    this.measure();
+    await this.measure();
   }
 
-  #shrink(bytes: number): void {
+  async #shrink(bytes: number): Promise<void> {
     try {
-      if (bytes === 0) rmSync(this.#reserve);
-      else truncateSync(this.#reserve, bytes);
+      await (bytes === 0 ? rm(this.#reserve) : truncate(this.#reserve, bytes));
     } catch {
       // The next measurement tries again.
     }
   }
 }
 
-/** In bytes. Unlimited if the file system does not tell. */
-function sizeOf(directory: string): { readonly free: number; readonly total: number } {
+async function sizeOf(directory: string): Promise<DiskSize> {
+  const found = await diskSizeOf(directory).catch(() => UNLIMITED);
+  return found.total > 0 ? found : UNLIMITED;
+}
+
+function sizeNow(directory: string): DiskSize {
   try {
-    const found = diskSizeOf(directory);
-    if (found.total > 0) return found;
+    const found = diskSizeNow(directory);
+    return found.total > 0 ? found : UNLIMITED;
   } catch {
-    // The store and the log report a disk that fails.
+    return UNLIMITED;
   }
-  return { free: Infinity, total: Infinity };
+}
+
+/** 0 if there is no such file. */
+async function bytesOf(path: string): Promise<number> {
+  return (await stat(path).catch(() => null))?.size ?? 0;
+}
+
+/** Null if a directory cannot be read. */
+async function areOnOneDisk(one: string, other: string): Promise<boolean | null> {
+  try {
+    return (await stat(one)).dev === (await stat(other)).dev;
+  } catch {
+    return null;
+  }
 }

@@ -5,9 +5,11 @@ import {
   openSync,
   readFileSync,
   statfsSync,
+  type StatsFs,
   statSync,
   writeFileSync,
 } from "node:fs";
+import { statfs } from "node:fs/promises";
 
 /** The type of ext2, ext3, and ext4 in statfs(2). On other file systems, `bfree` may count blocks that no user gets. */
 const EXT4 = 0xef53;
@@ -21,9 +23,23 @@ const TRIAL_BYTES = 64 * 1024;
 /** The result of `ownsReserve` for each directory. */
 const owned = new Map<string, boolean>();
 
-/** In bytes. Throws what `statfs` throws. */
-export function diskSizeOf(directory: string): { readonly free: number; readonly total: number } {
-  const { type, blocks, bfree, bavail, bsize } = statfsSync(directory);
+/** In bytes. */
+export interface DiskSize {
+  readonly free: number;
+  readonly total: number;
+}
+
+/** Rejects with the error of `statfs`. */
+export async function diskSizeOf(directory: string): Promise<DiskSize> {
+  return toDiskSize(directory, await statfs(directory));
+}
+
+/** Like `diskSizeOf`, but blocks the thread. */
+export function diskSizeNow(directory: string): DiskSize {
+  return toDiskSize(directory, statfsSync(directory));
+}
+
+function toDiskSize(directory: string, { type, blocks, bfree, bavail, bsize }: StatsFs): DiskSize {
   const withReserve = bfree - Math.min(Math.ceil(blocks * METADATA_SHARE), METADATA_BLOCKS_MAX);
   const hasReserve = type === EXT4 && withReserve > bavail;
   if (hasReserve && !owned.has(directory)) owned.set(directory, ownsReserve(directory));

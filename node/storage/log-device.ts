@@ -10,7 +10,7 @@ import { getSystemErrorName } from "node:util";
 import { assert, assertDefined } from "../../src/base/assert.ts";
 import { isDiskFull } from "./disk-error.ts";
 import { codeOf, QuorateError } from "../../src/base/errors.ts";
-import type { LogDevice } from "../../src/wal/log-device.ts";
+import type { LogDevice, Needed } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
 import { writeDurably } from "./log-writer-thread.ts";
 import { dropFromCache } from "./page-cache.ts";
@@ -140,12 +140,7 @@ export class FileLogDevice implements LogDevice {
     });
   }
 
-  async create(
-    name: string,
-    size: number,
-    recycled: string | null,
-    needed: () => number,
-  ): Promise<void> {
+  async create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void> {
     assert(!this.#files.has(name), "a log file is created once");
     const path = join(this.#directory, name);
     try {
@@ -180,7 +175,7 @@ export class FileLogDevice implements LogDevice {
    * The zeros bypass the page cache where the file system allows it. Linux would keep each step as one large folio, which
    * every later write to a part of it has to walk, and for which it is charged in full.
    */
-  async #fill(path: string, size: number, needed: () => number): Promise<void> {
+  async #fill(path: string, size: number, needed: Needed): Promise<void> {
     const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT } = fs.constants;
     const flags = O_WRONLY | O_CREAT | O_EXCL;
     try {
@@ -192,12 +187,12 @@ export class FileLogDevice implements LogDevice {
     }
   }
 
-  async #fillWith(flags: number, path: string, size: number, needed: () => number): Promise<void> {
+  async #fillWith(flags: number, path: string, size: number, needed: Needed): Promise<void> {
     const isCached = (flags & fs.constants.O_DIRECT) === 0;
     const file = await open(path, flags, 0o600);
     try {
       for (let done = 0; done < size;) {
-        const isEarly = done >= needed() * size;
+        const isEarly = done >= (await needed()) * size;
         const length = Math.min(isEarly ? BACKGROUND_STEP_SIZE : ZEROS_SIZE, size - done);
         const { bytesWritten } = await file.write(ZEROS, 0, length, done);
         done += bytesWritten;

@@ -87,7 +87,7 @@ export class StoreSpace {
     const { buffer, store } = this.#machine();
     if (this.#compacting !== null || store.counts.compactedRecords === this.#removedBefore) return;
     const unused = this.#sample.fileBytes - buffer.liveBytes;
-    const least = Math.min(UNUSED_BYTES_MIN, disk.measure() * UNUSED_SHARE_MIN);
+    const least = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
     const worth = disk.isFull
       ? buffer.liveBytes * FREED_SHARE_MIN
       : Math.max(buffer.liveBytes, least);

@@ -3,6 +3,9 @@
  * `test/simulation/log-device.ts` in memory with simulated crashes.
  */
 
+/** See `LogDevice.create`. */
+export type Needed = () => number | Promise<number>;
+
 /** A directory of files of fixed size, each open for writing. The caller chooses the names. */
 export interface LogDevice {
   /** Sorted names of all files, without those that a crash left half created. */
@@ -20,7 +23,7 @@ export interface LogDevice {
    * how much of the file is needed by now, from 0 to 1. While the device is ahead of that, it works slowly, between the log's
    * writes. If `needed` throws, the file is given up.
    */
-  create(name: string, size: number, recycled: string | null, needed: () => number): Promise<void>;
+  create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void>;
   /** Removes the file durably, without blocking the event loop. */
   remove(name: string): Promise<void>;
   /** Memory from which `write` does not have to copy. Invalidates the buffer returned before. */

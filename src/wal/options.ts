@@ -15,7 +15,7 @@ export interface WalOptions {
   /** Size of a segment, a multiple of 4096; those of a short log are smaller. Default 64 MiB. */
   readonly segmentBytes?: number;
   /** The most disk space that a new segment may take now. Without it, the log takes what the disk gives. */
-  readonly roomBytes?: () => number;
+  readonly roomBytes?: () => number | Promise<number>;
   /**
    * Called with true when there is no disk space for another segment. The rest of the current one still accepts writes, so the
    * caller rejects requests that grow the data and accepts those that free space. Called with false when there is space again.

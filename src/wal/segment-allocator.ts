@@ -12,7 +12,7 @@ export interface SegmentAllocatorOptions {
   /** Size of the segments that are in use. */
   readonly usedBytes: () => number;
   /** The most that a new segment may take. If it does not fit, the sizes begin again with `firstBytes`. */
-  readonly roomBytes: () => number;
+  readonly roomBytes: () => number | Promise<number>;
   readonly empty: readonly EmptySegment[];
   /** Generation of the next segment. */
   readonly generation: number;
@@ -97,7 +97,7 @@ export class SegmentAllocator {
   release(segment: { readonly name: string; readonly size: number }): void {
     this.#enqueue(async () => {
       const { device } = this.#options;
-      const isReused = this.#isOfUse(segment.size) && (await this.#create(segment));
+      const isReused = (await this.#isOfUse(segment.size)) && (await this.#create(segment));
       if (!isReused) await device.remove(segment.name);
       if (this.#full) this.ensure();
     });
@@ -119,12 +119,12 @@ export class SegmentAllocator {
     await this.#work;
   }
 
-  #isOfUse(size: number): boolean {
+  async #isOfUse(size: number): Promise<boolean> {
     const largest = this.#segmentBytes;
     if (size !== Math.min(this.#newestBytes, largest)) return false;
     if (this.#ready.length < READY_MAX) return true;
     // A flush of the store releases several small segments at once, and the log needs as many until the next one.
-    return this.bytes + size <= largest && this.#options.roomBytes() >= largest;
+    return this.bytes + size <= largest && (await this.#options.roomBytes()) >= largest;
   }
 
   #enqueue(task: () => Promise<void>): void {
@@ -144,7 +144,7 @@ export class SegmentAllocator {
     recycled: { readonly name: string; readonly size: number } | null,
   ): Promise<boolean> {
     const { device } = this.#options;
-    const size = recycled?.size ?? this.#nextBytes();
+    const size = recycled?.size ?? this.#nextBytes(await this.#options.roomBytes());
     if (size === null) {
       this.#setFull(true);
       return false;
@@ -167,19 +167,19 @@ export class SegmentAllocator {
   }
 
   /** Filling a segment may take seconds, in which another program can take the room for it. */
-  #needed(): number {
+  async #needed(): Promise<number> {
     const { needed, roomBytes } = this.#options;
-    if (roomBytes() < 0) throw new QuorateError("resourceExhausted", "no room for the log file");
+    if ((await roomBytes()) < 0)
+      throw new QuorateError("resourceExhausted", "no room for the log file");
     return this.#closed ? 1 : needed();
   }
 
   /** Null if there is no room for the smallest segment that is of use. */
-  #nextBytes(): number | null {
-    const { firstBytes, usedBytes, roomBytes } = this.#options;
+  #nextBytes(room: number): number | null {
+    const { firstBytes, usedBytes } = this.#options;
     const least = Math.max(firstBytes, this.#waitingBytes);
     const factor = usedBytes() >= SEGMENTS_TO_GROW * this.#newestBytes ? 2 : 1;
     const grown = Math.min(this.#segmentBytes, Math.max(least, this.#newestBytes * factor));
-    const room = roomBytes();
     if (grown <= room) return grown;
     return least <= room ? least : null;
   }

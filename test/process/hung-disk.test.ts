@@ -1,13 +1,14 @@
 /** The event loop of a member with peers does not wait for its disk. */
 import assert from "node:assert/strict";
-import { mkdtempDisposableSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { putMany, STABLE, statusFields, withClient } from "./support.ts";
+import { putMany, readAll, STABLE, statusFields, withClient } from "./support.ts";
 
 /** The command of a member that loads this file of `test/support`, with further environment variables. */
 function preloaded(file: string, ...variables: string[]): string[] {
@@ -40,4 +41,31 @@ it("members with peers answer while a small write of their logs hangs", async ()
     rmSync(fault);
     await put;
   });
+});
+
+it("members with peers make no blocking call on their data directories to write and read", async () => {
+  await using cluster = await Cluster.start({
+    product: "quorate",
+    members: 2,
+    command: preloaded("blocking-calls-preload.ts"),
+    flags: STABLE,
+  });
+  const files = cluster.members.map(({ dataDir }) => `${dataDir}.blocking`);
+  await withClient(cluster.member(0), async (client) => {
+    // A change of the member list reads the file PEERS.
+    await until("the members have published their URLs", 30_000, async () => {
+      const { members } = await client.call("Cluster/MemberList", {}, 10_000);
+      return (members as { clientURLs: string[] }[]).every(
+        ({ clientURLs }) => clientURLs.length > 0,
+      );
+    });
+    for (const member of cluster.members) await withClient(member, readAll);
+    for (const file of files) writeFileSync(file, "");
+    // Long enough for the tasks of each second, and for several commits of the store.
+    for (const endMs = performance.now() + 2_500; performance.now() < endMs;) {
+      await putMany(client, "key", 1);
+      await Promise.all([readAll(client), scrape(cluster.member(0).clientUrl), sleep(50)]);
+    }
+  });
+  for (const file of files) assert.equal(readFileSync(file, "utf8"), "");
 });
