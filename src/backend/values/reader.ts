@@ -1,7 +1,8 @@
 /**
  * Reads records from the value files by their revisions. A read from the page cache takes a tenth of the time that passing it to
  * the thread pool would, so it blocks the event loop. Node cannot ask what is cached: once reads wait longer for the disk, on
- * average, than the pool would cost, all go there for a while.
+ * average, than the pool would cost, all go there for a while. After a read that stalls, they stay there until the disk has
+ * recovered.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
@@ -28,6 +29,9 @@ const UNPROVEN_DEBT_MS = 1.1;
 /** They stay there this many times as long as they have waited, which keeps the blocked share of the event loop small. */
 const POOL_FACTOR = 30;
 const POOL_MS_MAX = 1_000;
+/** A read that takes this long delays a heartbeat, so one is enough. A CPU limit stops a process for less. */
+const STALL_MS = 100;
+const STALL_POOL_MS_MAX = 60_000;
 /** Reads of one call that are in the thread pool at a time. */
 const POOL_READS = 4;
 const SLICE_MS = 3;
@@ -49,6 +53,8 @@ export class ValueReader {
   #lastReadMs = 0;
   /** Blocks that the process had read from disks at the last slow read. */
   #blocksRead = 0;
+  /** The reads that are in the pool, oldest first, with the time at which each began. */
+  readonly #inPool: Map<Run, number> = new Map();
 
   constructor(files: ValueFiles, records: Records) {
     this.#files = files;
@@ -56,8 +62,13 @@ export class ValueReader {
   }
 
   get isFast(): boolean {
-    if (this.#slowUntilMs !== 0 && performance.now() >= this.#slowUntilMs) this.#slowUntilMs = 0;
-    return this.#slowUntilMs === 0;
+    if (this.#slowUntilMs === 0) return true;
+    const nowMs = performance.now();
+    if (nowMs < this.#slowUntilMs) return false;
+    const [oldestMs = nowMs] = this.#inPool.values();
+    if (nowMs - oldestMs >= STALL_MS) return false;
+    this.#slowUntilMs = 0;
+    return true;
   }
 
   sizeOf(main: number, sub: number): number {
@@ -99,13 +110,25 @@ export class ValueReader {
         if (run === null) this.#readConverted(reads[next++] as ValueRead);
         else {
           next += run.count;
-          await run.read();
+          await this.#readInPool(run);
         }
       }
     };
     if (next === reads.length - 1) return await work();
     const results = await Promise.allSettled(Array.from({ length: POOL_READS }, work));
     for (const result of results) if (result.status === "rejected") throw result.reason;
+  }
+
+  async #readInPool(run: Run): Promise<void> {
+    const beganMs = performance.now();
+    this.#inPool.set(run, beganMs);
+    try {
+      await run.read();
+    } finally {
+      this.#inPool.delete(run);
+      const nowMs = performance.now();
+      if (nowMs - beganMs >= STALL_MS) this.#onStall(nowMs, nowMs - beganMs);
+    }
   }
 
   #runAt(reads: readonly ValueRead[], from: number, files: Files = this.#files.all): Run | null {
@@ -164,11 +187,20 @@ export class ValueReader {
   #onRead(beganMs: number, bytes: number): void {
     this.#lastReadMs = performance.now();
     const delayMs = this.#lastReadMs - beganMs - bytes / COPIED_BYTES_PER_MS;
+    if (delayMs >= STALL_MS) return this.#onStall(this.#lastReadMs, delayMs);
     const debtMs = this.#debtOf(delayMs);
     this.#waitedMs = (this.#debtMs > 0 ? this.#waitedMs : 0) + (debtMs > 0 ? delayMs : 0);
     this.#debtMs = Math.max(0, this.#debtMs + debtMs - POOL_COST_MS);
     if (this.#debtMs < DEBT_MS_MAX) return;
     this.#debtMs = 0;
-    this.#slowUntilMs = this.#lastReadMs + Math.min(POOL_FACTOR * this.#waitedMs, POOL_MS_MAX);
+    this.#usePoolUntil(this.#lastReadMs + Math.min(POOL_FACTOR * this.#waitedMs, POOL_MS_MAX));
+  }
+
+  #onStall(nowMs: number, delayMs: number): void {
+    this.#usePoolUntil(nowMs + Math.min(POOL_FACTOR * delayMs, STALL_POOL_MS_MAX));
+  }
+
+  #usePoolUntil(untilMs: number): void {
+    this.#slowUntilMs = Math.max(this.#slowUntilMs, untilMs);
   }
 }

@@ -139,4 +139,27 @@ describe("reads of value files", () => {
     readMissing(15, 5);
     assert.ok(!values.isFast, "rare misses count if the disk is slow");
   });
+
+  it("go to the pool after one that stalls, and stay while reads stall or hang there", async (t) => {
+    await using files = await filled();
+    const { values } = files.above;
+    let [nowMs, delayMs] = [1, 500];
+    t.mock.method(performance, "now", () => (nowMs += delayMs));
+    values.readInto(1, 0, Buffer.alloc(4000), 0);
+    delayMs = 0;
+    for (let round = 0; round < 5; round++) {
+      nowMs += 10_000;
+      assert.ok(!values.isFast, `round ${round}`);
+      const reading = assertReads(values, [2]);
+      nowMs += 500;
+      await reading;
+    }
+    const hanging = assertReads(values, [2]);
+    nowMs += 600_000;
+    assert.ok(!values.isFast, "a read hangs");
+    await hanging;
+    await assertReads(values, [2]);
+    nowMs += 60_000;
+    assert.ok(values.isFast);
+  });
 });
