@@ -94,7 +94,10 @@ export class ConnectionIntake {
       if (intake.isMemoryShort) intake.shrinkWindows();
       else if (intake.isLimited && heldBytes >= MEMORY_BYTES) this.shrinkWindows();
     }
-    if (this.#receivedBytes < CONNECTION_WINDOW_BYTES / 4) return;
+    if (this.#receivedBytes >= CONNECTION_WINDOW_BYTES / 4) this.#returnWindow();
+  }
+
+  #returnWindow(): void {
     writeWindowUpdate(this.#writer.output, 0, this.#receivedBytes);
     this.#receivedBytes = 0;
     this.#writer.touch();
@@ -159,6 +162,8 @@ export class ConnectionIntake {
    * Called about once a second. While others wait, a message that does not arrive loses its place, and later its call fails.
    */
   sweep(nowMs: number, heldBytes: number): void {
+    // On a thin link the client's probes wait behind its message. This tells it that bytes still arrive.
+    if (heldBytes > 0 && this.#receivedBytes > 0) this.#returnWindow();
     if (this.#initialBytes === STREAM_WINDOW_BYTES) return;
     if (this.#waiting.size === 0) {
       const isMemoryShort = heldBytes >= MEMORY_BYTES / 2 || this.#engine.intake.isMemoryShort;

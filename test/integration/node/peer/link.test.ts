@@ -1,7 +1,7 @@
 /** A link over real sockets, to peers that accept it, reject it, move, or stay silent. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { inspect } from "node:util";
 import { NO_FENCE, type Identity } from "../../../../node/storage/data-dir.ts";
@@ -15,7 +15,7 @@ import { copyBytes } from "../../../../src/base/bytes.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
 import type { Message } from "../../../../src/raft/message.ts";
-import type { MemberId, Term } from "../../../../src/raft/types.ts";
+import { EntryKind, type MemberId, type Term } from "../../../../src/raft/types.ts";
 import { freePorts, refusingEndpoint } from "../../../support/cluster.ts";
 import { until } from "../../../support/tools.ts";
 import { Scene } from "../../../unit/node/tls/fixture.ts";
@@ -81,7 +81,14 @@ async function peer(
                 received.push(messages);
                 if (messages.handshake === null) return;
                 const answer = makeHandshake({ ...SELF, memberId: PEER }, SELF.memberId, refusal);
-                call.send(encodePeerMessages({ handshake: answer, messages: [], leaseNews: null }));
+                call.send(
+                  encodePeerMessages({
+                    handshake: answer,
+                    messages: [],
+                    leaseNews: null,
+                    health: null,
+                  }),
+                );
               },
               onHalfClose: () => {},
               onClose: () => void calls--,
@@ -269,6 +276,34 @@ describe("a link", () => {
     });
     assert.ok(logged(/peer is unreachable.*the peer does not answer/));
     assert.equal(link.isActive, false);
+  });
+
+  it("stays open while a message takes longer to arrive than a peer may be silent", async () => {
+    const { url, received } = await peer();
+    const thin = createServer((outer) => {
+      const inner = connect(Number(new URL(url).port), "127.0.0.1");
+      // At most 100 kB a second toward the peer.
+      const timer = setInterval(() => {
+        const part: Buffer | null = outer.read(Math.min(2_000, outer.readableLength));
+        if (part !== null) inner.write(part);
+      }, 20);
+      for (const socket of [inner, outer]) socket.on("error", () => {});
+      inner.pipe(outer);
+      scene.open.push({ close: () => [clearInterval(timer), inner.destroy(), outer.destroy()] });
+    }).listen(0, "127.0.0.1");
+    await once(thin, "listening");
+    scene.open.push({ close: () => void thin.close() });
+    const link = await linkTo(`http://127.0.0.1:${(thin.address() as AddressInfo).port}`);
+    await until("the link is active", 15_000, () => link.isActive);
+    const entries = [{ kind: EntryKind.normal, data: new Uint8Array(600_000) }];
+    link.send({ kind: "propose", from: SELF.memberId, to: PEER, term: 4 as Term, entries });
+    link.flush();
+    const hasArrived = (): boolean => {
+      link.probe();
+      assert.deepEqual(events, []);
+      return received.some(({ messages }) => messages.length > 0);
+    };
+    await until("the message arrives", 60_000, hasArrived, 200);
   });
 });
 
