@@ -1,7 +1,9 @@
 /**
- * Writes that wait until their entry is applied. Each is submitted to Raft at most once: if its leader is lost, the
- * client gets an error, and the write is not repeated. A proposal is held while there is no leader. Clients' proposals
- * are also held while many bytes are in flight, so that the member's own proposals never queue behind all of them.
+ * Writes that wait until their entry is applied. If the leader of a submitted one is lost, the client gets an error. Only after
+ * a leadership transfer is a write submitted again, once it is certain that it was dropped.
+ *
+ * A proposal is held while there is no leader. Clients' proposals are also held while many bytes are in flight, so that the
+ * member's own proposals never queue behind all of them.
  */
 import { NumberMap } from "../../src/base/number-map.ts";
 import { EntryKind } from "../../src/raft/types.ts";
@@ -41,6 +43,8 @@ interface Waiting {
   readonly proposal: Proposal;
   readonly sinceMs: number;
   deadline: number;
+  /** The term in which it was submitted last. */
+  term: number;
 }
 
 /** Share of the budget that clients' proposals may use in flight. */
@@ -70,6 +74,8 @@ export class Proposals {
   #movedAtMs = Number.NEGATIVE_INFINITY;
   /** Raft took no proposals the last time. They wait for the next turn instead of causing one. */
   #wasRejected = false;
+  /** The term for which proposals are being taken. */
+  #term = 0;
   #stopped = false;
   failedCount = 0;
 
@@ -107,7 +113,7 @@ export class Proposals {
       proposal.onFailure(this.#stopped ? "stopped" : "tooMany");
       return false;
     }
-    const waiting: Waiting = { proposal, sinceMs: now, deadline: now + this.#timeoutMs };
+    const waiting: Waiting = { proposal, sinceMs: now, deadline: now + this.#timeoutMs, term: 0 };
     this.#waiting.set(proposal.sequence, waiting);
     if (proposal.mayWait === true) this.#unsent.push(waiting);
     else this.#internal.push(waiting);
@@ -119,8 +125,9 @@ export class Proposals {
    * Returns the proposals to submit now, and marks them as submitted: all of the member's own and, if `withClients`, as
    * many of the clients' as the budget allows.
    */
-  takeUnsent(now: number, withClients: boolean): readonly Proposal[] {
+  takeUnsent(now: number, withClients: boolean, term: number): readonly Proposal[] {
     const taken: Proposal[] = [];
+    this.#term = term;
     this.#wasRejected = false;
     for (const waiting of this.#internal) {
       if (!this.#isHeld(waiting)) continue;
@@ -158,7 +165,9 @@ export class Proposals {
     );
   }
 
-  #take({ proposal }: Waiting, now: number, taken: Proposal[]): void {
+  #take(waiting: Waiting, now: number, taken: Proposal[]): void {
+    const { proposal } = waiting;
+    waiting.term = this.#term;
     proposal.sentAtMs = now;
     if (proposal.mayWait === true) this.#sentBytes += proposal.data.length;
     taken.push(proposal);
@@ -206,6 +215,27 @@ export class Proposals {
     for (const waiting of this.#waiting.values()) {
       if (waiting.proposal.sentAtMs >= 0) this.#fail(waiting, failure);
     }
+  }
+
+  /** The member's own proposals rest on what it knew under the former leader. Those of clients may still be committed. */
+  onTransfer(): void {
+    for (const waiting of this.#waiting.values()) {
+      const { mayWait, sentAtMs } = waiting.proposal;
+      if (sentAtMs >= 0 && mayWait !== true) this.#fail(waiting, "leaderChanged");
+    }
+  }
+
+  /**
+   * Called when an entry of `term` was applied. A leader takes only proposals of its own term, and no entry of an earlier term
+   * can follow. So the earlier proposals that still wait were dropped, and are held again.
+   */
+  resubmitBefore(term: number): void {
+    const dropped = [...this.#waiting.values()].filter(
+      ({ proposal, term: sentIn }) =>
+        proposal.mayWait === true && proposal.sentAtMs >= 0 && sentIn < term,
+    );
+    for (const { proposal } of dropped) this.#unsend(proposal);
+    this.#unsent = [...dropped, ...this.#unsent];
   }
 
   /** The store has written data, so held proposals may continue soon. */

@@ -82,6 +82,8 @@ export class RaftLoop {
   #hardState: HardState;
   /** The highest commit index on disk: a restarted member knows that the entries up to it are committed. */
   #durableCommit: Index;
+  /** Once an entry of this term is applied, the proposals that a leadership transfer has dropped are known. */
+  #resubmitTerm = Number.POSITIVE_INFINITY;
   /** Index of the last change of the members that was applied since the start. */
   #membersChangedAt = 0;
 
@@ -266,7 +268,7 @@ export class RaftLoop {
   /** Submits all waiting proposals in one step, and all waiting reads as one read request. */
   #submit(now: number): void {
     if (this.#softState.leader === NO_MEMBER) return; // held until there is a leader
-    const entries = this.proposals.takeUnsent(now, !this.#isBehind());
+    const entries = this.proposals.takeUnsent(now, !this.#isBehind(), this.#raft.term);
     if (entries.length > 0) {
       this.#options.stats.proposalsPerTurn.observe(entries.length);
       const outcome = this.#raft.step({ kind: "propose", entries });
@@ -412,7 +414,11 @@ export class RaftLoop {
     const before = this.#softState;
     this.#softState = next;
     if (before.leader !== NO_MEMBER && next.leader !== before.leader) {
-      this.proposals.failSent("leaderChanged");
+      // After a transfer the next leader is there at once, so that waiting for the outcome is quicker than an error.
+      if (next.term > before.term && next.term === this.transferTerm) {
+        this.proposals.onTransfer();
+        this.#resubmitTerm = next.term;
+      } else this.proposals.failSent("leaderChanged");
       for (const watcher of this.leaderWatchers) watcher();
     }
     this.#options.events.onSoftState(next, before);
@@ -492,6 +498,10 @@ export class RaftLoop {
     }
     this.#applied = entry.index;
     this.#committedAt++;
+    if (entry.term >= this.#resubmitTerm) {
+      this.#resubmitTerm = Number.POSITIVE_INFINITY;
+      this.proposals.resubmitBefore(entry.term);
+    }
     if (entry.kind === EntryKind.membership) {
       this.#membersChangedAt = entry.index;
       this.#raft.step({

@@ -240,6 +240,11 @@ export class Raft {
     return reinstatementOf(this.#core, member);
   }
 
+  /** Like `leadsIn`, this may be ahead of the last Ready. */
+  get term(): Term {
+    return this.#core.term;
+  }
+
   /** Unlike the last Ready, this knows of all inputs so far. */
   leadsIn(term: Term): boolean {
     return this.#core.role.kind === "leader" && this.#core.term === term;

@@ -171,6 +171,26 @@ describe("the Raft loops of three members", () => {
     await cluster.close();
   });
 
+  it("applies each proposal once across a leadership transfer, whether the former leader took it or dropped it", async () => {
+    const cluster = await Cluster.of(3);
+    const old = await cluster.elect(0);
+    const [next, other] = [cluster.member(1), cluster.member(2)];
+    await cluster.tick(1);
+    cluster.cut.add(`${old.id}>${other.id}`); // It does not learn that its proposal is committed.
+    const taken = other.put("taken");
+    await cluster.settle();
+    cluster.cut.add(`${other.id}>${old.id}`);
+    const dropped = other.put("dropped");
+    await cluster.settle();
+    assert.deepEqual([taken, dropped], [[], []]);
+    old.loop.transfer(next.id);
+    await cluster.settle();
+    await cluster.tick(3);
+    assert.deepEqual([taken, dropped], [["applied"], ["applied"]]);
+    assert.deepEqual([next.version("taken"), next.version("dropped")], [1, 1]);
+    await cluster.close();
+  });
+
   it("does not repeat the proposals of a replaced leader: they fail with 'leader changed' and are not applied", async () => {
     const cluster = await Cluster.of(3);
     const old = await cluster.elect(0);
