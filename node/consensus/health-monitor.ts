@@ -6,7 +6,7 @@
 import { encodePeerMessages, type HealthReport, peerMessages } from "../../src/api/gen/peer.ts";
 import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
 import { majority } from "../../src/raft/quorum.ts";
-import type { MemberId } from "../../src/raft/types.ts";
+import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { Link } from "../peer/link.ts";
 import type { Links } from "../peer/links.ts";
@@ -32,9 +32,20 @@ interface HealthContext extends Replica {
   readonly wal: Wal;
 }
 
-interface Heard {
-  readonly report: HealthReport;
+/** What this member compares itself with. */
+interface PeerHealth {
   readonly delays: Delays;
+  readonly isImpaired: boolean;
+}
+
+/** A leader that this member does not hear, but a peer does. */
+const UNHEARD_LEADER: PeerHealth = {
+  delays: { process: ENDLESS_MS, disk: ENDLESS_MS, network: ENDLESS_MS, leaderLink: 0 },
+  isImpaired: false,
+};
+
+interface Heard extends PeerHealth {
+  readonly report: HealthReport;
   readonly atMs: number;
 }
 
@@ -65,7 +76,7 @@ export class HealthMonitor {
   }
 
   isPeerImpaired(peer: MemberId): boolean {
-    return this.#heard.get(peer)?.report.isImpaired === true;
+    return this.#heard.get(peer)?.isImpaired === true;
   }
 
   onReport(peer: MemberId, report: HealthReport): void {
@@ -76,7 +87,16 @@ export class HealthMonitor {
       network: networkMs,
       leaderLink: leaderLinkMs,
     };
-    this.#heard.set(peer, { report, delays, atMs: performance.now() });
+    const silentMs = performance.now() - (this.#heard.get(peer)?.atMs ?? 0);
+    // The peer was down or cut off itself, so its silence was not this member's fault.
+    if (silentMs > this.#context.config.electionMs && report.leader === NO_MEMBER)
+      this.#judge.forget();
+    this.#heard.set(peer, {
+      report,
+      delays,
+      isImpaired: report.isImpaired,
+      atMs: performance.now(),
+    });
   }
 
   /** Called at each heartbeat, which came `lateMs` late. */
@@ -92,12 +112,13 @@ export class HealthMonitor {
     this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < config.electionMs);
     this.#recent.push({ delays: own, atMs: nowMs });
 
-    const peers = this.#currentReports(others);
+    const peers = this.#healthOf(others.filter((link) => this.#canStandIn(link)));
     const delays = peers.map((peer) => peer.delays);
     const cause = this.#judge.causeOf(this.#withoutOwnWork(own, lateMs), delays, quorum);
     this.#judge.observe(cause, config.heartbeatMs + lateMs);
     if (cause === "disk") this.#probeDisk();
-    const isDispensable = peers.filter(({ report }) => !report.isImpaired).length >= quorum;
+    const isDispensable =
+      !this.#context.isLearner() && peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
     this.#setImpairment(isDispensable && config.avoidImpaired ? this.#judge.impairment : null, own);
 
     if (nowMs - this.#reportedAtMs > this.#intervalMs - config.heartbeatMs / 2)
@@ -146,10 +167,23 @@ export class HealthMonitor {
    * Leaves out the peers that have fallen silent while others have not. If all fell silent at once, this member is probably the
    * one that is cut off, and their last reports still count.
    */
-  #currentReports(voters: readonly Link[]): Heard[] {
-    const all = voters.flatMap(({ peer }) => this.#heard.get(peer) ?? []);
-    const newestMs = Math.max(...all.map(({ atMs }) => atMs));
-    return all.filter(({ atMs }) => newestMs - atMs < this.#context.config.electionMs);
+  #healthOf(voters: readonly Link[]): PeerHealth[] {
+    const newestMs = Math.max(...voters.map(({ peer }) => this.#heard.get(peer)?.atMs ?? 0));
+    const current = (peer: MemberId): Heard | null => {
+      const heard = this.#heard.get(peer);
+      return heard !== undefined && newestMs - heard.atMs < this.#context.config.electionMs
+        ? heard
+        : null;
+    };
+    const isLeader = (id: MemberId): boolean =>
+      voters.some(({ peer }) => current(peer)?.report.leader === id);
+    return voters.flatMap(({ peer }) => current(peer) ?? (isLeader(peer) ? UNHEARD_LEADER : []));
+  }
+
+  /** Whether a voter could serve clients in place of this member. */
+  #canStandIn({ peer, isGone }: Link): boolean {
+    if (isGone || this.#context.machine.alarms.isCorrupt(peer)) return false;
+    return !this.#context.raftStatus().suspended.has(peer);
   }
 
   /** In an idle cluster, one slow write would otherwise stand for the disk until the next one. */
@@ -184,6 +218,7 @@ export class HealthMonitor {
       networkMs: longest("network"),
       leaderLinkMs: longest("leaderLink"),
       isImpaired: this.#judge.impairment !== null,
+      leader: this.#context.leader(),
       sentMs: Math.ceil(nowMs),
     };
     for (const link of links) {

@@ -25,6 +25,8 @@ export class ImpairmentJudge {
   readonly #electionMs: number;
   /** Grows while the member is slower than its peers, and shrinks otherwise. */
   #evidenceMs = 0;
+  /** For how long the member has been slower only for other causes than that of the verdict. */
+  #otherCauseMs = 0;
   #impairment: Impairment | null = null;
 
   constructor(electionMs: number) {
@@ -45,13 +47,24 @@ export class ImpairmentJudge {
     return causes.find(isWorse) ?? null;
   }
 
+  /** Ends the verdict at once, when its evidence has turned out to be wrong. */
+  forget(): void {
+    this.#evidenceMs = 0;
+    this.#impairment = null;
+  }
+
   /** Takes the result of `causeOf` for the last `elapsedMs`. */
   observe(cause: Impairment | null, elapsedMs: number): void {
     const electionMs = this.#electionMs;
     const weightMs = Math.min(elapsedMs, SAMPLE_MAX * electionMs);
     if (cause !== null) {
       this.#evidenceMs = Math.min(this.#evidenceMs + weightMs, EVIDENCE_MAX * electionMs);
-      if (this.#evidenceMs >= IMPAIRED_AFTER * electionMs) this.#impairment ??= cause;
+      this.#otherCauseMs =
+        cause === (this.#impairment ?? cause) ? 0 : this.#otherCauseMs + weightMs;
+      const heldMs = this.#impairment === null ? this.#evidenceMs : this.#otherCauseMs;
+      if (heldMs < IMPAIRED_AFTER * electionMs) return;
+      this.#impairment = cause;
+      this.#otherCauseMs = 0;
       return;
     }
     const rate = this.#impairment === null ? 1 : RECOVERY_RATE;

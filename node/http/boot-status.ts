@@ -128,6 +128,7 @@ export class BootStatus {
       ...(member === null ? this.#progress : progressOf(member)),
       leader: leader === NO_MEMBER ? null : leader.toString(16),
       ...(refusal === "" ? {} : { refusal }),
+      ...(member?.health.impairment == null ? {} : { isImpaired: true }),
       ...(this.copyOf === null ? {} : { copyOf: this.copyOf }),
       tls: { client: this.#tls.client.material.inUse, peer: this.#tls.peer.material.inUse },
       ...(member === null ? {} : { memory: memoryOf(member), needs: member.neededFormats() }),

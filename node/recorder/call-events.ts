@@ -2,6 +2,7 @@
 import { API_ERRORS, codeOfStatus, STATUS_NAMES } from "../../src/api/api-errors.ts";
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { TrafficVitals } from "../../src/api/gen/events.ts";
+import { REDIRECTED } from "../../src/api/impairments.ts";
 import { withoutPort } from "../../src/base/urls.ts";
 import type { ConnectionTraffic } from "../../src/grpc/connection.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
@@ -66,6 +67,7 @@ export class CallEvents {
     this.#context = context;
     this.#listeners = listeners;
     listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) => {
+      if (text === REDIRECTED) return; // The client repeats the call.
       const isUnary = kind === "unary";
       const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
       if (hasGivenUp && (!isUnary || WAITING.has(call.path))) return;

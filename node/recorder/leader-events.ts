@@ -73,8 +73,9 @@ export class LeaderEvents {
   }
 
   #causeOfLoss(next: SoftState, before: SoftState): Loss["cause"] {
-    const { links, loop } = this.#context;
-    if (loop.transferTerm === next.term && next.term > before.term) return "transfer";
+    const { health, links, loop } = this.#context;
+    if (loop.transferTerm === next.term && next.term > before.term)
+      return before.role === "leader" && health.impairment !== null ? "impaired" : "transfer";
     if (before.role === "leader") return next.term === before.term ? "quorumLost" : "deposed";
     if (links.all().some(({ peer, isGone }) => peer === before.leader && isGone))
       return "leaderGone";
@@ -97,7 +98,8 @@ export class LeaderEvents {
       events.add({ kind: "leaderFound", cause: "start", ...fields });
     else if (term === loss.term) events.add({ kind: "leaderFound", cause: "contact", ...fields });
     else {
-      const cause = loop.transferTerm === term ? "transfer" : loss.cause;
+      const cause =
+        loop.transferTerm === term && loss.cause !== "impaired" ? "transfer" : loss.cause;
       events.add({ kind: "election", cause, ...fields });
     }
   }

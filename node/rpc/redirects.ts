@@ -1,29 +1,29 @@
 /**
- * Sends the clients of an impaired member to its peers. etcd's Go client uses its endpoints in turn whatever their state, but
- * grpc-go repeats a call once, on the next endpoint, if its stream is refused. Nothing of a refused call has been executed.
+ * Sends the clients of an impaired member to its peers. etcd's Go client uses its endpoints in turn whatever their state, but it
+ * repeats a call on the next one if the call was rejected before it was executed.
  *
- * A member cannot see which endpoints a client has. So it refuses each call once, and serves the call if it comes back. A call
- * that stays away shows that the client has other endpoints. Such a client's calls come back only by chance, and then get an
- * error on which etcd's client tries again.
+ * A member cannot see which endpoints a client has. So it rejects each call once, and serves the call if it comes back. Whether
+ * most calls of a connection come back or stay away then tells if its client has other endpoints.
  */
-import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
+import { describeImpairment, type Impairment, REDIRECTED } from "../../src/api/impairments.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
 
-/** grpc-go keeps 256 KiB of a request for another attempt. */
-const REQUEST_BYTES_MAX = 250 * 1024;
-/** The only error of a server on which etcd's client repeats a write (`isSafeRetryMutableRPC`). */
-const NOT_EXECUTED = "there is no connection available";
-/** In election timeouts. A refused call is remembered for one to two periods. */
-const PERIOD_ELECTIONS = 1 / 2;
+/** A rejected call is remembered for one to two periods. etcd's client waits half a second before it opens a stream again. */
+const PERIOD_MS = 1_000;
+/** Further calls in a period are served. */
+const REJECTIONS_MAX = 50_000;
+/** With a score of this size, it is known whether a client has other endpoints. A call that is canceled stays away too. */
+const SCORE_SURE = 3;
+const SCORE_MAX = 8;
+/** The calls of a client with other endpoints come back by chance, or only look like an earlier one. */
+const REJECTIONS_WITH_OTHERS = 4;
+const IDLE_PERIODS_MAX = 120;
 /** Heartbeats after a leadership transfer in which the peers may know no leader, and would reject a watch that requires one. */
 const SETTLING_TICKS = 1;
-/** Further calls in a period are served. */
-const REFUSALS_MAX = 50_000;
-const NO_REQUEST = new Uint8Array(0);
 
 interface RedirectContext {
-  readonly config: { readonly electionMs: number; readonly heartbeatMs: number };
+  readonly config: { readonly heartbeatMs: number };
   readonly health: { readonly impairment: Impairment | null };
   isLeader(): boolean;
 }
@@ -34,14 +34,24 @@ export interface ResumableStream {
   prepareToResume(): boolean;
 }
 
-interface Refusal {
-  readonly client: string;
+/** What is known of one connection. */
+interface Client {
+  /** Calls that have stayed away, less those that have come back. */
+  score: number;
+  /** The last period in which one of its calls was rejected. */
+  period: number;
+}
+
+interface Rejection {
+  readonly client: Client;
+  /** Since such a call was last served. */
+  count: number;
   hasComeBack: boolean;
 }
 
 class Period {
   /** By `keyOf`. */
-  readonly refusals = new Map<string, Refusal>();
+  readonly rejections = new Map<string, Rejection>();
   /** The streams that were ended, by `keyOf`. */
   readonly ended = new Set<string>();
 }
@@ -49,16 +59,17 @@ class Period {
 export class Redirects {
   readonly #context: RedirectContext;
   readonly #streams = new Map<ServerCall, ResumableStream>();
+  /** By address. */
+  readonly #clients = new Map<string, Client>();
   #current = new Period();
   #previous = new Period();
-  /** The addresses of the connections whose clients have just shown that they have other endpoints. */
-  #withOthers = new Set<string>();
+  #periods = 0;
   /** Counts heartbeats instead of time, so that a pause of the process does not make it forget a call that is on its way back. */
   #ticks = 0;
   #ticksAsFollower = 0;
   /** The streams that were open when the impairment began have been offered a move. */
   #hasEndedStreams = false;
-  /** Calls that were refused, and streams that were ended. */
+  /** Calls that were rejected, and streams that were ended. */
   count = 0;
 
   constructor(context: RedirectContext) {
@@ -70,37 +81,29 @@ export class Redirects {
   }
 
   /** Returns true if it has ended the call, so that the client repeats it. Call it only while `isActive`. */
-  redirect(call: ServerCall, request: Uint8Array = NO_REQUEST): boolean {
-    if (!canRepeat(call) || request.length > REQUEST_BYTES_MAX) return false;
+  redirectCall(call: ServerCall, request: Uint8Array): boolean {
     // The call has done its waiting by now, and may have to wait again if it comes back.
-    if (request !== NO_REQUEST && this.#context.health.impairment === "process") return false;
-    const client = call.remoteAddress;
-    const key = keyOf(call, request);
-    const { refusals } = this.#current;
-    const known = refusals.get(key) ?? this.#previous.refusals.get(key);
-    if (known === undefined) {
-      if (refusals.size >= REFUSALS_MAX) return false;
-      refusals.set(key, { client, hasComeBack: false });
-      call.refuse?.();
-    } else {
-      // This may also be an equal call, and the refused one is still to come.
-      known.hasComeBack = true;
-      refusals.set(key, known);
-      if (!this.#withOthers.has(client)) return false;
-      call.end(Status.unavailable, NOT_EXECUTED);
-    }
-    this.count++;
+    if (this.#context.health.impairment === "process") return false;
+    if (!this.#maybeReject(call, crc32(request))) return false;
+    call.end(Status.unavailable, REDIRECTED);
+    return true;
+  }
+
+  /** The same for a stream that has just been opened. grpc-go repeats a refused one at once. */
+  redirectStream(call: ServerCall): boolean {
+    if (!this.#maybeReject(call, 0)) return false;
+    call.refuse?.();
     return true;
   }
 
   /** Whether the call takes the place of a stream that this member has just ended. */
   isResumed(call: ServerCall): boolean {
-    const key = keyOf(call, NO_REQUEST);
+    const key = keyOf(call, 0);
     return this.#current.ended.has(key) || this.#previous.ended.has(key);
   }
 
   onOpen(call: ServerCall, stream: ResumableStream): void {
-    if (canRepeat(call)) this.#streams.set(call, stream);
+    if (isRepeated(call)) this.#streams.set(call, stream);
   }
 
   onClose(call: ServerCall): void {
@@ -109,53 +112,85 @@ export class Redirects {
 
   /** Called at each heartbeat. */
   tick(): void {
-    const { config } = this.#context;
     this.#ticksAsFollower = this.#context.isLeader() ? 0 : this.#ticksAsFollower + 1;
     const mayEnd = this.isActive && this.#ticksAsFollower > SETTLING_TICKS;
-    if (mayEnd && !this.#hasEndedStreams) {
-      this.#ticks = 0;
-      this.#endStreams((_, stream) => stream.prepareToResume());
-    }
+    // With a token, the client logs in again before it opens a stream, and this member may be unable to answer that.
+    if (mayEnd && !this.#hasEndedStreams) this.#endStreams((call) => !hasToken(call));
     this.#hasEndedStreams = mayEnd;
-    if (++this.#ticks * config.heartbeatMs < PERIOD_ELECTIONS * config.electionMs) return;
+    if (++this.#ticks * this.#context.config.heartbeatMs < PERIOD_MS) return;
     this.#ticks = 0;
-    this.#withOthers = new Set();
-    for (const { client, hasComeBack } of this.#previous.refusals.values())
-      if (!hasComeBack) this.#withOthers.add(client);
-    this.#previous = this.#current;
-    this.#current = new Period();
-    if (!mayEnd || this.#withOthers.size === 0) return;
-    // For a client that can leave, even a new start elsewhere is better than silence.
-    this.#endStreams((call, stream) => {
-      if (!this.#withOthers.has(call.remoteAddress)) return false;
-      stream.prepareToResume();
-      return true;
-    });
+    this.#nextPeriod();
+    if (!mayEnd) return;
+    this.#endStreams(({ remoteAddress }) => hasOthers(this.#clients.get(remoteAddress)));
   }
 
-  #endStreams(shouldEnd: (call: ServerCall, stream: ResumableStream) => boolean): void {
+  #maybeReject(call: ServerCall, checksum: number): boolean {
+    const { rejections } = this.#current;
+    if (!isRepeated(call) || rejections.size >= REJECTIONS_MAX) return false;
+    const key = keyOf(call, checksum);
+    const known = rejections.get(key) ?? this.#previous.rejections.get(key);
+    const client = this.#clients.get(call.remoteAddress) ?? { score: 0, period: -1 };
+    if (known !== undefined && known.count > 0) {
+      known.hasComeBack = true;
+      if (known.count >= (hasOthers(client) ? REJECTIONS_WITH_OTHERS : 1)) {
+        known.count = 0;
+        return false;
+      }
+    } else if (client.score <= -SCORE_SURE && client.period === this.#periods) {
+      return false; // One call in each period is enough to notice that the client has found another endpoint.
+    }
+    const rejection = known ?? { client, count: 0, hasComeBack: false };
+    rejection.count++;
+    rejections.set(key, rejection);
+    client.period = this.#periods;
+    this.#clients.set(call.remoteAddress, client);
+    this.count++;
+    return true;
+  }
+
+  #nextPeriod(): void {
+    this.#periods++;
+    const changes = new Map<Client, number>();
+    for (const { client, hasComeBack } of this.#previous.rejections.values())
+      changes.set(client, (changes.get(client) ?? 0) + (hasComeBack ? -1 : 1));
+    for (const [client, change] of changes)
+      client.score = Math.max(-SCORE_MAX, Math.min(SCORE_MAX, client.score + change));
+    for (const [address, { period }] of this.#clients)
+      if (this.#periods - period > IDLE_PERIODS_MAX) this.#clients.delete(address);
+    this.#previous = this.#current;
+    this.#current = new Period();
+  }
+
+  #endStreams(isWanted: (call: ServerCall) => boolean): void {
     const { impairment } = this.#context.health;
     if (impairment === null) return;
     for (const [call, stream] of this.#streams) {
-      if (call.ended || !shouldEnd(call, stream)) continue;
-      this.#current.ended.add(keyOf(call, NO_REQUEST));
+      if (call.ended || !isWanted(call) || !stream.prepareToResume()) continue;
+      this.#current.ended.add(keyOf(call, 0));
       this.count++;
       call.end(Status.unavailable, describeImpairment(impairment));
     }
   }
 }
 
-/** Other libraries, and proxies, may pass the refusal on to the application. */
-function canRepeat(call: ServerCall): boolean {
+function hasOthers(client: Client | undefined): boolean {
+  return client !== undefined && client.score >= SCORE_SURE;
+}
+
+/** Whether the call comes from etcd's Go client. Other libraries may pass the error on to the application. */
+function isRepeated(call: ServerCall): boolean {
   return (
     call.refuse !== undefined &&
-    call.header("user-agent")?.includes("grpc-go/") === true &&
-    call.header("x-forwarded-proto") === undefined &&
-    call.header("x-forwarded-for") === undefined
+    call.header("client-api-version") !== undefined &&
+    call.header("user-agent")?.includes("grpc-go/") === true
   );
 }
 
+function hasToken(call: ServerCall): boolean {
+  return call.header("token") !== undefined || call.header("authorization") !== undefined;
+}
+
 /** Equal for all attempts of a call. etcd's client has separate streams for the watches that require a leader. */
-function keyOf(call: ServerCall, request: Uint8Array): string {
-  return `${call.remoteAddress} ${call.path} ${call.header("hasleader") ?? ""} ${crc32(request)}`;
+function keyOf(call: ServerCall, checksum: number): string {
+  return `${call.remoteAddress} ${call.path} ${call.header("hasleader") ?? ""} ${checksum}`;
 }

@@ -87,8 +87,9 @@ function buildMethod(
   const stream = (open: (call: StreamCall) => StreamReceiver): Method => ({
     kind,
     open: (call) => {
-      if (row.open !== undefined && redirect(call)) return IGNORE_ALL;
-      if (!admit(call)) return IGNORE_ALL;
+      const { redirects } = context;
+      const mayRedirect = row.redirected === true && redirects.isActive;
+      if ((mayRedirect && redirects.redirectStream(call)) || !admit(call)) return IGNORE_ALL;
       const receiver = open(call);
       return call.header("hasleader") === "true" ? watchdog.guard(call, receiver) : receiver;
     },
@@ -96,7 +97,7 @@ function buildMethod(
   if (row.open !== undefined)
     return stream((call) => guard.stream(call, () => row.open(context, call, parts)));
   if (row.answer !== undefined)
-    return stream((call) => receiveRequest(guard, redirect, call, row.answer(context, call)));
+    return stream((call) => receiveRequest(guard, call, row.answer(context, call)));
   if (row.handle !== undefined) return unary(row.handle, row.onCancel);
   if (row.onLeader !== undefined) return unary(forwarding(row.onLeader));
   if (row.compose !== undefined)
@@ -107,24 +108,22 @@ function buildMethod(
   );
 }
 
-/** Returns true if it has sent the call to another member. A stream that its row opens has no request yet. */
-type Redirection = (call: ServerCall, message?: Uint8Array) => boolean;
-
-function buildRedirection({ redirects }: RpcContext, { spec, row }: Rpc): Redirection {
-  const { redirected } = row;
+/** The function returns true if it has sent a unary call to another member. */
+function buildRedirection(
+  { redirects }: RpcContext,
+  { spec, row: { redirected } }: Rpc,
+): (call: ServerCall, message: Uint8Array) => boolean {
   if (redirected === undefined) return () => false;
-  const applies = (message?: Uint8Array): boolean => {
+  const applies = (message: Uint8Array): boolean => {
     try {
-      return (
-        redirected === true || (message !== undefined && redirected(spec.decodeRequest(message)))
-      );
+      return redirected === true || redirected(spec.decodeRequest(message));
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       return false; // The handler reports it.
     }
   };
   return (call, message) =>
-    redirects.isActive && applies(message) && redirects.redirect(call, message);
+    redirects.isActive && applies(message) && redirects.redirectCall(call, message);
 }
 
 /** A stream that this member has ended would have stayed open until the watchdog ends it. */
@@ -155,7 +154,6 @@ function buildAdmission(
 /** Checks the first message of a stream like a unary request, and ignores any further ones. */
 function receiveRequest(
   guard: Guard<unknown>,
-  redirect: Redirection,
   call: StreamCall,
   stream: RequestStream,
 ): StreamReceiver {
@@ -164,7 +162,6 @@ function receiveRequest(
     onMessage: (message) => {
       if (isReceived) return;
       isReceived = true;
-      if (redirect(call, message)) return;
       guard.request(call, message, (_context, _call, request, principal) =>
         stream.onRequest(request, principal),
       );

@@ -66,8 +66,6 @@ const READ_LISTED = {
   check: "user",
 } as const;
 
-const isLinearizable = ({ serializable }: RangeRequest): boolean => !serializable;
-
 type Services = Omit<typeof SERVICES, "Peer">;
 
 const RPCS: {
@@ -193,7 +191,7 @@ const RPCS: {
     range: {
       access: READ_RANGE,
       validate: checkRange,
-      redirected: isLinearizable,
+      redirected: ({ serializable }) => !serializable,
       learner: "served",
       handle: kv.range,
       onCancel: cancelRange,
@@ -216,7 +214,6 @@ const RPCS: {
     rangeStream: {
       access: READ_RANGE,
       validate: checkRangeStream,
-      redirected: isLinearizable,
       since: { major: 3, minor: 7 },
       answer: (context, call) => new RangeStream(context, call),
     },

@@ -58,13 +58,11 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
   #waiting: WaitingMessages | null = null;
   /** Sent with the next `canceled` response. */
   #cancelReason = "";
-  readonly #openedRevision: number;
 
   constructor(context: WatchContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
     this.#stream = context.watch.open(this);
-    this.#openedRevision = context.machine.store.revision;
     context.authenticator.openStreams.add(this);
     context.redirects.onOpen(call, this);
   }
@@ -145,15 +143,11 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
     this.#context.watch.close(this.#stream);
   }
 
-  /** The client resumes each watcher after the last revision that it has heard of, which must not be compacted. */
+  /** A stream may outlive its token, but a client without a password could not open another one. */
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;
-    const { notifiedCount, watchers } = this.#stream;
-    if (notifiedCount === watchers.size && watch.requestProgress(this.#stream)) return true;
-    const { compactRevision } = machine.store;
-    return [...watchers.values()].every(
-      ({ startRevision }) => (startRevision || this.#openedRevision) >= compactRevision,
-    );
+    if (machine.auth.enabled && identify(this.#context, this.#call).kind === "denied") return false;
+    return watch.prepareToResume(this.#stream, machine.store.compactRevision);
   }
 
   /** Cancels the watchers of keys that the user may no longer read. Ends the stream if another cluster has taken over. */

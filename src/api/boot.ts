@@ -82,6 +82,8 @@ export interface BootReport {
   readonly leader: string | null;
   /** Why peers reject this member. Set if there is no leader, and too few peers accept it for a quorum: waiting does not help. */
   readonly refusal?: string;
+  /** Set while the member serves, but is not ready because it is much slower than its peers. */
+  readonly isImpaired?: true;
   /** The namespace from which pod or disk were copied. The member is fenced, since it would join the original there. */
   readonly copyOf?: string;
   /** Certificates in use, by which the operator sees that new ones were loaded. SHA-256 fingerprints in lowercase hexadecimal. */

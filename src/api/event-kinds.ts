@@ -73,7 +73,10 @@ export interface EventCauses {
 
 export type EventKind = keyof EventCauses;
 
-/** The leader's process is gone, or it is silent. On the leader itself: it heard no quorum, or learned of a newer term. */
-export type LeaderLoss = "leaderGone" | "leaderSilent" | "quorumLost" | "deposed";
+/**
+ * The leader's process is gone, or it is silent. On the leader itself: it heard no quorum, learned of a newer term, or
+ * transferred leadership while it was impaired.
+ */
+export type LeaderLoss = "leaderGone" | "leaderSilent" | "quorumLost" | "deposed" | "impaired";
 
 export type AlarmCause = "nospace" | "corrupt" | "freeze" | "other";

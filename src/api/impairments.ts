@@ -11,3 +11,6 @@ export type Impairment = keyof typeof IMPAIRMENTS;
 export function describeImpairment(impairment: Impairment): string {
   return `this member is impaired: ${IMPAIRMENTS[impairment]}`;
 }
+
+/** An impaired member's answer to etcd's Go client, which repeats a write only after this error (`isSafeRetryMutableRPC`). */
+export const REDIRECTED = "there is no connection available";

@@ -36,7 +36,6 @@ const DEADLINE_EXCEEDED = "context deadline exceeded";
 /** A shorter deadline has passed before the call begins. */
 const TIMEOUT_MS_MIN = 1e-3;
 
-const REFUSED = "the stream was refused";
 const UNFINISHED = "grpc: too many unfinished messages";
 export class Call
   implements UnaryCall, StreamCall, StreamConsumer, MessageSink, DeadlineEntry, TurnEndListener
@@ -218,7 +217,7 @@ export class Call
 
   refuse(): void {
     if (this.ended) return;
-    this.#close(Status.unavailable, REFUSED);
+    this.#close(Status.unavailable);
     this.#stream.reset(ErrorCode.refusedStream);
   }
 
@@ -431,8 +430,7 @@ export class Call
     const { observer } = engine.options;
     if (observer === null) return;
     const elapsedMs = engine.clock.now() - this.#startMs;
-    if (status !== Status.ok && text !== REFUSED)
-      observer.onFailed?.(this.#method, this, status, text, elapsedMs);
+    if (status !== Status.ok) observer.onFailed?.(this.#method, this, status, text, elapsedMs);
     observer.onEnd(this.#method, this.#head.path, status, elapsedMs, this);
   }
 

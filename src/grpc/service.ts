@@ -144,7 +144,7 @@ export interface CallObserver {
   onStart(method: Method, path: string, call?: ServerCall): void;
   /** `elapsedMs` is measured from the request's headers to the status. Aborted calls end with CANCELLED. */
   onEnd(method: Method, path: string, status: Status, elapsedMs: number, call?: ServerCall): void;
-  /** Called before `onEnd` for any status but OK, unless the call was refused. `text` is empty for an aborted call. */
+  /** Called before `onEnd` for any status but OK. `text` is empty for an aborted call. */
   onFailed?(
     method: Method,
     call: ServerCall,

@@ -236,6 +236,7 @@ function lossText(event: Facts): string {
     leaderSilent: `${former} was silent`,
     quorumLost: `${former} heard from no quorum, and stepped down`,
     deposed: `the others had given up on ${former}`,
+    impaired: `${former} was much slower than its peers, and transferred the leadership`,
     start: "this member had just started",
     unknown: `this member did not see why ${former} was replaced`,
   });

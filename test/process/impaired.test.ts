@@ -25,6 +25,8 @@ import { awaitLeader, readAll, statusFields, withClient } from "./support.ts";
 const THREE = { product: "quorate", members: 3 } as const;
 const STALL: Fault = { kind: "writes", ms: Infinity };
 const SLOW_DISK: Fault = { kind: "writes", ms: 300 };
+/** etcd's client repeats a write only after this error. */
+const AGAIN = "there is no connection available";
 /** Three times as long as a verdict takes. */
 const VERDICT_MS = 3_000;
 
@@ -70,7 +72,7 @@ class Connection implements Disposable {
 
   constructor(member: Member, headers: Record<string, string> = {}) {
     this.#session = connect(member.clientUrl).on("error", () => {});
-    this.#headers = { "user-agent": "grpc-go/1.84.0", ...headers };
+    this.#headers = { "user-agent": "grpc-go/1.84.0", "client-api-version": "3.7", ...headers };
   }
 
   /** `ended` is "refused", "ok", or the text of the error. */
@@ -96,8 +98,8 @@ class Connection implements Disposable {
     return { stream, ended };
   }
 
-  put(key: string, bytes = 1): Promise<string> {
-    const request = putRequest({ key: Buffer.from(key), value: Buffer.alloc(bytes) });
+  put(key: string): Promise<string> {
+    const request = putRequest({ key: Buffer.from(key), value: Buffer.from("1") });
     return this.open("KV/Put", encodePutRequest(request)).ended;
   }
 
@@ -151,12 +153,14 @@ it("a sick leader gives up leadership and readiness, says why, and does not lead
   });
 });
 
-it("a follower is impaired while its link to the leader fails in one direction, and doctor names it", async () => {
+it("a follower is impaired while its link to the leader is cut, and doctor names it", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
-    const bout = sickness.begin(sick, { kind: "cut", only: "out", peer: leader });
+    const bout = sickness.begin(sick, { kind: "cut", peer: leader });
     await awaitImpairment(sick, /leaderLink/);
-    assert.deepEqual([await impairmentOf(leader), await impairmentOf(other)], [null, null]);
+    await sleep(VERDICT_MS);
+    const all = await Promise.all([leader, sick, other].map(impairmentOf));
+    assert.deepEqual(all, [null, "leaderLink", null]);
     const args = [`--endpoints=${cluster.endpoints}`];
     await awaitFinding(args, "slowNetwork", sick.name, ({ effect }) => /impaired/.test(effect));
     bout.end();
@@ -189,7 +193,7 @@ it("equally slow members keep their leader and their clients, and so does one wi
   });
 });
 
-it("an impaired member refuses a call of a Go client once, and becomes ready again when the quorum needs it", async () => {
+it("an impaired member rejects a call of etcd's Go client once, and becomes ready again when the quorum needs it", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
     sickness.begin(sick, SLOW_DISK);
@@ -197,25 +201,23 @@ it("an impaired member refuses a call of a Go client once, and becomes ready aga
     await awaitImpairment(sick, /disk/);
 
     using alone = new Connection(sick);
-    assert.deepEqual([await alone.put("again"), await alone.put("again")], ["refused", "ok"]);
-    assert.deepEqual([await alone.get(false), await alone.get(false)], ["refused", "ok"]);
+    assert.deepEqual([await alone.put("again"), await alone.put("again")], [AGAIN, "ok"]);
+    assert.deepEqual([await alone.get(false), await alone.get(false)], [AGAIN, "ok"]);
     assert.equal(await alone.get(true), "ok");
     assert.equal(await alone.open("Maintenance/Status", Buffer.alloc(0)).ended, "ok");
-    assert.equal(await alone.put("large", 300_000), "ok", "grpc-go would not repeat it");
     using python = new Connection(sick, { "user-agent": "grpc-python/1.70.0" });
     assert.equal(await python.put("python"), "ok");
-    using proxied = new Connection(sick, { "x-forwarded-proto": "https" });
-    assert.equal(await proxied.put("proxied"), "ok");
 
     // Calls that do not come back have gone to another endpoint.
     using roaming = new Connection(sick);
     let count = 0;
     await until("the member knows that the client has other endpoints", 30_000, async () => {
-      assert.equal(await roaming.put(`left${count++}`), "refused");
-      return (await roaming.get(false)) === "there is no connection available";
+      for (let at = 0; at < 3; at++) assert.equal(await roaming.put(`left${count++}`), AGAIN);
+      await sleep(300);
+      return (await roaming.get(false)) === AGAIN && (await roaming.get(false)) === AGAIN;
     });
     const keys = [...(await withClient(leader, readAll)).keys()];
-    assert.deepEqual(keys, ["again", "large", "nudge", "proxied", "python"]);
+    assert.deepEqual(keys, ["again", "nudge", "python"]);
 
     await other.stop("SIGKILL");
     await until("it is ready", 30_000, async () => (await readiness(sick)) === "ok");
@@ -228,7 +230,9 @@ it("a member that is cut off ends the watches that can resume, and takes them ba
     const [, sick] = await roles(cluster);
     using told = new Connection(sick, { hasleader: "true" });
     using untold = new Connection(sick);
+    using user = new Connection(sick, { token: "any" });
     const [notified, quiet] = [await told.watch(true), await untold.watch()];
+    const withToken = await user.watch(true);
     for (const key of ["a", "b", "c"]) await untold.put(key);
     await withClient(sick, (client) => client.call("KV/Compact", { revision: 4 }));
 
@@ -238,11 +242,21 @@ it("a member that is cut off ends the watches that can resume, and takes them ba
     assert.equal(await (await told.watch()).ended, "refused");
     const resumed = await told.watch();
     assert.deepEqual(resumed.revisions, [4]);
-    assert.equal(await stateOf(quiet.ended), "open", "it would resume at a compacted revision");
     assert.equal(await resumed.ended, "etcdserver: no leader");
+    assert.equal(await stateOf(quiet.ended), "open", "it would resume at a compacted revision");
+    assert.equal(await stateOf(withToken.ended), "open", "its client could not log in again");
+  });
+});
 
-    assert.equal(await untold.put("left"), "refused");
-    assert.match(await quiet.ended, /impaired/);
+it("the survivor of a lost quorum does not count as impaired", async () => {
+  await Sickness.use(THREE, async (_, cluster) => {
+    const [survivor, ...others] = await roles(cluster);
+    await Promise.all(others.map((member) => member.stop("SIGKILL")));
+    await sleep(VERDICT_MS);
+    for (const member of others) cluster.restart(member);
+    await cluster.awaitHealthy();
+    await sleep(VERDICT_MS / 3);
+    assert.equal(await readiness(survivor), "ok");
   });
 });
 

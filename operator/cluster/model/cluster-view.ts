@@ -158,7 +158,10 @@ function buildSlot(
     member !== null &&
     pod !== null &&
     !isTerminating(pod) &&
-    (isReady(pod) || isOutdatedReplica(observed, journal.pinned.follow)) &&
+    // An impaired member becomes ready as soon as the quorum needs it.
+    (isReady(pod) ||
+      boot?.isImpaired === true ||
+      isOutdatedReplica(observed, journal.pinned.follow)) &&
     state !== null &&
     state.memberId === member.id &&
     state.leader !== null &&

@@ -181,14 +181,19 @@ export interface HealthReport {
   /** `sent_ms` of the receiver's last report, or 0 if there was none, and how long ago that report arrived. */
   echoMs: number;
   heldMs: number;
+  /** The leader that the sender knows; 0 if none. */
+  leader: bigint;
 }
 
 export function healthReport(init: Partial<HealthReport> | null = null): HealthReport {
-  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0 };
+  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0, leader: 0n };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendHealthReport(w: Writer, m: HealthReport): void {
+  if (m.leader !== 0n) {
+    w.id(72, m.leader);
+  }
   if (m.heldMs !== 0) {
     w.int(64, m.heldMs);
   }
@@ -221,7 +226,7 @@ export function encodeHealthReport(m: HealthReport): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
+const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]);
 
 export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
   while (r.at < r.end) {
@@ -257,6 +262,10 @@ export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
       }
       case 64: {
         m.heldMs = r.uint64();
+        break;
+      }
+      case 72: {
+        m.leader = r.uint64Id();
         break;
       }
       default:

@@ -996,6 +996,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"sent_ms","property":"sentMs","number":6,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"echo_ms","property":"echoMs","number":7,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"held_ms","property":"heldMs","number":8,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"leader","property":"leader","number":9,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
   ]),
   Handshake: defineMessage("quorate.Handshake", handshake, encodeHandshake, decodeHandshake, [
     {"name":"cluster_id","property":"clusterId","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},

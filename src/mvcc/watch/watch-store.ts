@@ -212,12 +212,25 @@ export class WatchStore {
     return true;
   }
 
-  /** Answers a WatchProgressRequest with one response if all watchers of the stream are up to date. Returns whether it has. */
-  requestProgress(stream: WatchStream): boolean {
+  /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */
+  requestProgress(stream: WatchStream): void {
     this.#flushAll();
-    if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return false;
-    for (const watcher of stream.watchers.values()) if (!this.#hasAll(watcher)) return false;
+    if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
+    for (const watcher of stream.watchers.values()) if (!this.#hasAll(watcher)) return;
     this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
+  }
+
+  /** Whether a client could resume all watchers of the stream elsewhere. If so, it sends the progress notifications. */
+  prepareToResume(stream: WatchStream, compactRevision: number): boolean {
+    this.#flushAll();
+    const watchers = [...stream.watchers.values()];
+    const isNotified = (watcher: Watcher): boolean =>
+      watcher.progressNotify && this.#hasAll(watcher) && !this.#isOverLimit(stream);
+    const canResume = (watcher: Watcher): boolean =>
+      isNotified(watcher) || watcher.resumeRevision >= Math.max(1, compactRevision);
+    if (!watchers.every(canResume)) return false;
+    for (const { id } of watchers.filter(isNotified))
+      this.#deliver(stream, "progress", id, NO_EVENTS);
     return true;
   }
 
@@ -354,6 +367,7 @@ export class WatchStore {
         continue;
       }
       watcher.pending = null;
+      watcher.resumeRevision = watcher.pendingFrom + 1;
       this.#deliverEvents(watcher, pending);
     }
     dirty.length = 0;

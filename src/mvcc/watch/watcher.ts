@@ -95,6 +95,8 @@ export class Watcher {
   pendingFrom = 0;
   /** Whether it becomes unsynced at the end of this write, and gets no further events until then. */
   fallsBehind = false;
+  /** A client that resumes it begins at this revision or later, and gets no event twice. 0 if that is not certain. */
+  resumeRevision: number;
   /** Whether it got no events since the last progress notification was due. */
   idle = false;
 
@@ -107,6 +109,7 @@ export class Watcher {
     this.end = rangeEnd === "\0" ? null : rangeEnd;
     this.startRevision = request.startRevision;
     this.minRevision = request.startRevision;
+    this.resumeRevision = request.startRevision;
     this.progressNotify = request.progressNotify;
     this.prevKv = request.prevKv;
     this.noPut = request.noPut;

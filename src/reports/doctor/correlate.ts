@@ -41,6 +41,7 @@ const LEADER_LOSSES: ReadonlySet<string> = new Set([
   "leaderSilent",
   "quorumLost",
   "deposed",
+  "impaired",
 ]);
 /** Members notice a silent peer after four or five seconds. */
 const NOTICE_MS = 6_000;
@@ -133,7 +134,7 @@ function electionsOf({ events, members }: Evidence): Election[] {
   const records = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
   return [...Map.groupBy(records, ({ term }) => term).values()].flatMap((views) => {
     const winner = views.find(({ member, peer }) => member === peer);
-    if (winner?.cause === "transfer") return [];
+    if (winner?.cause === "transfer" && !views.some(({ cause }) => cause === "impaired")) return [];
     const losses = views.filter(({ cause }) => LEADER_LOSSES.has(cause));
     const view =
       losses.find((one) => one === winner) ?? losses.toSorted((a, b) => a.totalMs - b.totalMs)[0];
@@ -189,7 +190,10 @@ function lostQuorum(
 
 function unexplained({ former, cause: loss, untilMs, leaderlessMs }: Election): Fault {
   const how = loss === "leaderGone" ? "closed its connections" : "lost contact with its followers";
-  const cause = `The leader ${former} ${how}. No member has recorded why.`;
+  const cause =
+    loss === "impaired"
+      ? `The leader ${former} was much slower than its peers. Its log says in which way.`
+      : `The leader ${former} ${how}. No member has recorded why.`;
   const period = { fromMs: untilMs - leaderlessMs, untilMs, isOngoing: false };
   return { ...period, kind: "election", member: former, severity: "warning", cause };
 }

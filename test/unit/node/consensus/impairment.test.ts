@@ -9,7 +9,7 @@ const disk = (ms: number): Delays => ({ ...FAST, disk: ms });
 /** Returns the milliseconds until the verdict changes; null if it does not. `pattern` is repeated. */
 function untilChange(
   judge: ImpairmentJudge,
-  pattern: readonly (readonly [cause: "disk" | null, ms: number])[],
+  pattern: readonly (readonly [cause: "disk" | "network" | null, ms: number])[],
 ): number | null {
   const before = judge.impairment;
   for (let ms = 0; ms < 60_000;) {
@@ -50,6 +50,18 @@ describe("the verdict", () => {
     assert.equal(untilChange(judge, [["disk", 100]]), 1_000);
     assert.equal(untilChange(judge, [["disk", 100]]), null);
     assert.equal(untilChange(judge, [[null, 100]]), 6_000);
+  });
+
+  it("names another cause once only that one has held for as long", () => {
+    const judge = new ImpairmentJudge(1_000);
+    untilChange(judge, [["disk", 100]]);
+    const mixed = [
+      ["network", 400],
+      ["disk", 100],
+    ] as const;
+    assert.equal(untilChange(judge, mixed), null);
+    assert.equal(untilChange(judge, [["network", 100]]), 1_000);
+    assert.equal(judge.impairment, "network");
   });
 
   it("does not follow from single pauses, however long", () => {

@@ -66,6 +66,14 @@ describe("a rollout whose new pod", () => {
       assert.match(action.message, says);
     });
 
+  it("serves, and is unready only because it is impaired, goes on as if it were ready", () => {
+    const planWith = (sketch: MemberSketch): Action =>
+      next({ members: [{ leads: true, ...old }, old, sketch], operation: ROLLING });
+    const pod = { conditions: [{ type: "Ready", status: "False" } as const] };
+    assert.deepEqual(planWith({ pod, boot: { isImpaired: true } }), planWith({}));
+    assert.notDeepEqual(planWith({ pod }), planWith({}));
+  });
+
   it("does not run yet waits for it", () => {
     for (const sketch of [
       podWith({ state: { waiting: { reason: "ContainerCreating" } } }),

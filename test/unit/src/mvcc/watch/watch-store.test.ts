@@ -81,6 +81,30 @@ describe("WatchStore, crowds", () => {
   });
 });
 
+describe("WatchStore, preparing a client to resume", () => {
+  it("a watcher can resume after its last event or at its start revision, unless that is compacted", () => {
+    const setup = new Setup();
+    const canResume = (compacted: number) => setup.store.prepareToResume(setup.stream, compacted);
+    setup.watch("a");
+    assert.equal(canResume(0), false, "etcd's client would get the last change before the watch");
+    setup.turn(["a", "1"]);
+    setup.turn(["b", "1"], ["c", "1"]);
+    assert.deepEqual([canResume(3), canResume(4)], [true, false]);
+    setup.watch("b", { startRevision: 2 });
+    assert.deepEqual([canResume(2), canResume(3)], [true, false]);
+  });
+
+  it("only watchers that have asked for progress notifications get one", () => {
+    const setup = new Setup();
+    setup.watch("a", { progressNotify: true });
+    setup.watch("b");
+    setup.turn(["b", "1"]);
+    setup.sink.take();
+    assert.equal(setup.store.prepareToResume(setup.stream, 2), true);
+    assert.deepEqual(setup.sink.take(), ["0 progress 2"]);
+  });
+});
+
 describe("WatchStore, delivering", () => {
   it("all events of a turn are in one response, in order", () => {
     const setup = new Setup();
