@@ -257,6 +257,9 @@ describe("kubectl quorate ctl", () => {
     stub.objects.set(PATHS.certificate.replace("client", "operator"), secret(files));
     setCluster({ auth: { rootSecretRef: { name: "root" } } });
     await prepare("member", "add", "kv-1", `--peer-urls=https://${refusing.endpoint}`, ROOT);
+    await until("the leader steps down", WAIT_MS_MAX, () =>
+      readFileSync(cluster.member(0).logFile, "utf8").includes("lost contact with the quorum"),
+    );
     setPods(["kv-1", false], ["kv-0", false]);
     const { code, stdout, stderr } = await plugin("doctor", "kv", "--quick");
     assert.match(stdout, /^PROBLEM .*(quorum|leader)/m, stderr);
