@@ -25,6 +25,8 @@ export interface LoopStateMachine {
   /** Applies an entry. False if a part of it remains, which `resume` continues. */
   apply(entry: Entry): boolean;
   resume(): boolean;
+  /** Reads what `resume` would block for; null if there is nothing to read. */
+  load(): Promise<void> | null;
   /** The members as of the last applied entry. */
   membership(): { readonly voters: readonly bigint[]; readonly learners: readonly bigint[] };
 }

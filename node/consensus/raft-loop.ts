@@ -69,6 +69,8 @@ export class RaftLoop {
   #committedAt = 0;
   /** The entry at `#committedAt` has been applied in part. */
   #applying = false;
+  /** The read from the disk for which that entry waits. */
+  #loading: Promise<void> | null = null;
   /** Start time and first index of the entries that were applied since the clock was last read. */
   #applySinceMs = 0;
   #applySinceIndex = 0;
@@ -397,6 +399,7 @@ export class RaftLoop {
     this.#committed = [];
     this.#committedAt = 0;
     this.#applying = false;
+    this.#loading = null;
     this.#options.events.installSnapshot(mark);
     this.#applied = mark.index;
     this.#lazyHardState = null;
@@ -430,9 +433,9 @@ export class RaftLoop {
     if (waitedMs !== null) this.#options.stats.readIndexes.observe(waitedMs / 1000);
   }
 
-  /** Applies committed entries until `until`. Returns true if some are left. */
+  /** Applies committed entries until `until`. Returns true if some are left that the next turn can apply. */
   #applyUntil(until: number): boolean {
-    if (this.#committedAt === this.#committed.length) return false;
+    if (this.#committedAt === this.#committed.length || this.#loading !== null) return false;
     const machine = this.#options.machine();
     let sinceClock = 0;
     let bytes = 0;
@@ -441,7 +444,7 @@ export class RaftLoop {
     while (this.#committedAt < this.#committed.length) {
       const entry = this.#committed[this.#committedAt];
       assert(entry !== undefined, "the queue of committed entries has no hole");
-      if (!this.#applyOne(machine, entry)) return true;
+      if (!this.#applyOne(machine, entry)) return !this.#maybeLoad(machine);
       bytes += entry.data.length;
       if (++sinceClock >= ENTRIES_PER_CLOCK_READ || bytes >= BYTES_PER_CLOCK_READ) {
         unsentBytes += bytes;
@@ -462,6 +465,23 @@ export class RaftLoop {
       this.#committedAt = 0;
     }
     return false;
+  }
+
+  /** Returns whether the current entry has to wait for the disk. */
+  #maybeLoad(machine: LoopStateMachine): boolean {
+    const loading = machine.load();
+    if (loading === null) return false;
+    this.#loading = loading;
+    // A snapshot or a stop closes the store under the read, whose outcome then means nothing.
+    const isAwaited = (): boolean => this.#loading === loading && !this.#stopped;
+    const onLoaded = (): void => {
+      if (isAwaited()) this.#loading = null;
+      this.schedule();
+    };
+    loading.then(onLoaded, (error: unknown) => {
+      if (isAwaited()) this.#options.onFatal(error);
+    });
+    return true;
   }
 
   #beginApply(now: number): void {

@@ -2,8 +2,9 @@
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { TxnRequest } from "../../src/api/gen/kv.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
+import type { Pin } from "../../src/mvcc/pins.ts";
 import { isEmptyTxn } from "../../src/state-machine/authorize.ts";
-import { Executor } from "../../src/state-machine/txn.ts";
+import { type Branch, Executor } from "../../src/state-machine/txn.ts";
 import type { Timeline } from "../stats/log-timeline.ts";
 import type { Phases } from "../stats/request-trace.ts";
 import { fail, failWith, takeoverError } from "../consensus/propose.ts";
@@ -42,29 +43,46 @@ export function isSerializable({ success, failure }: TxnRequest): boolean {
 /** A serializable transaction is served without a read index, so it has no `times`. */
 class ReadTxnCall extends ReadCall<TxnRequest> {
   serve(): void {
-    const { context, call, request } = this;
-    if (call.hasBackpressure) {
-      call.onConnectionDrained(() => this.serve());
-      return;
-    }
+    const { call } = this;
+    if (call.hasBackpressure) call.onConnectionDrained(() => this.serve());
+    else void this.#compare();
+  }
+
+  /** Replies before it returns, unless it needs the disk. Entries are applied meanwhile, so it reads at one pinned revision. */
+  async #compare(): Promise<void> {
+    const { context, call } = this;
     const { machine } = context;
     const executor = new Executor(machine.store, machine.lessor);
+    const pin = machine.store.pin(executor.currentPosition());
+    try {
+      const work = executor.loadBranch(this.request, pin);
+      let step = work.next();
+      if (step.done !== true) call.expectReply(context.diskReads.expectedBytes);
+      while (step.done !== true && !call.ended)
+        step = work.next(await machine.store.records(step.value));
+      if (step.done === true && context.machine === machine)
+        return this.#reply(executor, step.value, pin);
+    } catch (error) {
+      if (context.machine === machine) failWith(call, error);
+    }
+    pin.release();
+    // A snapshot has replaced the store.
+    if (context.machine !== machine && !call.ended) await this.#compare();
+  }
+
+  /** Releases `pin` once the ranges are read. */
+  #reply(executor: Executor, branch: Branch, pin: Pin): void {
+    const { context, call, request } = this;
     const check = (): ApiError | null =>
       isEmptyTxn(request) ? null : outdated(context, this.principal);
-    try {
-      const branch = executor.branch(request);
-      const takeover = this.times === null ? null : takeoverError(context, this.isFresh);
-      const error = takeover ?? check() ?? executor.check(branch, machine.versions);
-      if (error !== null) {
-        fail(call, error);
-        return;
-      }
-      const op = executor.read(branch);
-      const pin = machine.store.pin(executor.currentPosition());
-      replyOp(context, call, op, machine.store.revision, () => pin.release(), check);
-    } catch (error) {
-      failWith(call, error);
+    const takeover = this.times === null ? null : takeoverError(context, this.isFresh);
+    const error = takeover ?? check() ?? executor.check(branch, context.machine.versions, pin.main);
+    if (error === null) {
+      replyOp(context, call, executor.read(branch, pin), pin.main, () => pin.release(), check);
+      return;
     }
+    fail(call, error);
+    pin.release();
   }
 
   describe(): object {

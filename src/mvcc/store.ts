@@ -184,10 +184,19 @@ export class Store implements History {
 
   /** Like `current` for the keys [key, end) in order, until the visitor returns false. */
   forEachCurrent(key: Key, end: Key, visitor: (version: Version) => boolean): void {
-    const { headMain, headSub } = this.#core;
+    this.forEachAt(key, end, { main: this.#core.headMain, sub: this.#core.headSub }, visitor);
+  }
+
+  /** The version of `key` at a position that the caller has pinned or has just got. */
+  versionAt(key: Key, { main, sub }: Position): Version | null {
+    return this.#core.index.at(key, main, sub);
+  }
+
+  /** Like `versionAt` for the keys [key, end) in order, until the visitor returns false. */
+  forEachAt(key: Key, end: Key, at: Position, visitor: (version: Version) => boolean): void {
     const visit: LeafVisitor = (leaf, from, to) => {
       for (let slot = from; slot < to; slot++) {
-        const version = slotVersionAt(leaf, slot, headMain, headSub);
+        const version = slotVersionAt(leaf, slot, at.main, at.sub);
         if (version !== null && !visitor(version)) return false;
       }
       return true;
@@ -200,7 +209,12 @@ export class Store implements History {
     return pastChanges(this.#core, key, before, count);
   }
 
-  /** The encoded KeyValue of a version. May block the event loop, so only for applying entries. */
+  /** The encoded KeyValue of a version, unless that means waiting for the disk. Copy it to keep it. Throws "corruption". */
+  recordNow(version: Version): Uint8Array | undefined {
+    return version.record ?? this.#core.storedRecords.now(version.main, version.sub);
+  }
+
+  /** Like `recordNow`, but blocks the event loop until the disk has answered. */
   recordSync(version: Version): Uint8Array {
     return version.record ?? this.#core.storedRecords.loadSync(version.main, version.sub);
   }

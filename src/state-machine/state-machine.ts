@@ -17,7 +17,7 @@ import {
   type FollowedUsers,
   FollowState,
 } from "../api/gen/command.ts";
-import type { TxnRequest } from "../api/gen/kv.ts";
+import type { PutRequest, TxnRequest } from "../api/gen/kv.ts";
 import { Auth } from "../auth/auth.ts";
 import type { Backend } from "../backend/backend.ts";
 import { BackendBuffer } from "../backend/buffer.ts";
@@ -38,7 +38,8 @@ import { type ChangePoint, Following } from "./following.ts";
 import { Members, type Member } from "./members.ts";
 import type { LogEntry, StateMachineEvents, StateMachineOptions } from "./ports.ts";
 import { oldestRevision, type OpReply, type Reply } from "./reply.ts";
-import { Executor } from "./txn.ts";
+import { RunningEntry } from "./running-entry.ts";
+import { Executor, keepsContent, needsRecords, putsOf, type Work } from "./txn.ts";
 import { type Rules, Versions } from "./versions.ts";
 
 const KEYS_REVOKED_PER_SLICE = 4_000;
@@ -61,8 +62,7 @@ export class StateMachine {
   readonly #executor: Executor;
   readonly #requestId: RequestId = { prefix: 0, sequence: 0 };
   #events: StateMachineEvents | null = null;
-  /** An entry that is applied in slices, with the remaining work. */
-  #running: { readonly entry: LogEntry; readonly work: Generator<undefined, Reply> } | null = null;
+  #running: RunningEntry | null = null;
   /** Whether a call on this member waits for the current entry. */
   #isWaiting = false;
   /** Whether the reply to the current entry refers to versions of keys, which the waiting call reads. */
@@ -194,30 +194,43 @@ export class StateMachine {
     this.#term = entry.term;
     const outcome = this.#start(decodeCommand(entry.data));
     if ("next" in outcome) {
-      this.#running = { entry, work: outcome };
-      return this.resume();
+      this.#running = new RunningEntry(entry, outcome, this.store);
+      return this.#step();
     }
     this.#finish(entry, outcome);
     return true;
   }
 
+  /** Reads what the next slice needs from the disk; null if it needs nothing. Without this, `resume` blocks to read it. */
+  load(): Promise<void> | null {
+    return this.#running?.needsRecords === true ? this.#running.load() : null;
+  }
+
   /** Applies the next slice of the entry. Returns false if more remain. */
   resume(): boolean {
+    // A call that has timed out meanwhile would never release the pin of its reply.
+    this.#isWaiting &&= this.#events?.isWaiting(this.#requestId.sequence) ?? false;
+    this.#wantsRows &&= this.#isWaiting;
+    return this.#step();
+  }
+
+  #step(): boolean {
     const running = this.#running;
     assert(running !== null, "an entry was begun");
-    const step = running.work.next();
-    if (step.done !== true) return false;
+    const reply = running.step();
+    if (reply === null) return false;
     this.#running = null;
-    this.#finish(running.entry, step.value);
+    this.#finish(running.entry, reply);
     return true;
   }
 
   /**
    * Writes everything that was applied to the store, and closes it. Finishes an entry of which slices remain, because the store
-   * takes only whole entries. No more events are reported.
+   * takes only whole entries, unless it has not changed anything yet. No more events are reported.
    */
   async close(): Promise<void> {
     this.#events = null;
+    if (this.#running?.needsRecords === true) this.#running = null;
     while (this.#running !== null && !this.resume()) await this.#options.scheduler.turn();
     await this.store.close();
     await this.buffer.close();
@@ -229,7 +242,7 @@ export class StateMachine {
     if (this.#isWaiting) this.#events?.onReply(this.#requestId.sequence, reply);
   }
 
-  #start(command: Command): Reply | Generator<undefined, Reply> {
+  #start(command: Command): Reply | Work<Reply> {
     const { kind } = command;
     if (kind === null) throw unknownCommand();
     this.#kind = kind.kind;
@@ -237,7 +250,7 @@ export class StateMachine {
     return error === null ? this.#run(command, kind, this.versions) : this.#error(error);
   }
 
-  #run(command: Command, kind: CommandKind, rules: Rules): Reply | Generator<undefined, Reply> {
+  #run(command: Command, kind: CommandKind, rules: Rules): Reply | Work<Reply> {
     switch (kind.kind) {
       case "put":
         return this.#put(kind);
@@ -265,7 +278,7 @@ export class StateMachine {
   }
 
   /** Applies commands that do not write keys directly. */
-  #startOther(command: Command, kind: CommandKind): Reply | Generator<undefined, Reply> {
+  #startOther(command: Command, kind: CommandKind): Reply | Work<Reply> {
     switch (kind.kind) {
       case "leaseGrant":
         return this.#leaseGrant(kind.value.id, kind.value.ttl);
@@ -357,7 +370,7 @@ export class StateMachine {
   }
 
   /** Applies an entry of the followed cluster's log as that cluster has. The reply does not tell whether it failed there. */
-  #followedEntry({ index, term, data }: FollowedEntry): Reply | Generator<undefined, Reply> {
+  #followedEntry({ index, term, data }: FollowedEntry): Reply | Work<Reply> {
     const { record } = this.following;
     if (record.state !== FollowState.following || this.following.followsEtcd)
       return this.#error(this.#notFollowing());
@@ -370,18 +383,14 @@ export class StateMachine {
     return this.#done();
   }
 
-  *#finishOfSource(
-    work: Generator<undefined, Reply>,
-    index: number,
-    term: number,
-  ): Generator<undefined, Reply> {
+  *#finishOfSource(work: Work<Reply>, index: number, term: number): Work<Reply> {
     yield* work;
     this.following.advance(index, term);
     return this.#done();
   }
 
   /** Returns null for entries that concern only the source: its members, tokens and alarms. */
-  #runOfSource(command: Command): Reply | Generator<undefined, Reply> | null {
+  #runOfSource(command: Command): Reply | Work<Reply> | null {
     const { kind } = command;
     if (kind === null) throw unknownCommand();
     switch (kind.kind) {
@@ -407,7 +416,7 @@ export class StateMachine {
   }
 
   /** Writes one revision of the followed etcd. Every event is also a check that the data are the same. */
-  #followedRevision(followed: FollowedRevision): Reply | Generator<undefined, Reply> {
+  #followedRevision(followed: FollowedRevision): Reply | Work<Reply> {
     if (this.following.record.state !== FollowState.following || !this.following.followsEtcd)
       return this.#error(this.#notFollowing());
     const { revision } = followed;
@@ -419,7 +428,7 @@ export class StateMachine {
     return this.#writeRevision(followed);
   }
 
-  *#writeRevision(followed: FollowedRevision): Generator<undefined, Reply> {
+  *#writeRevision(followed: FollowedRevision): Work<Reply> {
     const difference = yield* differenceOf(followed, this.store);
     if (difference !== null) {
       this.following.diverge(difference);
@@ -452,24 +461,43 @@ export class StateMachine {
     return isDiverged ? FOLLOW_ERRORS.diverged : FOLLOW_ERRORS.notFollowing;
   }
 
-  #put(kind: Extract<CommandKind, { kind: "put" }>): Reply {
+  #put(kind: Extract<CommandKind, { kind: "put" }>): Reply | Work<Reply> {
     const error = this.#executor.checkPut(kind.value);
     if (error !== null) return this.#error(error);
+    return keepsContent(kind.value) ? this.#loadAndPut(kind.value) : this.#writePut(kind.value);
+  }
+
+  *#loadAndPut(request: PutRequest): Work<Reply> {
+    yield* this.#executor.loadKept([request]);
+    return this.#writePut(request);
+  }
+
+  #writePut(request: PutRequest): Reply {
     const txn = this.store.beginWrite();
-    const op = this.#executor.put(txn, kind.value, this.#wantsRows);
+    const op = this.#executor.put(txn, request, this.#wantsRows);
     this.#end(txn);
     if (op.previous === null) return { kind: "op", op, revision: this.store.revision, pin: null };
     return this.#opReply(op, true);
   }
 
-  #txn(request: TxnRequest, rules: Rules): Reply | Generator<undefined, Reply> {
+  #txn(request: TxnRequest, rules: Rules): Reply | Work<Reply> {
+    if (needsRecords(request)) return this.#loadAndRun(request, rules);
     const branch = this.#executor.branch(request);
     const error = this.#executor.check(branch, rules);
     if (error !== null) return this.#error(error);
     return this.#write((txn) => this.#executor.run(txn, branch, this.#wantsRows));
   }
 
-  *#write(work: (txn: WriteTxn) => Generator<undefined, OpReply>): Generator<undefined, Reply> {
+  *#loadAndRun(request: TxnRequest, rules: Rules): Work<Reply> {
+    const executor = this.#executor;
+    const branch = yield* executor.loadBranch(request, executor.currentPosition());
+    const error = executor.check(branch, rules);
+    if (error !== null) return this.#error(error);
+    yield* executor.loadKept(putsOf(branch));
+    return yield* this.#write((txn) => executor.run(txn, branch, this.#wantsRows));
+  }
+
+  *#write(work: (txn: WriteTxn) => Generator<undefined, OpReply>): Work<Reply> {
     const txn = this.store.beginWrite();
     const op = yield* work(txn);
     return this.#opReply(op, this.#end(txn));
@@ -522,7 +550,7 @@ export class StateMachine {
   }
 
   /** Deletes all keys of the lease in one revision, in key order. */
-  *#revoke(id: bigint): Generator<undefined, Reply> {
+  *#revoke(id: bigint): Work<Reply> {
     const outcome = this.lessor.revoke(id);
     if (outcome.kind === "notFound") return this.#error(API_ERRORS.leaseNotFound);
     const txn = this.store.beginWrite();

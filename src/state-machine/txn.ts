@@ -3,7 +3,8 @@
  * operations of the chosen branches run in order and see the changes of earlier ones. All preconditions are checked before the
  * first change, so that a transaction is applied completely or not at all.
  */
-import { compareBytes, EMPTY, toKey, type Key } from "../base/bytes.ts";
+import { assertDefined } from "../base/assert.ts";
+import { compareBytes, EMPTY, successor, toKey, type Key } from "../base/bytes.ts";
 import { API_ERRORS, type ApiError } from "../api/api-errors.ts";
 import { CompareResult, CompareTarget } from "../api/gen/kv.ts";
 import type {
@@ -18,6 +19,7 @@ import { NO_LEASE, type Lessor } from "../lease/lessor.ts";
 import { SUB_MAX } from "../mvcc/key-index.ts";
 import { leaseOf, valueOf } from "../mvcc/record.ts";
 import type { Position } from "../mvcc/pins.ts";
+import type { Revision } from "../mvcc/revision.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { Version } from "../mvcc/version.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
@@ -27,6 +29,17 @@ import type { DeleteRangeReply, OpReply, PutReply, TxnReply } from "./reply.ts";
 
 /** Keys to delete before the event loop gets a turn. `WriteTxn.deleteRange` itself stops after fewer. */
 const DELETED_KEYS_PER_SLICE = 4_000;
+
+/** The records that a compare of a range has in memory at a time. */
+const RECORDS_PER_LOAD = 32;
+
+/** Work that changes nothing. It yields the versions whose records must be read from the disk, and continues with those records. */
+export type Loading<Result> = Generator<readonly Version[], Result, readonly Uint8Array[]>;
+
+/** Work that may begin like `Loading`, and then yields undefined between slices of its changes. */
+export type Work<Result> = Generator<readonly Version[] | undefined, Result, readonly Uint8Array[]>;
+
+type Content = Pick<PutRequest, "value" | "lease">;
 
 /** The revision of a range that must fail as compacted. Older releases reject it too, as a future one. See portable-write.ts. */
 export const ALWAYS_COMPACTED: number = Number.MAX_SAFE_INTEGER - 1;
@@ -43,15 +56,17 @@ export interface Branch {
 export class Executor {
   readonly #store: Store;
   readonly #lessor: Lessor;
+  /** What the puts with `ignoreValue` or `ignoreLease` write, from `loadKept` until they run. */
+  readonly #kept = new Map<PutRequest, Content>();
 
   constructor(store: Store, lessor: Lessor) {
     this.#store = store;
     this.#lessor = lessor;
   }
 
-  /** Evaluates all compares and chooses the branches. */
+  /** Evaluates all compares and chooses the branches, unless the request `needsRecords`. */
   branch(request: TxnRequest): Branch {
-    const succeeded = request.compare.every((compare) => this.#holds(compare));
+    const succeeded = request.compare.every((compare) => this.#holds(compare, null));
     const ops = succeeded ? request.success : request.failure;
     const nested: Branch[] = [];
     for (const op of ops) {
@@ -60,11 +75,34 @@ export class Executor {
     return { succeeded, ops, nested };
   }
 
+  /** Like `branch`, for any request. `at` must be pinned if entries are applied meanwhile. */
+  *loadBranch(request: TxnRequest, at: Position): Loading<Branch> {
+    let succeeded = true;
+    for (const compare of request.compare)
+      succeeded &&= comparesRecords(compare)
+        ? yield* this.#holdsForRecords(compare, at)
+        : this.#holds(compare, at);
+    const ops = succeeded ? request.success : request.failure;
+    const nested: Branch[] = [];
+    for (const { request: op } of ops) {
+      if (op?.kind === "requestTxn") nested.push(yield* this.loadBranch(op.value, at));
+    }
+    return { succeeded, ops, nested };
+  }
+
+  /** Loads the values and leases that these puts keep. All of the puts must run afterward. */
+  *loadKept(puts: readonly PutRequest[]): Loading<void> {
+    for (const put of puts.filter(keepsContent)) {
+      const version = this.#store.current(toKey(put.key));
+      if (version !== null) this.#kept.set(put, contentOf(put, yield* this.#record(version)));
+    }
+  }
+
   /** Checks the preconditions of the chosen branches. Returns null if all hold. */
-  check(branch: Branch, rules: Rules): ApiError | null {
+  check(branch: Branch, rules: Rules, revision: number = this.#store.revision): ApiError | null {
     let nested = 0;
     for (const { request } of branch.ops) {
-      const error = this.#checkOp(request, branch.nested[nested], rules);
+      const error = this.#checkOp(request, branch.nested[nested], rules, revision);
       if (request?.kind === "requestTxn") nested++;
       if (error !== null) return error;
     }
@@ -80,8 +118,8 @@ export class Executor {
       : null;
   }
 
-  checkRange(request: RangeRequest, rules: Rules): ApiError | null {
-    const { revision, compactRevision } = this.#store;
+  checkRange(request: RangeRequest, rules: Rules, revision: number): ApiError | null {
+    const { compactRevision } = this.#store;
     if (request.revision === ALWAYS_COMPACTED) return API_ERRORS.compacted;
     if (request.revision > revision) return API_ERRORS.futureRevision;
     // In etcd a negative revision means the latest for a single Range, and a compacted one for a range inside a transaction.
@@ -92,13 +130,7 @@ export class Executor {
 
   put(txn: WriteTxn, request: PutRequest, isWaiting: boolean): PutReply {
     const key = toKey(request.key);
-    let { value, lease } = request;
-    if (request.ignoreValue || request.ignoreLease) {
-      const now = txn.current(key);
-      const record = now === null ? null : this.#store.recordSync(now);
-      if (request.ignoreValue && record !== null) value = valueOf(record);
-      if (request.ignoreLease && record !== null) lease = leaseOf(record);
-    }
+    const { value, lease } = keepsContent(request) ? this.#takeKept(txn, key, request) : request;
     const previous = txn.put(key, value, lease);
     this.#lessor.detach(key);
     if (lease !== NO_LEASE) this.#lessor.attach(lease, key);
@@ -107,6 +139,15 @@ export class Executor {
       revision: txn.revision,
       previous: isWaiting && request.prevKv ? previous : null,
     };
+  }
+
+  #takeKept(txn: WriteTxn, key: Key, request: PutRequest): Content {
+    const kept = assertDefined(this.#kept.get(request), "what a put keeps was loaded");
+    this.#kept.delete(request);
+    const now = txn.current(key);
+    if (now === null) return request;
+    // A record that this transaction has written is still in memory.
+    return now.main === txn.main ? contentOf(request, this.#store.recordSync(now)) : kept;
   }
 
   /** Yields after each slice of keys, so that the event loop gets a turn. */
@@ -173,14 +214,14 @@ export class Executor {
   }
 
   /** Runs a transaction that has only ranges, without nested transactions. */
-  read(branch: Branch): TxnReply {
-    const { revision } = this.#store;
+  read(branch: Branch, at: Position): TxnReply {
+    const revision = at.main as Revision;
     const responses: OpReply[] = [];
     if (branch.ops.length > 1) this.#store.counts.txns++;
     for (const { request } of branch.ops) {
       if (request?.kind === "requestRange") {
         this.#store.counts.ranges++;
-        const position = positionOf(request.value, this.currentPosition());
+        const position = positionOf(request.value, at);
         responses.push({ kind: "range", revision, request: request.value, position });
       }
     }
@@ -191,14 +232,15 @@ export class Executor {
     request: RequestOp["request"],
     nested: Branch | undefined,
     rules: Rules,
+    revision: number,
   ): ApiError | null {
     switch (request?.kind) {
       case "requestRange":
-        return this.checkRange(request.value, rules);
+        return this.checkRange(request.value, rules, revision);
       case "requestPut":
         return this.checkPut(request.value);
       case "requestTxn":
-        return nested === undefined ? null : this.check(nested, rules);
+        return nested === undefined ? null : this.check(nested, rules, revision);
       case "requestDeleteRange":
         return null;
       default:
@@ -206,14 +248,18 @@ export class Executor {
     }
   }
 
-  /** Returns whether a compare holds for its key, or for all keys of its range. */
-  #holds(compare: Compare): boolean {
+  /** Returns whether a compare holds for its key, or for all keys of its range. Without `at`, it sees the newest state. */
+  #holds(compare: Compare, at: Position | null): boolean {
     const key = toKey(compare.key);
     const end = toRangeEnd(compare.rangeEnd);
-    if (end === null) return this.#holdsFor(compare, this.#store.current(key));
+    if (end === null)
+      return this.#holdsFor(
+        compare,
+        at === null ? this.#store.current(key) : this.#store.versionAt(key, at),
+      );
     let found = false;
     let holds = true;
-    this.#store.forEachCurrent(key, end, (version) => {
+    this.#store.forEachAt(key, end, at ?? this.currentPosition(), (version) => {
       found = true;
       holds = this.#holdsFor(compare, version);
       return holds;
@@ -221,8 +267,37 @@ export class Executor {
     return found ? holds : this.#holdsFor(compare, null);
   }
 
-  #holdsFor(compare: Compare, version: Version | null): boolean {
-    const order = this.#order(compare, version);
+  /** Like `#holds`, for a compare of values or leases. */
+  *#holdsForRecords(compare: Compare, at: Position): Loading<boolean> {
+    let from = toKey(compare.key);
+    const end = toRangeEnd(compare.rangeEnd) ?? successor(from);
+    let found = false;
+    for (;;) {
+      const missing: Version[] = [];
+      let holds = true;
+      this.#store.forEachAt(from, end, at, (version) => {
+        found = true;
+        const record = this.#store.recordNow(version);
+        if (record === undefined) return missing.push(version) < RECORDS_PER_LOAD;
+        holds = this.#holdsFor(compare, version, record);
+        return holds;
+      });
+      if (!found) return this.#holdsFor(compare, null);
+      const last = missing.at(-1);
+      if (!holds || last === undefined) return holds;
+      if (!(yield missing).every((record) => this.#holdsFor(compare, null, record))) return false;
+      if (missing.length < RECORDS_PER_LOAD) return true;
+      from = successor(last.key);
+    }
+  }
+
+  *#record(version: Version): Loading<Uint8Array> {
+    return this.#store.recordNow(version) ?? assertDefined((yield [version])[0], "it was loaded");
+  }
+
+  /** Values and leases are taken from `record`, all else from `version`. A missing key has neither. */
+  #holdsFor(compare: Compare, version: Version | null, record: Uint8Array | null = null): boolean {
+    const order = this.#order(compare, version, record);
     if (order === null) return false;
     switch (compare.result) {
       case CompareResult.equal:
@@ -239,7 +314,7 @@ export class Executor {
   }
 
   /** Compares the stored value with that of the request. Returns null if there is nothing to compare. */
-  #order(compare: Compare, version: Version | null): number | null {
+  #order(compare: Compare, version: Version | null, record: Uint8Array | null): number | null {
     const union = compare.targetUnion;
     switch (compare.target) {
       case CompareTarget.version:
@@ -250,21 +325,54 @@ export class Executor {
         return (version?.main ?? 0) - (union?.kind === "modRevision" ? union.value : 0);
       case CompareTarget.lease: {
         const wanted = union?.kind === "lease" ? union.value : NO_LEASE;
-        const stored = version === null ? NO_LEASE : leaseOf(this.#store.recordSync(version));
+        const stored = record === null ? NO_LEASE : leaseOf(record);
         return stored === wanted ? 0 : stored < wanted ? -1 : 1;
       }
       case CompareTarget.value:
-        return this.#orderOfValue(union?.kind === "value" ? union.value : null, version);
+        return this.#orderOfValue(union?.kind === "value" ? union.value : null, record);
       default:
         return 0;
     }
   }
 
-  #orderOfValue(wanted: Uint8Array | null, version: Version | null): number | null {
-    if (version === null) return null; // every comparison with the value of a missing key fails
-    const stored = valueOf(this.#store.recordSync(version));
+  #orderOfValue(wanted: Uint8Array | null, record: Uint8Array | null): number | null {
+    if (record === null) return null; // every comparison with the value of a missing key fails
+    const stored = valueOf(record);
     return compareBytes(stored, wanted ?? EMPTY);
   }
+}
+
+/** Whether a compare or a put in any branch needs more than the key index has. */
+export function needsRecords({ compare, success, failure }: TxnRequest): boolean {
+  return (
+    compare.some(comparesRecords) || success.some(opNeedsRecords) || failure.some(opNeedsRecords)
+  );
+}
+
+function opNeedsRecords({ request }: RequestOp): boolean {
+  if (request?.kind === "requestPut") return keepsContent(request.value);
+  return request?.kind === "requestTxn" && needsRecords(request.value);
+}
+
+function comparesRecords({ target }: Compare): boolean {
+  return target === CompareTarget.value || target === CompareTarget.lease;
+}
+
+export function keepsContent(put: PutRequest): boolean {
+  return put.ignoreValue || put.ignoreLease;
+}
+
+export function putsOf({ ops, nested }: Branch): PutRequest[] {
+  const own = ops.flatMap(({ request }) => (request?.kind === "requestPut" ? [request.value] : []));
+  return own.concat(nested.flatMap(putsOf));
+}
+
+/** The value is copied, since the record may be borrowed. */
+function contentOf(put: PutRequest, record: Uint8Array): Content {
+  return {
+    value: put.ignoreValue ? Buffer.from(valueOf(record)) : put.value,
+    lease: put.ignoreLease ? leaseOf(record) : put.lease,
+  };
 }
 
 /** A range inside a transaction reads at its own revision, or after the earlier operations of the transaction. */

@@ -126,6 +126,9 @@ export class Member {
   onSnapshot: () => void = () => {
     throw new Error("these members send no snapshots");
   };
+  onFatal: (error: unknown) => void = (error) => {
+    throw error;
+  };
   /** How many turns have ended. */
   turns = 0;
   /** The most entries that were applied in one turn. */
@@ -145,7 +148,7 @@ export class Member {
       backend: new MemoryBackend(),
       clock: { now: () => cluster.nowMs },
       scheduler: testScheduler,
-      valueCacheBytes: 1 << 20,
+      valueCacheBytes: 0,
       compactionBatchRevisions: 1000,
       compactionSleepMs: 0,
       onFatal: (error) => {
@@ -207,9 +210,7 @@ export class Member {
       },
       clock: { now: () => cluster.nowMs },
       logger: silentLogger,
-      onFatal: (error) => {
-        throw error;
-      },
+      onFatal: (error) => this.onFatal(error),
       soon: (turn, atOnce) => {
         this.#due.push(turn);
         this.isDueAtOnce = atOnce;
@@ -255,6 +256,10 @@ export class Member {
       kind: "put",
       value: putRequest({ key: text(key), value: text(value) }),
     };
+    return this.propose(command, kind, mayWait);
+  }
+
+  propose(command: CommandKind, kind: EntryKind = EntryKind.normal, mayWait = true): Ending[] {
     const sequence = ++this.#sequence;
     const endings: Ending[] = [];
     this.loop.propose({

@@ -1,0 +1,42 @@
+/** An entry that takes several turns to apply, because it needs records from the disk or changes many keys. */
+import type { Store } from "../mvcc/store.ts";
+import type { Version } from "../mvcc/version.ts";
+import type { LogEntry } from "./ports.ts";
+import type { Reply } from "./reply.ts";
+import type { Work } from "./txn.ts";
+
+const NO_RECORDS: readonly Uint8Array[] = [];
+
+export class RunningEntry {
+  readonly entry: LogEntry;
+  readonly #work: Work<Reply>;
+  readonly #store: Store;
+  /** They need no pin: each is the newest version of its key until this entry goes on, so no compaction removes it. */
+  #needed: readonly Version[] | undefined;
+  #loaded: readonly Uint8Array[] | undefined;
+
+  constructor(entry: LogEntry, work: Work<Reply>, store: Store) {
+    this.entry = entry;
+    this.#work = work;
+    this.#store = store;
+  }
+
+  /** If so, the entry has not changed anything yet. */
+  get needsRecords(): boolean {
+    return this.#needed !== undefined;
+  }
+
+  async load(): Promise<void> {
+    this.#loaded = await this.#store.records(this.#needed ?? []);
+  }
+
+  /** Returns null if work remains. Blocks to read the records that were not loaded. */
+  step(): Reply | null {
+    const records = this.#loaded ?? this.#needed?.map((version) => this.#store.recordSync(version));
+    this.#loaded = undefined;
+    const step = this.#work.next(records ?? NO_RECORDS);
+    if (step.done === true) return step.value;
+    this.#needed = step.value;
+    return null;
+  }
+}
