@@ -38,7 +38,14 @@ import { type Answer, fail, failWith, linearize, proposeCall } from "../consensu
 import type { ClientConnection } from "../recorder/lease-holder.ts";
 import type { CallContext, LeaseContext } from "./context.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
-import { identify, lostIdentity, outdated, renewed, type Principal } from "./principal.ts";
+import {
+  hasToken,
+  identify,
+  lostIdentity,
+  outdated,
+  renewed,
+  type Principal,
+} from "./principal.ts";
 import type { ResumableStream } from "./redirects.ts";
 import type { LeaderCall, Unary } from "./row.ts";
 import { runOnLeader } from "./run-on-leader.ts";
@@ -112,6 +119,10 @@ class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
     this.#call = call;
     this.#connection = context.holders.connectionOf(call);
     context.redirects.onOpen(call, this);
+  }
+
+  get hasToken(): boolean {
+    return hasToken(this.#call);
   }
 
   get #user(): string {

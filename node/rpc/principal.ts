@@ -44,6 +44,11 @@ export function identify(context: CallContext, call: Credentials): Identificatio
   return known(context, claims.user, auth.users.get(claims.user));
 }
 
+/** Whether the call has a token, valid or not. */
+export function hasToken(call: Credentials): boolean {
+  return tokenOf(call) !== null;
+}
+
 /** For a stream that was opened before authentication was enabled. Null if its call names no valid user. */
 export function identityOf(context: CallContext, call: ServerCall): Principal | null {
   const found = identify(context, call);

@@ -4,8 +4,16 @@
  *
  * A member cannot see which endpoints a client has. So it rejects each call once, and serves the call if it comes back. Whether
  * most calls of a connection come back or stay away then tells if its client has other endpoints.
+ *
+ * Quorate's client library needs no such guess, because it says so in a header.
  */
-import { describeImpairment, type Impairment, REDIRECTED } from "../../src/api/impairments.ts";
+import {
+  describeImpairment,
+  type Impairment,
+  REDIRECT_HEADER,
+  type RedirectConsent,
+  REDIRECTED,
+} from "../../src/api/impairments.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
 
@@ -28,8 +36,9 @@ interface RedirectContext {
   isLeader(): boolean;
 }
 
-/** A stream that etcd's client opens again when it ends with UNAVAILABLE. */
+/** A stream that its client opens again when this member ends it. */
 export interface ResumableStream {
+  readonly hasToken: boolean;
   /** Sends what the client needs to resume. Returns false if it might lose its place all the same. */
   prepareToResume(): boolean;
 }
@@ -54,6 +63,10 @@ class Period {
   readonly rejections = new Map<string, Rejection>();
   /** The streams that were ended, by `keyOf`. */
   readonly ended = new Set<string>();
+  /** The addresses of Quorate's clients that have said that they are connected to another member. */
+  readonly connected = new Set<string>();
+  /** New streams of Quorate's clients that may still have been connecting to the other members. */
+  readonly early = new WeakSet<ServerCall>();
 }
 
 export class Redirects {
@@ -82,6 +95,7 @@ export class Redirects {
 
   /** Returns true if it has ended the call, so that the client repeats it. Call it only while `isActive`. */
   redirectCall(call: ServerCall, request: Uint8Array): boolean {
+    if (consentOf(call) === "now") return this.#sendAway(call);
     // The call has done its waiting by now, and may have to wait again if it comes back.
     if (this.#context.health.impairment === "process") return false;
     if (!this.#maybeReject(call, crc32(request))) return false;
@@ -91,6 +105,9 @@ export class Redirects {
 
   /** The same for a stream that has just been opened. grpc-go repeats a refused one at once. */
   redirectStream(call: ServerCall): boolean {
+    const consent = consentOf(call);
+    if (consent === "now") return this.#sendAway(call);
+    if (consent === "later" && !this.isResumed(call)) this.#current.early.add(call);
     if (!this.#maybeReject(call, 0)) return false;
     call.refuse?.();
     return true;
@@ -103,7 +120,7 @@ export class Redirects {
   }
 
   onOpen(call: ServerCall, stream: ResumableStream): void {
-    if (isRepeated(call)) this.#streams.set(call, stream);
+    if (isRepeated(call) || consentOf(call) !== null) this.#streams.set(call, stream);
   }
 
   onClose(call: ServerCall): void {
@@ -114,14 +131,27 @@ export class Redirects {
   tick(): void {
     this.#ticksAsFollower = this.#context.isLeader() ? 0 : this.#ticksAsFollower + 1;
     const mayEnd = this.isActive && this.#ticksAsFollower > SETTLING_TICKS;
-    // With a token, the client logs in again before it opens a stream, and this member may be unable to answer that.
-    if (mayEnd && !this.#hasEndedStreams) this.#endStreams((call) => !hasToken(call));
+    // With a token, the client may log in again before it opens a stream, and this member may be unable to answer that.
+    if (mayEnd && !this.#hasEndedStreams) this.#endStreams((_, { hasToken }) => !hasToken);
     this.#hasEndedStreams = mayEnd;
     if (++this.#ticks * this.#context.config.heartbeatMs < PERIOD_MS) return;
     this.#ticks = 0;
+    const [{ early }, { connected }] = [this.#previous, this.#current];
     this.#nextPeriod();
     if (!mayEnd) return;
-    this.#endStreams(({ remoteAddress }) => hasOthers(this.#clients.get(remoteAddress)));
+    this.#endStreams(
+      (call, { hasToken }) =>
+        (early.has(call) && !hasToken) ||
+        connected.has(call.remoteAddress) ||
+        hasOthers(this.#clients.get(call.remoteAddress)),
+    );
+  }
+
+  #sendAway(call: ServerCall): true {
+    this.#current.connected.add(call.remoteAddress);
+    this.count++;
+    call.end(Status.unavailable, REDIRECTED);
+    return true;
   }
 
   #maybeReject(call: ServerCall, checksum: number): boolean {
@@ -161,14 +191,16 @@ export class Redirects {
     this.#current = new Period();
   }
 
-  #endStreams(isWanted: (call: ServerCall) => boolean): void {
+  #endStreams(isWanted: (call: ServerCall, stream: ResumableStream) => boolean): void {
     const { impairment } = this.#context.health;
     if (impairment === null) return;
     for (const [call, stream] of this.#streams) {
-      if (call.ended || !isWanted(call) || !stream.prepareToResume()) continue;
+      if (call.ended || !isWanted(call, stream) || !stream.prepareToResume()) continue;
       this.#current.ended.add(keyOf(call, 0));
       this.count++;
-      call.end(Status.unavailable, describeImpairment(impairment));
+      // After an error, grpc-js drops the messages that it has not delivered yet, such as the progress notification.
+      if (consentOf(call) !== null) call.end(Status.ok, "");
+      else call.end(Status.unavailable, describeImpairment(impairment));
     }
   }
 }
@@ -186,8 +218,12 @@ function isRepeated(call: ServerCall): boolean {
   );
 }
 
-function hasToken(call: ServerCall): boolean {
-  return call.header("token") !== undefined || call.header("authorization") !== undefined;
+/** Null unless the call comes from Quorate's client library, and may go to another member. */
+export function consentOf(call: ServerCall): RedirectConsent | null {
+  // A local call has the headers of its caller, whose earlier steps may have been executed.
+  if (call.refuse === undefined) return null;
+  const value = call.header(REDIRECT_HEADER);
+  return value === "now" || value === "later" ? value : null;
 }
 
 /** Equal for all attempts of a call. etcd's client has separate streams for the watches that require a leader. */

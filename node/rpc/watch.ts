@@ -21,8 +21,8 @@ import {
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
 import { certificateName } from "../recorder/lease-holders.ts";
 import { headerOf } from "./headers.ts";
-import { identify, identityOf, lostIdentity, type Principal } from "./principal.ts";
-import type { ResumableStream } from "./redirects.ts";
+import { hasToken, identify, identityOf, lostIdentity, type Principal } from "./principal.ts";
+import { consentOf, type ResumableStream } from "./redirects.ts";
 import { WaitingMessages } from "./waiting-messages.ts";
 import { sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
@@ -70,6 +70,10 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
   get client(): WatchClient {
     const user = this.#principal?.user ?? certificateName(this.#call);
     return { address: this.#call.remoteAddress, user };
+  }
+
+  get hasToken(): boolean {
+    return hasToken(this.#call);
   }
 
   get queuedBytes(): number {
@@ -147,7 +151,9 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;
     if (machine.auth.enabled && identify(this.#context, this.#call).kind === "denied") return false;
-    return watch.prepareToResume(this.#stream, machine.store.compactRevision);
+    // Quorate's client hides a progress notification that the application has not asked for.
+    const notifiesAll = consentOf(this.#call) !== null;
+    return watch.prepareToResume(this.#stream, machine.store.compactRevision, notifiesAll);
   }
 
   /** Cancels the watchers of keys that the user may no longer read. Ends the stream if another cluster has taken over. */

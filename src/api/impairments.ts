@@ -12,5 +12,14 @@ export function describeImpairment(impairment: Impairment): string {
   return `this member is impaired: ${IMPAIRMENTS[impairment]}`;
 }
 
-/** An impaired member's answer to etcd's Go client, which repeats a write only after this error (`isSafeRetryMutableRPC`). */
+/** An impaired member's answer to a call that it has not executed. etcd's Go client repeats a write only after this error (`isSafeRetryMutableRPC`). */
 export const REDIRECTED = "there is no connection available";
+
+/** The request header with which Quorate's client library lets an impaired member send it away. etcd ignores it. */
+export const REDIRECT_HEADER = "quorate-redirect";
+
+/**
+ * With "now", the client is connected to another member, so the call may be rejected. With "later" it only knows another one.
+ * With both, the member may end a watch or a stream of renewals, which the client then opens again.
+ */
+export type RedirectConsent = "now" | "later";

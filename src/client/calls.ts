@@ -8,6 +8,7 @@ import {
 } from "@grpc/grpc-js";
 import { API_ERRORS, codeOfStatus } from "../api/api-errors.ts";
 import { Auth } from "../api/gen/methods.ts";
+import { REDIRECT_HEADER, type RedirectConsent, REDIRECTED } from "../api/impairments.ts";
 import type { MethodSpec } from "../api/method.ts";
 import { assert } from "../base/assert.ts";
 import { Timer } from "../base/timer.ts";
@@ -84,7 +85,7 @@ interface Attempt {
   readonly endpoint: Endpoint;
   readonly kind: CallKind;
   readonly timeoutMs: number;
-  readonly token: string;
+  readonly metadata: Metadata;
   readonly deadline: Deadline;
 }
 
@@ -147,7 +148,8 @@ export class Calls {
       try {
         if (kind === "write") await assertAlive(endpoint, timeoutMs);
         if (endpoint.isClosed) continue;
-        const attempt = { endpoint, kind, timeoutMs, token, deadline };
+        const metadata = metadataOf(token, kind, this.#consent(endpoint, options));
+        const attempt = { endpoint, kind, timeoutMs, metadata, deadline };
         const response = await callOnce(method, bytes, attempt);
         endpoint.succeeded();
         return response;
@@ -157,7 +159,8 @@ export class Calls {
         const decision = this.#decideRetry(kind, thrown.failure, options.endpoint === undefined);
         if (decision === "fail" || rejections > REJECTIONS_MAX) throw last;
         if (decision === "elsewhere") {
-          endpoint.failed();
+          if (last.message === REDIRECTED) endpoint.avoid();
+          else endpoint.failed();
           tried.add(endpoint);
         } else {
           await this.#tokens.discard(token);
@@ -180,7 +183,9 @@ export class Calls {
       const endpoint = await this.#endpointFor(options.endpoint, new Set(), deadline, null);
       const token = await this.#tokens.get();
       if (endpoint.isClosed) continue;
-      return openStream(method, first, handlers, endpoint, metadataOf(token, kind !== "local"));
+      // A stream may outlive its token, and without a password it could not be opened again.
+      const consent = token === "" || this.hasCredentials ? this.#consent(endpoint, options) : null;
+      return openStream(method, first, handlers, endpoint, metadataOf(token, kind, consent));
     }
   }
 
@@ -203,6 +208,11 @@ export class Calls {
     if (name === undefined) return await this.endpoints.acquire(tried, deadline, last);
     if (tried.size > 0) await deadline.wait(RETRY_SAME_MS);
     return await this.endpoints.await(name, deadline, last);
+  }
+
+  #consent(chosen: Endpoint, { endpoint }: MemberCallOptions): RedirectConsent | null {
+    if (endpoint !== undefined || this.endpoints.count === 1) return null;
+    return this.endpoints.hasAlternative(chosen) ? "now" : "later";
   }
 
   #decideRetry(kind: CallKind, failure: Failure, mayUseOthers: boolean): RetryDecision {
@@ -247,7 +257,7 @@ const GRPC_TIMEOUT_MS_MAX = 99_999_999 * 3_600_000;
 async function callOnce<Request, Response>(
   method: MethodSpec<Request, Response>,
   bytes: Buffer,
-  { endpoint, kind, timeoutMs, token, deadline }: Attempt,
+  { endpoint, kind, timeoutMs, metadata, deadline }: Attempt,
 ): Promise<Response> {
   const allowedMs = Math.min(timeoutMs, deadline.leftMs);
   let undo = (): void => {};
@@ -260,7 +270,7 @@ async function callOnce<Request, Response>(
         (encoded: Buffer) => encoded,
         (encoded: Buffer) => method.decodeResponse(encoded),
         bytes,
-        metadataOf(token, kind !== "local"),
+        metadata,
         { deadline: allowedMs > GRPC_TIMEOUT_MS_MAX ? Infinity : Date.now() + allowedMs },
         (error, response) => {
           if (error === null && response !== undefined) resolve(response);
@@ -290,11 +300,12 @@ async function callOnce<Request, Response>(
   }
 }
 
-/** With `wantsLeader`, a member without a leader rejects the request immediately, so that another one can be tried. */
-function metadataOf(token: string, wantsLeader: boolean): Metadata {
+/** With `hasleader`, a member without a leader rejects the request immediately, so that another one can be tried. */
+function metadataOf(token: string, kind: CallKind, consent: RedirectConsent | null): Metadata {
   const metadata = new Metadata();
   metadata.set("client-api-version", API_VERSION);
-  if (wantsLeader) metadata.set("hasleader", "true");
+  if (kind !== "local") metadata.set("hasleader", "true");
+  if (consent !== null) metadata.set(REDIRECT_HEADER, consent);
   if (token !== "") metadata.set("token", token);
   return metadata;
 }
@@ -319,7 +330,7 @@ function failureOf(error: ServiceError | null): Failure {
 function isFromServer(error: ServiceError): boolean {
   switch (statusOf(error)) {
     case status.UNAVAILABLE:
-      return error.details.startsWith("etcdserver: ");
+      return error.details === REDIRECTED || error.details.startsWith("etcdserver: ");
     case status.DEADLINE_EXCEEDED:
     case status.CANCELLED:
       return false;
@@ -374,7 +385,12 @@ function openStream<Request, Response>(
     if (!ended) handlers.onMessage(message);
   });
   stream.on("error", (error: ServiceError) => {
-    if (isFromServer(error)) endpoint.heard();
+    if (isFromServer(error)) {
+      endpoint.heard();
+      // Otherwise a stream could alternate between an impaired member and one that cannot serve it at all.
+      const isLearner = error.details === API_ERRORS.notSupportedForLearner.text;
+      if (isLearner || error.code === status.UNAVAILABLE) endpoint.avoid();
+    }
     end(errorOf("read", new AttemptError(failureOf(error), error), endpoint));
   });
   stream.on("end", () => end(null));

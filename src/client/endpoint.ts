@@ -124,6 +124,11 @@ export class Endpoint {
     this.#backoffUntilMs = performance.now() + backoffMs(BACKOFF, ++this.#failures);
   }
 
+  /** Like `failed`, for a member that has sent the client away, and will probably do so again. */
+  avoid(): void {
+    this.#backoffUntilMs = performance.now() + BACKOFF.longestMs;
+  }
+
   /** Resolves when the endpoint is connected, or when `until` resolves. Never rejects. */
   async ready(until: Promise<unknown>): Promise<void> {
     this.#waiting++;

@@ -78,6 +78,12 @@ export class Endpoints {
     }
   }
 
+  /** Whether a call has a good place to go if `chosen` rejects it. One that is backing off was already the last resort. */
+  hasAlternative(chosen: Endpoint): boolean {
+    if (chosen.isBackingOff) return false;
+    return this.#list.some((other) => other !== chosen && !other.isBackingOff && other.isReady);
+  }
+
   /** Waits until the endpoint is connected. */
   async await(name: string, deadline: Deadline, last: ClientError | null): Promise<Endpoint> {
     let failure = last;

@@ -3,6 +3,7 @@
  * was not and will not be applied, so that no write is applied twice.
  */
 import { API_ERRORS } from "../api/api-errors.ts";
+import { REDIRECTED } from "../api/impairments.ts";
 import { type Backoff, backoffMs } from "../base/backoff.ts";
 import type { ErrorCode } from "../base/errors.ts";
 
@@ -16,7 +17,7 @@ export const REPEATABLE: CallKind = "read";
 export interface Failure {
   readonly code: ErrorCode;
   readonly text: string;
-  /** False if the request certainly did not reach a member. */
+  /** False if the request certainly did not reach a member, or was turned away on arrival. */
   readonly sent: boolean;
 }
 
@@ -77,9 +78,9 @@ const UNSENT_TEXTS = [
   "Stream refused by server",
 ];
 
-/** Returns whether the text of a transport error proves that no member has processed the request. */
+/** Returns whether the text of an "unavailable" error proves that no member has processed the request. */
 export function provesUnsent(text: string): boolean {
-  return UNSENT_TEXTS.some((start) => text.startsWith(start));
+  return text === REDIRECTED || UNSENT_TEXTS.some((start) => text.startsWith(start));
 }
 
 export function decideRetry(

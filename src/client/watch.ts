@@ -114,6 +114,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   #stream: OpenStream<WatchRequest> | null = null;
   #isProgressWanted = false;
   #hasReceived = false;
+  #wasCreated = false;
   #rejections = 0;
 
   constructor(calls: Calls, range: KeyRange, options: WatchOptions) {
@@ -254,6 +255,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   async #onEnd(error: ClientError | null): Promise<void> {
     if (error === null || isStreamRetryable(error.code)) return;
+    // A watch that has had to move looks further for a voter.
+    if (this.#wasCreated && error.is("notSupportedForLearner")) return;
     const isToken =
       error.is("invalidAuthToken") || error.is("authOldRevision") || error.is("userEmpty");
     if (!isToken || !this.#calls.hasCredentials || ++this.#rejections > REJECTIONS_MAX) throw error;
@@ -274,6 +277,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 
   #onCreated(revision: number): void {
+    this.#wasCreated = true;
     this.#rejections = 0;
     // From here on the revision is fixed, so that a later stream continues and does not skip changes.
     if (this.#next <= 0) this.#next = revision + 1;

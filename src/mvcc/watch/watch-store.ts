@@ -220,12 +220,17 @@ export class WatchStore {
     this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
   }
 
-  /** Whether a client could resume all watchers of the stream elsewhere. If so, it sends the progress notifications. */
-  prepareToResume(stream: WatchStream, compactRevision: number): boolean {
+  /**
+   * Whether a client could resume all watchers of the stream elsewhere. If so, it sends the progress notifications. With
+   * `notifiesAll`, the watchers that have not asked for them get one too.
+   */
+  prepareToResume(stream: WatchStream, compactRevision: number, notifiesAll = false): boolean {
     this.#flushAll();
     const watchers = [...stream.watchers.values()];
     const isNotified = (watcher: Watcher): boolean =>
-      watcher.progressNotify && this.#hasAll(watcher) && !this.#isOverLimit(stream);
+      (notifiesAll || watcher.progressNotify) &&
+      this.#hasAll(watcher) &&
+      !this.#isOverLimit(stream);
     const canResume = (watcher: Watcher): boolean =>
       isNotified(watcher) || watcher.resumeRevision >= Math.max(1, compactRevision);
     if (!watchers.every(canResume)) return false;
