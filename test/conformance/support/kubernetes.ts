@@ -128,13 +128,18 @@ export class ControlPlane {
   /** Without `controllers`, only the API server runs. That is enough for tests of its own responses. */
   static async start(
     etcdServers: readonly string[],
-    options: { readonly controllers?: boolean; readonly flags?: readonly string[] } = {},
+    options: {
+      readonly controllers?: boolean;
+      readonly flags?: readonly string[];
+      readonly managerFlags?: readonly string[];
+    } = {},
   ): Promise<ControlPlane> {
     const [port = 0, ...more] = await freePorts(2);
     const plane = new ControlPlane(port);
     try {
       await plane.#startServer(etcdServers, options.flags ?? []);
-      if (options.controllers !== false) plane.#startControllers(more[0] ?? 0);
+      if (options.controllers !== false)
+        plane.#startControllers(more[0] ?? 0, options.managerFlags ?? []);
     } catch (thrown) {
       await plane.stop({ keep: true });
       throw thrown;
@@ -172,8 +177,11 @@ export class ControlPlane {
     await until("kube-apiserver is ready", 90_000, async () => (await this.#ready()) === 200, 250);
   }
 
-  #startControllers(managerPort: number): void {
-    this.#spawn("kube-controller-manager", controllerFlags(this.#folders, managerPort));
+  #startControllers(managerPort: number, flags: readonly string[]): void {
+    this.#spawn("kube-controller-manager", [
+      ...controllerFlags(this.#folders, managerPort),
+      ...flags,
+    ]);
   }
 
   async #ready(): Promise<number> {
@@ -181,6 +189,12 @@ export class ControlPlane {
     return this.call("GET", "/readyz").then(
       ({ status }) => status,
       () => 0,
+    );
+  }
+
+  get isRunning(): boolean {
+    return this.#children.every(
+      ({ exitCode, signalCode }) => exitCode === null && signalCode === null,
     );
   }
 
@@ -199,11 +213,15 @@ export class ControlPlane {
     return await this.#caller.call(...request);
   }
 
+  logOf(program: string): string {
+    return readFileSync(this.#file(`${program}.log`), "utf8");
+  }
+
   logs(): string {
     return ["kube-apiserver", "kube-controller-manager"]
       .map((name) => {
         try {
-          return readFileSync(join(this.folder, `${name}.log`), "utf8").slice(-2000);
+          return this.logOf(name).slice(-2000);
         } catch {
           return "";
         }
