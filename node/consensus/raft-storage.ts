@@ -11,17 +11,27 @@ import type {
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
+/** Limits the reads in progress, and the results that Raft has not taken. Each follower needs one, and so does applying. */
+const LOADS_MAX = 8;
+
 export class MemberRaftStorage implements RaftStorage {
   readonly #wal: Wal;
   readonly #machine: () => StateMachine;
   readonly #hardState: HardState;
+  readonly #schedule: () => void;
+  /** The first indexes of the reads in progress. */
+  readonly #loading = new Set<Index>();
+  /** Their results, oldest first. The page cache may not keep what was read. */
+  readonly #loaded = new Map<Index, PromiseSettledResult<readonly Entry[]>>();
   /** Index of the last membership change. */
   membershipIndex = 0;
 
-  constructor(wal: Wal, machine: () => StateMachine, hardState: HardState) {
+  /** `schedule` asks for a turn of the Raft loop. */
+  constructor(wal: Wal, machine: () => StateMachine, hardState: HardState, schedule: () => void) {
     this.#wal = wal;
     this.#machine = machine;
     this.#hardState = hardState;
+    this.#schedule = schedule;
   }
 
   initial(): { readonly hardState: HardState; readonly membership: Membership } {
@@ -40,8 +50,44 @@ export class MemberRaftStorage implements RaftStorage {
     return this.#wal.term(index);
   }
 
-  entries(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
-    return this.#wal.entries(from, end, bytesMax);
+  entries(
+    from: Index,
+    end: Index,
+    bytesMax: number,
+    onLoaded: () => void,
+  ): readonly Entry[] | null {
+    if (this.#loading.has(from)) return [];
+    const entries = this.#take(from, end, bytesMax) ?? this.#wal.entriesNow(from, end, bytesMax);
+    if (entries?.length === 0 && this.#loading.size < LOADS_MAX)
+      void this.#load(from, end, bytesMax, onLoaded);
+    return entries;
+  }
+
+  async #load(from: Index, end: Index, bytesMax: number, onLoaded: () => void): Promise<void> {
+    this.#loading.add(from);
+    const [result] = await Promise.allSettled([this.#wal.load(from, end, bytesMax)]);
+    this.#loading.delete(from);
+    this.#loaded.set(from, result);
+    for (const oldest of this.#loaded.keys())
+      if (this.#loaded.size > LOADS_MAX) this.#loaded.delete(oldest);
+    onLoaded();
+    this.#schedule();
+  }
+
+  /** Returns null if nothing of use was loaded. Throws the error of a read that has failed. */
+  #take(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
+    const result = this.#loaded.get(from);
+    if (result === undefined) return null;
+    this.#loaded.delete(from);
+    if (result.status === "rejected") throw result.reason;
+    // They may have been loaded with other limits, or before another leader replaced them.
+    let bytes = 0;
+    const entries = result.value.filter(({ index, data }) => {
+      bytes += data.length;
+      return index === from || (index < end && bytes <= bytesMax);
+    });
+    const last = entries.at(-1);
+    return last !== undefined && this.#wal.term(last.index) === last.term ? entries : null;
   }
 
   /** Describes the store as a snapshot; null while it does not contain the last membership change yet. */

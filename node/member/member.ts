@@ -151,7 +151,12 @@ export class Member implements Replica {
     this.#machine = opened.machine;
     this.headerIds = new HeaderIds(this.identity.clusterId, this.identity.memberId);
     this.responses = new ResponseBudget(config.responseBudgetBytes);
-    this.#storage = new MemberRaftStorage(opened.wal, () => this.#machine, opened.hardState);
+    this.#storage = new MemberRaftStorage(
+      opened.wal,
+      () => this.#machine,
+      opened.hardState,
+      () => this.loop.schedule(),
+    );
     this.#raft = this.#buildRaft();
     this.loop = this.#buildLoop();
     this.health = new HealthMonitor(this);

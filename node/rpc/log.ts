@@ -45,8 +45,9 @@ export function openLog(context: LogContext, call: StreamCall): StreamReceiver {
  * - `idle`: the reader has everything. The next turn with new entries wakes the stream.
  * - `due`: the next message will be sent soon.
  * - `blocked`: the client has to read first.
+ * - `loading`: the next entries are being read from the disk.
  */
-type Phase = "new" | "idle" | "due" | "blocked";
+type Phase = "new" | "idle" | "due" | "blocked" | "loading";
 
 class LogCall implements StreamReceiver, LogStream {
   readonly #context: LogContext;
@@ -247,6 +248,10 @@ class LogCall implements StreamReceiver, LogStream {
         this.#sendGone();
         return;
       }
+      if (this.#entries.length === 0 && this.#hasNew()) {
+        this.#load().then(this.#pump, (error: unknown) => failWith(this.#call, error));
+        return;
+      }
       const mark = logTimes.from(this.#marked + 1);
       if (this.#entries.length === 0 && (mark === null || mark.index >= this.#next)) {
         this.#phase = "idle";
@@ -267,14 +272,20 @@ class LogCall implements StreamReceiver, LogStream {
     return this.#next <= loop.applied && !wal.isResetting;
   }
 
-  /** Returns false if the log no longer has the next entry. */
+  /** Reads what needs no waiting for the disk. Returns false if the log no longer has the next entry. */
   #read(): boolean {
     if (this.#next < this.#firstIndex()) return false;
     const { wal, loop } = this.#context;
     const end = (loop.applied + 1) as Index;
-    const entries = wal.entries(this.#next as Index, end, MESSAGE_BYTES, this.#memory);
+    const entries = wal.entriesNow(this.#next as Index, end, MESSAGE_BYTES, this.#memory);
     this.#entries = entries ?? [];
     return entries !== null;
+  }
+
+  async #load(): Promise<void> {
+    const { wal, loop } = this.#context;
+    this.#phase = "loading";
+    this.#entries = await wal.load(this.#next as Index, (loop.applied + 1) as Index, MESSAGE_BYTES);
   }
 
   /** Sends the entries that were read, up to the one that `mark` names. Returns their size. */

@@ -3,13 +3,14 @@
  * event loop, if its disk is fast.
  */
 import * as fs from "node:fs";
-import { open, rename, unlink } from "node:fs/promises";
+import { type FileHandle, open, rename, rm, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import { assert, assertDefined } from "../../src/base/assert.ts";
 import { isDiskFull } from "./disk-error.ts";
 import { codeOf, QuorateError } from "../../src/base/errors.ts";
+import { readCached } from "../../src/process/read-cached.ts";
 import type { LogDevice, Needed } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
 import { writeDurably } from "./log-writer-thread.ts";
@@ -38,6 +39,8 @@ export interface LogDeviceOptions {
 interface OpenFile {
   readonly fd: number;
   readonly size: number;
+  /** The owner of `fd`, unless the file was opened at the start. */
+  readonly handle?: FileHandle;
 }
 
 const TEMPORARY = ".tmp";
@@ -76,6 +79,7 @@ export class FileLogDevice implements LogDevice {
   #threadStart: NodeJS.Timeout | null = null;
   /** The buffer in which the caller builds batches. */
   #batch: SharedArrayBuffer = new SharedArrayBuffer(0);
+  #loads: Promise<void> = Promise.resolve();
   #busy = false;
   #hasPeers = false;
 
@@ -101,10 +105,13 @@ export class FileLogDevice implements LogDevice {
     syncDirectoryNow(this.#directory);
   }
 
-  #open(name: string): void {
+  get #openFlags(): number {
     const { O_RDWR, O_DSYNC } = fs.constants;
-    const path = join(this.#directory, name);
-    const fd = fs.openSync(path, this.#sync ? O_RDWR | O_DSYNC : O_RDWR);
+    return this.#sync ? O_RDWR | O_DSYNC : O_RDWR;
+  }
+
+  #open(name: string): void {
+    const fd = fs.openSync(join(this.#directory, name), this.#openFlags);
     this.#files.set(name, { fd, size: fs.fstatSync(fd).size });
   }
 
@@ -128,8 +135,7 @@ export class FileLogDevice implements LogDevice {
         `log file ${name} ends at ${size}, before ${offset + length}`,
       );
     }
-    const isRoom = memory !== undefined && memory.length >= length;
-    const bytes = isRoom ? memory.subarray(0, length) : new Uint8Array(length);
+    const bytes = roomFor(length, memory);
     return attempt(`read log file ${name} offset ${offset}`, () => {
       for (let done = 0; done < length;) {
         const count = fs.readSync(fd, bytes, done, length - done, offset + done);
@@ -140,6 +146,36 @@ export class FileLogDevice implements LogDevice {
     });
   }
 
+  readNow(name: string, offset: number, length: number, memory?: Uint8Array): Uint8Array | null {
+    const bytes = roomFor(length, memory);
+    const outcome = readCached(this.#file(name).fd, bytes, offset);
+    if (outcome === "unknown") return this.read(name, offset, length, bytes);
+    return outcome === "read" ? bytes : null;
+  }
+
+  /** One at a time, so that reads that hang take only one thread of the pool. */
+  load(name: string, offset: number, length: number): Promise<Uint8Array> {
+    const loading = this.#loads.then(() => this.#load(name, offset, length));
+    this.#loads = Promise.allSettled([loading]).then(() => undefined);
+    return loading;
+  }
+
+  /** Has a descriptor of its own, so that `remove` and `close` need not wait for it. */
+  async #load(name: string, offset: number, length: number): Promise<Uint8Array> {
+    try {
+      await using file = await open(join(this.#directory, name), "r");
+      const bytes = new Uint8Array(length);
+      for (let done = 0; done < length;) {
+        const { bytesRead } = await file.read(bytes, done, length - done, offset + done);
+        if (bytesRead === 0) throw new QuorateError("storage", `log file ${name} was cut short`);
+        done += bytesRead;
+      }
+      return bytes;
+    } catch (error) {
+      throw toStorageError(`read log file ${name} offset ${offset}`, error);
+    }
+  }
+
   async create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void> {
     assert(!this.#files.has(name), "a log file is created once");
     const path = join(this.#directory, name);
@@ -148,7 +184,8 @@ export class FileLogDevice implements LogDevice {
         await this.#fill(path + TEMPORARY, size, needed);
         await rename(path + TEMPORARY, path);
         await this.#syncDirectory();
-        this.#open(name);
+        const handle = await open(path, this.#openFlags);
+        this.#files.set(name, { fd: handle.fd, size, handle });
         return;
       }
       const file = this.#file(recycled);
@@ -163,7 +200,7 @@ export class FileLogDevice implements LogDevice {
         throw new QuorateError("storage", `reuse log file ${recycled}: ${String(error)}`, error);
       });
     } catch (error) {
-      fs.rmSync(path + TEMPORARY, { force: true });
+      await rm(path + TEMPORARY, { force: true });
       throw toStorageError(`create log file ${name}`, error);
     }
   }
@@ -182,7 +219,7 @@ export class FileLogDevice implements LogDevice {
       await this.#fillWith(flags | O_DIRECT, path, size, needed);
     } catch (error) {
       if (codeOf(error) !== "EINVAL") throw error;
-      fs.rmSync(path, { force: true });
+      await rm(path, { force: true });
       await this.#fillWith(flags, path, size, needed);
     }
   }
@@ -210,10 +247,10 @@ export class FileLogDevice implements LogDevice {
   }
 
   async remove(name: string): Promise<void> {
-    const { fd } = this.#file(name);
+    const file = this.#file(name);
     this.#files.delete(name);
     try {
-      fs.closeSync(fd);
+      await closeFile(file);
       await unlink(join(this.#directory, name));
       await this.#syncDirectory();
     } catch (error) {
@@ -293,9 +330,20 @@ export class FileLogDevice implements LogDevice {
     assert(!this.#busy, "no write is in flight at close");
     if (this.#threadStart !== null) clearTimeout(this.#threadStart);
     await this.#thread?.close();
-    for (const { fd } of this.#files.values()) fs.closeSync(fd);
+    for (const file of this.#files.values()) await closeFile(file);
     this.#files.clear();
   }
+}
+
+/** Closing a file that still has its name does not need a local disk. */
+async function closeFile({ fd, handle }: OpenFile): Promise<void> {
+  if (handle === undefined) fs.closeSync(fd);
+  else await handle.close();
+}
+
+function roomFor(length: number, memory: Uint8Array | undefined): Uint8Array {
+  const isRoom = memory !== undefined && memory.length >= length;
+  return isRoom ? memory.subarray(0, length) : new Uint8Array(length);
 }
 
 function attempt<T>(what: string, act: () => T): T {

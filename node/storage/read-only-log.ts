@@ -75,6 +75,14 @@ export class ReadOnlyDevice implements LogDevice {
     return statSync(join(this.#directory, name)).size;
   }
 
+  readNow(name: string, offset: number, length: number): Uint8Array {
+    return this.read(name, offset, length);
+  }
+
+  async load(name: string, offset: number, length: number): Promise<Uint8Array> {
+    return await Promise.resolve(this.read(name, offset, length));
+  }
+
   read(name: string, offset: number, length: number): Uint8Array {
     const file = openSync(join(this.#directory, name), "r");
     try {

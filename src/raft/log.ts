@@ -57,6 +57,14 @@ export class Log {
   readonly #changes: Index[] = [];
   /** Last index at start. The entries up to here were not searched for membership changes, so any unapplied one may be one. */
   readonly #unsearchedLast: Index;
+  /** The committed entry that the storage is loading, if any. */
+  #awaited: Index = NO_INDEX;
+  /** Called when the storage has loaded entries that `entries` could not return. */
+  onLoaded: (() => void) | null = null;
+  readonly #loaded = (): void => {
+    this.#awaited = NO_INDEX;
+    this.onLoaded?.();
+  };
 
   constructor(
     storage: RaftStorage,
@@ -187,13 +195,18 @@ export class Log {
     return { index: NO_INDEX, term: NO_TERM };
   }
 
-  /** Entries in [from, end): at least one, then as many as fit; null if `from` is compacted. */
+  /** Entries in [from, end): at least one, then as many as fit; none while they are loaded; null if `from` is compacted. */
   entries(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
     assert(from < end, "an interval of entries is not empty");
     assert(end <= this.#tail.end, "entries end with the log");
     if (from >= this.#tail.offset) return this.#tail.slice(from, end, bytesMax);
     if (from < this.first) return null;
-    return this.#storage.entries(from, Math.min(end, this.#tail.offset) as Index, bytesMax);
+    return this.#storage.entries(
+      from,
+      Math.min(end, this.#tail.offset) as Index,
+      bytesMax,
+      this.#loaded,
+    );
   }
 
   snapshot(): SnapshotMark | null {
@@ -282,6 +295,7 @@ export class Log {
   /** Whether `takeCommitted` has something to hand out. */
   hasCommitted(): boolean {
     if (this.#snapshot !== null || this.#applying.full) return false;
+    if (this.#awaited > this.#handedOut) return false;
     return this.#handedOut < this.#committed && this.#handedOut < this.#persisted;
   }
 
@@ -294,7 +308,10 @@ export class Log {
       this.entries(from, end, COMMITTED_BYTES_MAX),
       "what is not applied is not compacted",
     );
-    assert(entries.length > 0, "a log answers with at least one entry");
+    if (entries.length === 0) {
+      this.#awaited = from;
+      return NO_ENTRIES;
+    }
     let bytes = 0;
     for (const entry of entries) bytes += entry.data.length;
     this.#handedOut = plus(this.#handedOut, entries.length);

@@ -43,6 +43,10 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
     sendSnapshot(core, progress);
     return false;
   }
+  if (wanted && slice.entries.length === 0) {
+    flushWhenLoaded(core);
+    return false;
+  }
   // Entries in flight are acknowledged anyway. If that reply is lost, the next heartbeat reply makes an append due.
   const needsReply =
     progress.match < previousIndex && (progress.appendDue || progress.inflights.full);
@@ -63,14 +67,20 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
   return true;
 }
 
-/** Fills `slice` with the entries from `from` on; false if they are compacted. */
+function flushWhenLoaded(core: Core): void {
+  core.log.onLoaded ??= () => (core.dirty = true);
+}
+
+/** Fills `slice` with the entries from `from` on, or with none while they are loaded; false if they are compacted. */
 function fill(core: Core, slice: Slice, from: Index): boolean {
   if (slice.from === from) return true;
   const { log, config } = core;
   const entries = log.entries(from, plus(log.last, 1), config.appendBytesMax);
   if (entries === null) return false;
-  assert(entries.length > 0, "a log answers with at least one entry");
-  assert(entries[0]?.index === from, "a log answers from where it was asked");
+  assert(
+    entries.length === 0 || entries[0]?.index === from,
+    "a log answers from where it was asked",
+  );
   slice.from = from;
   slice.entries = entries;
   slice.bytes = 0;

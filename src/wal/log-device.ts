@@ -11,10 +11,14 @@ export interface LogDevice {
   /** Sorted names of all files, without those that a crash left half created. */
   list(): readonly string[];
   /**
-   * Returns a copy of these bytes, in `memory` if that is large enough. Synchronous: only used at start, and for entries that are
-   * no longer in memory. Throws `QuorateError("storage")` if the file is too short.
+   * Returns a copy of these bytes, in `memory` if that is large enough. Blocks, so a running member uses the next two.
+   * Throws `QuorateError("storage")` if the file is too short.
    */
   read(name: string, offset: number, length: number, memory?: Uint8Array): Uint8Array;
+  /** Like `read`, but returns null if it can tell that it would wait for the disk. */
+  readNow(name: string, offset: number, length: number, memory?: Uint8Array): Uint8Array | null;
+  /** Like `read`, without blocking. If the file is removed or recycled meanwhile, it may reject or return any bytes. */
+  load(name: string, offset: number, length: number): Promise<Uint8Array>;
   sizeOf(name: string): number;
   /**
    * Creates a durable file of `size` zero bytes, without blocking the event loop. If `recycled` is given, renames that file of

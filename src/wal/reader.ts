@@ -1,4 +1,6 @@
 /** Reads batches from segments, through a window so that small ones do not need a system call each. */
+import { assertDefined } from "../base/assert.ts";
+import { EMPTY } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import type { ParsedHeader, BatchLocation } from "./decode.ts";
@@ -18,9 +20,18 @@ export interface ParsedBatch {
   readonly bytes: Uint8Array;
 }
 
+/** A device, or the part of it that is in memory, whose `read` may return fewer bytes. */
+export type Source = Pick<LogDevice, "read" | "sizeOf">;
+
+interface EntryRange {
+  readonly from: Index;
+  readonly end: Index;
+  readonly bytesMax: number;
+}
+
 /** Reads one segment. Never allocates more memory than the file has bytes. */
 export class SegmentReader {
-  readonly #device: LogDevice;
+  readonly #device: Source;
   readonly name: string;
   readonly generation: number;
   readonly size: number;
@@ -28,10 +39,12 @@ export class SegmentReader {
   readonly #memory: Uint8Array | undefined;
   #window: Uint8Array = new Uint8Array(0);
   #windowStart = 0;
+  /** The source did not have all of the bytes that were requested last. */
+  hasMissed = false;
 
   /** `memory` is used for the window where it is large enough. */
   constructor(
-    device: LogDevice,
+    device: Source,
     name: string,
     generation: number,
     windowBytes: number,
@@ -54,6 +67,7 @@ export class SegmentReader {
       this.#windowStart = offset;
       start = 0;
     }
+    this.hasMissed = start + length > this.#window.length;
     return this.#window.subarray(start, start + length);
   }
 
@@ -64,9 +78,12 @@ export class SegmentReader {
   /** The valid batch at `offset`; null if there is none. */
   batch(offset: number, salt: number | null): ParsedBatch | null {
     if (offset + BLOCK > this.size) return null;
-    const head = parseHeader(this.bytes(offset, HEADER_SIZE), this.placeOf(offset, salt));
+    const header = this.bytes(offset, HEADER_SIZE);
+    if (this.hasMissed) return null;
+    const head = parseHeader(header, this.placeOf(offset, salt));
     if (head === null) return null;
     const bytes = this.bytes(offset, head.size);
+    if (this.hasMissed) return null;
     if (!hasValidChecksum(bytes, head)) return null;
     assertVersion(this.name, head);
     return { head, bytes };
@@ -74,6 +91,8 @@ export class SegmentReader {
 }
 
 const READ_WINDOW_BYTES = 128 * 1024;
+/** Larger, because each load takes several turns of the event loop. */
+const LOAD_WINDOW_BYTES = 1024 * 1024;
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
@@ -109,12 +128,13 @@ export class EntryMemory {
 /**
  * Reads entries in [from, end): at least one, then as many as fit in `bytesMax` of data. Null if `from` was released. Verifies
  * each batch that it reads. With `memory`, the entries are valid until that is used again. Invariant: from < end <= last + 1.
+ * Stops at the first batch that the source does not have, even without an entry.
  */
 export function readRange(
-  device: LogDevice,
+  device: Source,
   map: LogMap,
   salt: number,
-  range: { readonly from: Index; readonly end: Index; readonly bytesMax: number },
+  range: EntryRange,
   memory?: EntryMemory,
 ): readonly Entry[] | null {
   memory?.clear();
@@ -129,6 +149,7 @@ export function readRange(
       reader = new SegmentReader(device, name, generation, READ_WINDOW_BYTES, memory?.window);
     }
     const batch = reader.batch(span.offset, salt);
+    if (reader.hasMissed) return found;
     if (batch === null) throw corruptionAt(reader.name, span.offset, "a batch fails its check");
     // The batch is copied, because an entry would otherwise keep the whole window in memory.
     const bytes = memory?.copy(batch.bytes) ?? new Uint8Array(batch.bytes);
@@ -144,4 +165,49 @@ export function readRange(
     next = end;
   }
   return found;
+}
+
+/** What `device` can read without waiting for the disk. */
+export function cachedPartOf(device: LogDevice): Source {
+  return {
+    read: (name, offset, length, memory) => device.readNow(name, offset, length, memory) ?? EMPTY,
+    sizeOf: (name) => device.sizeOf(name),
+  };
+}
+
+/** Like `readRange` for one window, without blocking. Returns no entries if a part of the range is released or replaced. */
+export async function loadRange(
+  device: LogDevice,
+  map: LogMap,
+  salt: number,
+  range: EntryRange,
+): Promise<readonly Entry[]> {
+  const first = map.find(range.from);
+  if (first === null) return [];
+  const lastIndex = (range.end - 1) as Index;
+  const last = assertDefined(map.find(lastIndex), "only durable entries are read");
+  // Entries are replaced up to the end of the log, by a batch in a new place.
+  const isIntact = (): boolean => {
+    const now = map.find(lastIndex);
+    return range.from >= map.first && now?.segment === last.segment && now.offset === last.offset;
+  };
+  const { segment, offset } = first;
+  const room = segment.size - offset;
+  const wanted = last.segment === segment ? last.offset - offset + READ_WINDOW_BYTES : room;
+  let window: Uint8Array = EMPTY;
+  try {
+    window = await device.load(segment.name, offset, Math.min(wanted, room, LOAD_WINDOW_BYTES));
+    const size = parseHeader(window, { salt, generation: segment.generation, offset, room })?.size;
+    if (size !== undefined && size > window.length)
+      window = await device.load(segment.name, offset, size);
+  } catch (error) {
+    if (isIntact()) throw error;
+  }
+  if (!isIntact()) return [];
+  const loaded: Source = {
+    read: (name, at) => (name === segment.name ? window.subarray(at - offset) : EMPTY),
+    // The device may be closed by now.
+    sizeOf: (name) => map.segments.find((each) => each.name === name)?.size ?? 0,
+  };
+  return readRange(loaded, map, salt, range) ?? [];
 }

@@ -16,7 +16,7 @@ import {
   hardStateAfter,
   type QueuedAppend,
 } from "./queue.ts";
-import { type EntryMemory, readRange } from "./reader.ts";
+import { cachedPartOf, type EntryMemory, loadRange, readRange, type Source } from "./reader.ts";
 import { type Gap, recover, type Recovered } from "./recover.ts";
 import { SegmentAllocator } from "./segment-allocator.ts";
 import type { LogExtent } from "./verify.ts";
@@ -201,9 +201,34 @@ export class Wal {
 
   /**
    * Durable entries of [from, end): at least one, then as many as fit in `bytesMax` of data; null if `from` is released. With
-   * `memory`, they are valid until that is used again.
+   * `memory`, they are valid until that is used again. Blocks the event loop while it reads.
    */
   entries(
+    from: Index,
+    end: Index,
+    bytesMax: number,
+    memory?: EntryMemory,
+  ): readonly Entry[] | null {
+    return this.#read(this.#device, from, end, bytesMax, memory);
+  }
+
+  /** Like `entries`, but only as far as that needs no waiting for the disk. If it returns none, `load` reads them. */
+  entriesNow(
+    from: Index,
+    end: Index,
+    bytesMax: number,
+    memory?: EntryMemory,
+  ): readonly Entry[] | null {
+    return this.#read(cachedPartOf(this.#device), from, end, bytesMax, memory);
+  }
+
+  /** Reads the first entries of the range without blocking. Returns none if some of it were released or replaced meanwhile. */
+  load(from: Index, end: Index, bytesMax: number): Promise<readonly Entry[]> {
+    return loadRange(this.#device, this.#map, this.#salt, { from, end, bytesMax });
+  }
+
+  #read(
+    source: Source,
     from: Index,
     end: Index,
     bytesMax: number,
@@ -212,7 +237,7 @@ export class Wal {
     if (from < this.#map.first) return null;
     assert(from < end, "a range of entries is not empty");
     assert(end <= this.#map.last + 1, "only durable entries are read");
-    return readRange(this.#device, this.#map, this.#salt, { from, end, bytesMax }, memory);
+    return readRange(source, this.#map, this.#salt, { from, end, bytesMax }, memory);
   }
 
   /** Bytes of all segments, including preallocated ones. */

@@ -90,6 +90,17 @@ export class MemoryLogDevice implements LogDevice {
     return file.slice(offset, offset + length);
   }
 
+  /** This disk has no page cache. */
+  readNow(): null {
+    return null;
+  }
+
+  async load(name: string, offset: number, length: number): Promise<Uint8Array> {
+    const bytes = this.read(name, offset, length);
+    await new Promise<void>((resolve) => this.#schedule(resolve));
+    return bytes;
+  }
+
   buffer(size: number): Uint8Array {
     return new Uint8Array(size);
   }

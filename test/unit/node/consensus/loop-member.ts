@@ -174,7 +174,12 @@ export class Member {
     this.#sequence = Number(id) * 1_000_000;
     this.raft = new Raft({
       id,
-      storage: new MemberRaftStorage(wal, () => machine, cluster.initial),
+      storage: new MemberRaftStorage(
+        wal,
+        () => machine,
+        cluster.initial,
+        () => this.loop.schedule(),
+      ),
       random: new Prng(Number(id)),
       logger: silentLogger,
       electionTicks: 10,

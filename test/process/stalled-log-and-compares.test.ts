@@ -1,0 +1,49 @@
+/** A member answers while requests that need its WAL or its value files wait for them. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { CompareTarget } from "../../src/api/gen/kv.ts";
+import { Sickness } from "../support/sickness.ts";
+import { withLibrary } from "./client/support.ts";
+import { statusFields, withClient } from "./support.ts";
+
+const OPTIONS = { product: "quorate", members: 1 } as const;
+const [key, value] = [Buffer.from("k"), Buffer.alloc(64 * 1024, 7)];
+
+/** Begins `request` while reads stall, and returns its result after they have recovered. */
+async function stalled<T>(sickness: Sickness, request: () => Promise<T>): Promise<T> {
+  const member = sickness.cluster.member(0);
+  await withClient(member, (client) => client.call("KV/Put", { key, value }, 30_000));
+  await member.stop("SIGTERM");
+  sickness.cluster.restart(member);
+  await member.awaitHealthy();
+  const bout = sickness.begin(member, { kind: "reads", ms: Infinity });
+  const result = request();
+  assert.equal(await Promise.race([result, sleep(500, "held")]), "held");
+  await statusFields(member);
+  bout.end();
+  return await result;
+}
+
+it("a member answers while a reader of the log waits for the disk", async () => {
+  await Sickness.use(OPTIONS, async (sickness, cluster) => {
+    await stalled(sickness, () =>
+      withLibrary({ endpoints: [cluster.endpoints] }, async (client) => {
+        await using reader = await client.log.read();
+        for await (const { entries } of reader)
+          if (entries.some(({ data }) => data.length > value.length)) return;
+        assert.fail("the put is missing");
+      }),
+    );
+  });
+});
+
+it("a member answers while a read-only transaction waits for a compared value", async () => {
+  await Sickness.use(OPTIONS, async (sickness, cluster) => {
+    const request = { compare: [{ key, target: CompareTarget.value, value }] };
+    const { succeeded } = await stalled(sickness, () =>
+      withClient(cluster.member(0), (client) => client.call("KV/Txn", request, 30_000)),
+    );
+    assert.equal(succeeded, true);
+  });
+});
