@@ -35,6 +35,8 @@ export const RECLAIMER_TICK_MS = 125;
 const MIB = 1024 * 1024;
 /** Above this share of busy time, the member is serving requests. */
 const IDLE_MAX = 0.1;
+/** The same above this many writes in a tick. Hundreds a second hardly keep a fast processor busy, but all of them would wait. */
+const IDLE_WRITES_MAX = 4;
 const IDLE_TICKS = 2;
 /** A starting member is idle while it waits for an election, but should not be blocked. */
 const START_MS = 10_000;
@@ -88,9 +90,11 @@ export class MemoryReclaimer {
   tick(): boolean {
     const memory = this.#memory;
     const busy = memory.busy();
-    this.#idleTicks = busy > IDLE_MAX || memory.isWaiting() ? 0 : this.#idleTicks + 1;
+    const writes = memory.writes();
+    const isServing = busy > IDLE_MAX || writes > IDLE_WRITES_MAX || memory.isWaiting();
+    this.#idleTicks = isServing ? 0 : this.#idleTicks + 1;
     const began = memory.now();
-    if (memory.writes() > 0 || busy > IDLE_MAX) this.#usedAtMs = began;
+    if (writes > 0 || busy > IDLE_MAX) this.#usedAtMs = began;
     if (this.#idleTicks < IDLE_TICKS || began < this.#notBefore) return false;
     if (memory.residentBytes() < this.#residentMin(busy, began)) return false;
     const heapMiB = memory.heapBytes() / MIB;

@@ -147,6 +147,16 @@ describe("the memory reclaimer", () => {
     assert.equal(world.ticks(1000), 1);
   });
 
+  it("does not interrupt a steady stream of writes, however little time they take", () => {
+    const world = started();
+    world.load = 0.08;
+    world.writesEach = 30;
+    world.garbageMiB = 100;
+    assert.equal(world.ticks(1000), 0);
+    world.writesEach = 1;
+    assert.equal(world.ticks(2), 1);
+  });
+
   it("blocks the event loop for at most a twentieth of the time", () => {
     const world = started();
     world.msPerMiB = 2;
