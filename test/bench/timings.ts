@@ -19,7 +19,14 @@ if (!tests.every((test) => known.includes(test))) {
 using folder = mkdtempDisposableSync(join(tmpdir(), "timings-"));
 const file = join(folder.path, "figures");
 writeFileSync(file, "");
-const options = ["--test", "--test-concurrency=1", "--test-reporter=./test/reporter.ts"];
+// With V8's default, each minor collection stops a test's client for up to 100 ms, which would count as the members' latency.
+const SHORT_PAUSES = ["--max-semi-space-size=2", "--no-parallel-scavenge"];
+const options = [
+  ...SHORT_PAUSES,
+  "--test",
+  "--test-concurrency=1",
+  "--test-reporter=./test/reporter.ts",
+];
 const paths = tests.map((test) => `test/${test}.test.ts`);
 const QUORATE_COMMAND = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
 const env = { QUORATE_COMMAND, ...process.env, TIMINGS_FILE: file };

@@ -33,16 +33,13 @@ async function bulkLoad(endpoints: readonly string[], total: number): Promise<vo
   assert.equal(code, 0, `${stdout}${stderr}`.slice(-1000));
 }
 
-async function revisionOf(member: Member): Promise<number> {
-  const client = new MemberClient(member.endpoint);
+async function revisionOf(client: MemberClient): Promise<number> {
   try {
     const range = { key: Buffer.from("x"), serializable: true };
     const { header } = await client.call("KV/Range", range, 1000);
     return Number((header as Fields)["revision"]);
   } catch {
     return 0;
-  } finally {
-    client.close();
   }
 }
 
@@ -52,13 +49,18 @@ async function catchUp(
   ahead: Member,
   behind: Member,
 ): Promise<{ ms: number; p99: number }> {
-  const target = await revisionOf(ahead);
+  // A new connection for each poll would hold up the writer, which runs in this process.
+  using clients = new DisposableStack();
+  const connect = ({ endpoint }: Member): MemberClient =>
+    clients.adopt(new MemberClient(endpoint), (client) => client.close());
+  const target = await revisionOf(connect(ahead));
+  const polled = connect(behind);
   writer.takeLatencies();
   const began = performance.now();
   await until(
     `${behind.name} has revision ${target}`,
     120_000,
-    async () => (await revisionOf(behind)) >= target,
+    async () => (await revisionOf(polled)) >= target,
     100,
   );
   const ms = performance.now() - began;
