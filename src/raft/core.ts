@@ -113,6 +113,8 @@ export interface LeaderRole {
   transferTarget: MemberId;
   /** The target has the whole log, and must now be asked to campaign. */
   transferDue: boolean;
+  /** The ticks of the transfer at which the whole log was committed. */
+  transferElapsed: number;
   /** Index of the last entry that may change the membership. At most one such entry is not applied. */
   pendingMembershipIndex: Index;
   /** An entry of this term that was appended after every suspension that this member knows of. */

@@ -196,6 +196,7 @@ function becomeLeader(core: Core): void {
     others: [],
     transferTarget: NO_MEMBER,
     transferDue: false,
+    transferElapsed: 0,
     // The log may end with an unapplied membership change: allow no other until all of it is applied.
     pendingMembershipIndex: log.last,
     suspensionIndex: termStart,

@@ -7,7 +7,13 @@ import type { AppendReply, HeartbeatReply } from "./message.ts";
 import { batchReads, confirmReads, onReadAck } from "./read-index.ts";
 import { maybeCommit, sendAppends, sendHeartbeats } from "./replication.ts";
 import { quorumReached } from "./suspension.ts";
-import { abortTransfer, checkTransfer, transferToBest, sendTimeoutNow } from "./transfer.ts";
+import {
+  abortTransfer,
+  checkTransfer,
+  tickTransfer,
+  transferToBest,
+  sendTimeoutNow,
+} from "./transfer.ts";
 import { EntryKind, makeEntry, NO_INDEX, NO_MEMBER, NO_TERM, plus } from "./types.ts";
 import type { Entry, MemberId } from "./types.ts";
 
@@ -22,9 +28,8 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
       becomeFollower(core, core.term, NO_MEMBER);
       return;
     }
-    abortTransfer(core, leader);
-    if (core.removed) transferToBest(core, leader);
   }
+  tickTransfer(core, leader);
   if (core.heartbeatElapsed < config.heartbeatTicks) return;
   core.heartbeatElapsed = 0;
   leader.heartbeatDue = true;

@@ -20,8 +20,7 @@ export function transfer(core: Core, target: MemberId): StepOutcome {
   if (!core.removed && isSuspended(core, target)) return "notVoter";
   if (target === core.id || role.transferTarget === target) return "done";
   role.transferTarget = target;
-  // The transfer is aborted after one election timeout.
-  core.electionElapsed = 0;
+  role.transferElapsed = 0;
   core.config.logger.info(
     { term: core.term, target: target.toString(16) },
     "transferring leadership",
@@ -31,6 +30,17 @@ export function transfer(core: Core, target: MemberId): StepOutcome {
   if (progress !== undefined) progress.appendDue = true;
   core.dirty = true;
   return "done";
+}
+
+/**
+ * Aborts a transfer after one election timeout. The time in which entries are uncommitted does not count: new proposals would
+ * only wait behind them, and a leader with slow links would never bring the target up to date.
+ */
+export function tickTransfer(core: Core, leader: LeaderRole): void {
+  const { config, log } = core;
+  if (leader.transferTarget !== NO_MEMBER && log.committed === log.last) leader.transferElapsed++;
+  if (leader.transferElapsed >= config.electionTicks) abortTransfer(core, leader);
+  if (core.removed) transferToBest(core, leader);
 }
 
 /**

@@ -36,7 +36,8 @@ export class Link {
     const begin = Math.max(this.#freeAt, sentAt, performance.now() - RECHECK_MS);
     this.#freeAt = begin + (bytes * 8) / this.kbitPerSecond;
     const dueAt = Math.max(this.kbitPerSecond < Infinity ? this.#freeAt : 0, sentAt + this.delayMs);
-    if (dueAt > performance.now()) await sleep(Math.ceil(dueAt - performance.now()));
+    const leftMs = dueAt - performance.now();
+    if (leftMs > 0) await sleep(Math.ceil(leftMs));
     while (this.isCut) await sleep(RECHECK_MS, null, { ref: false });
   }
 }
