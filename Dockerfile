@@ -19,11 +19,14 @@ WORKDIR /opt/quorate
 COPY package.json package-lock.json .npmrc ./
 COPY node/bin node/bin
 RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc npm ci --omit=dev --omit=optional --workspaces=false && rm package-lock.json .npmrc
+# Of the optional packages, a member needs koffi and its binary, to read without waiting for the disk.
+COPY --from=build /opt/quorate/node_modules/koffi node_modules/koffi
+COPY --from=build /opt/quorate/node_modules/@koromix node_modules/@koromix
 # What nothing reads at run time: types, maps, the builds for bundlers, sources in C++, other platforms' and libcs' binaries.
 RUN find node_modules -type f \( -name '*.ts' -o -name '*.cts' -o -name '*.mts' -o -name '*.map' -o -name '*.md' \) -delete \
   && find node_modules -depth -type d \( -name dist-types -o -name dist-es -o -name dist-browser \
     -o -path '*/dist/browser' -o -path '*/dist/react-native' \) -exec rm -r {} + \
-  && rm -r node_modules/@types node_modules/classic-level/deps \
+  && rm -rf node_modules/@types node_modules/classic-level/deps node_modules/koffi/vendor node_modules/koffi/lib node_modules/@koromix/*/musl_* \
   && find node_modules -type f -path '*/prebuilds/*' \
     ! -path "*/classic-level/prebuilds/linux-$(node -p process.arch)/*[0-9l].node" -delete \
   && find node_modules -type f -name '*.musl.node' -delete && find node_modules -type d -empty -delete

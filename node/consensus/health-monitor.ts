@@ -112,11 +112,11 @@ export class HealthMonitor {
     this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < config.electionMs);
     this.#recent.push({ delays: own, atMs: nowMs });
 
-    const peers = this.#healthOf(others.filter((link) => this.#canStandIn(link)));
+    const peers = this.#healthOf(this.#standIns(others));
     const delays = peers.map((peer) => peer.delays);
     const cause = this.#judge.causeOf(this.#withoutOwnWork(own, lateMs), delays, quorum);
     this.#judge.observe(cause, config.heartbeatMs + lateMs);
-    if (cause === "disk") this.#probeDisk();
+    if (own.disk > this.#judge.harmlessMs) this.#probeDisk(cause === "disk");
     const isDispensable =
       !this.#context.isLearner() && peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
     this.#setImpairment(isDispensable && config.avoidImpaired ? this.#judge.impairment : null, own);
@@ -128,14 +128,18 @@ export class HealthMonitor {
 
   /** `needed` of the `voters` make a quorum together with this member. */
   #measure(nowMs: number, lateMs: number, voters: readonly Link[], needed: number): Delays {
-    const { stats, wal } = this.#context;
+    const { machine, stats, wal } = this.#context;
     // The other figures are outdated, because the event loop has yet to see what has happened meanwhile.
     if (lateMs > this.#judge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
     const roundTrips = voters.map((link) => this.#roundTripOf(link, nowMs));
     const leaderAt = voters.findIndex(({ peer }) => peer === this.#context.leader());
     return {
       process: lateMs,
-      disk: Math.max(stats.slowLogWrites.lastMs, nowMs - (wal.writeBeganMs ?? nowMs)),
+      disk: Math.max(
+        stats.slowLogWrites.lastMs,
+        nowMs - (wal.writeBeganMs ?? nowMs),
+        machine.backend.values.readDelayMs,
+      ),
       network: needed <= 0 ? 0 : (roundTrips.toSorted((a, b) => a - b)[needed - 1] ?? ENDLESS_MS),
       leaderLink: this.#context.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
     };
@@ -180,15 +184,24 @@ export class HealthMonitor {
     return voters.flatMap(({ peer }) => current(peer) ?? (isLeader(peer) ? UNHEARD_LEADER : []));
   }
 
-  /** Whether a voter could serve clients in place of this member. */
-  #canStandIn({ peer, isGone }: Link): boolean {
-    if (isGone || this.#context.machine.alarms.isCorrupt(peer)) return false;
-    return !this.#context.raftStatus().suspended.has(peer);
+  /** The voters that could serve clients in place of this member. */
+  #standIns(voters: readonly Link[]): Link[] {
+    const { alarms } = this.#context.machine;
+    const { suspended } = this.#context.raftStatus();
+    return voters.filter(
+      ({ peer, isGone }) => !isGone && !alarms.isCorrupt(peer) && !suspended.has(peer),
+    );
   }
 
-  /** In an idle cluster, one slow write would otherwise stand for the disk until the next one. */
-  #probeDisk(): void {
-    const { wal } = this.#context;
+  /**
+   * One slow read or write would otherwise stand for the disk until the next one, and an impaired member gets few. A write delays
+   * those of clients, so it is made only if this disk `isWorse` than the others.
+   */
+  #probeDisk(isWorse: boolean): void {
+    const { machine, wal } = this.#context;
+    const { values } = machine.backend;
+    if (values.readDelayMs > this.#judge.harmlessMs) values.probeReads();
+    if (!isWorse) return;
     if (wal.writeBeganMs === null && wal.queued === 0 && !wal.full) wal.append([], null, () => {});
   }
 

@@ -52,16 +52,20 @@ export interface Values {
   readonly isUsed: boolean;
   /** Whether all stored records are where `separates` wants them. */
   readonly isConverted: boolean;
-  /** Whether the page cache has answered the last reads. If not, `readInto` would make the event loop wait for the disk. */
-  readonly isFast: boolean;
+  /** How long the disk has taken for the last read of a record that was not cached, or for one in progress. */
+  readonly readDelayMs: number;
+  /** Reads something in the background to update `readDelayMs`, unless a read is in progress. */
+  probeReads(): void;
   /** While paused, no stored record moves to a value file, which would take more space. Files are still reclaimed. */
   pauseConversion(isPaused: boolean): void;
   /** Size of the payload of a committed put if that is in a value file, else -1. Needs no disk. */
   sizeOf(main: number, sub: number): number;
   /** Reads a payload whose size `sizeOf` has returned, and that was not deleted since. Blocks the event loop. */
   readInto(main: number, sub: number, into: Uint8Array, at: number): void;
-  /** Like `readInto` for each, as long as `isFast` holds. Returns how many it has done. */
-  readWhileFast(reads: readonly ValueRead[]): number;
+  /** Like `readInto`, unless that would wait for the disk. Returns whether it has read the payload. */
+  readIfCached(main: number, sub: number, into: Uint8Array, at: number): boolean;
+  /** Like `readIfCached` for each, up to the first that is not cached. Returns how many it has done. */
+  readWhileCached(reads: readonly ValueRead[]): number;
   /** Like `readInto` for each, but blocks for a few milliseconds at most. When it settles, no buffer is written any more. */
   readMany(reads: readonly ValueRead[]): Promise<void>;
 }

@@ -97,8 +97,12 @@ export class ValueBackend implements Backend, Values {
     return this.#tidier.isConverted;
   }
 
-  get isFast(): boolean {
-    return this.#reader.isFast;
+  get readDelayMs(): number {
+    return this.#reader.delayMs;
+  }
+
+  probeReads(): void {
+    this.#reader.probe();
   }
 
   sizeOf(main: number, sub: number): number {
@@ -109,8 +113,12 @@ export class ValueBackend implements Backend, Values {
     this.#reader.readInto(main, sub, into, at);
   }
 
-  readWhileFast(reads: readonly ValueRead[]): number {
-    return this.#reader.readWhileFast(reads);
+  readIfCached(main: number, sub: number, into: Uint8Array, at: number): boolean {
+    return this.#reader.readIfCached(main, sub, into, at);
+  }
+
+  readWhileCached(reads: readonly ValueRead[]): number {
+    return this.#reader.readWhileCached(reads);
   }
 
   readMany(reads: readonly ValueRead[]): Promise<void> {

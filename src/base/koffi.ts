@@ -4,8 +4,9 @@ import { createRequire } from "node:module";
 export type CFunction = (...values: unknown[]) => number;
 
 /** The package's own types may be missing. */
-interface Koffi {
+export interface Koffi {
   load(library: null): { func(declaration: string): CFunction };
+  address(bytes: Uint8Array): bigint;
   errno(): number;
 }
 

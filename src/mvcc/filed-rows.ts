@@ -3,16 +3,16 @@ import type { ValueRead } from "../backend/backend.ts";
 import type { Core } from "./core.ts";
 import type { Pin, Position } from "./pins.ts";
 
-/** Like `Values.readInto`, and reports damage. */
+/** Like `Values.readIfCached`, and reports damage. */
 export function readFiled(
   core: Core,
   main: number,
   sub: number,
   into: Uint8Array,
   at: number,
-): void {
+): boolean {
   try {
-    core.backend.values.readInto(main, sub, into, at);
+    return core.backend.values.readIfCached(main, sub, into, at);
   } catch (error) {
     core.onDamage(error);
     throw error;
@@ -62,7 +62,7 @@ export class FiledRows {
     const reads = this.#reads;
     this.#reads = [];
     try {
-      const done = this.#core.backend.values.readWhileFast(reads);
+      const done = this.#core.backend.values.readWhileCached(reads);
       return done === reads.length ? null : this.#readLate(reads.slice(done));
     } catch (error) {
       this.#core.onDamage(error);

@@ -137,11 +137,8 @@ export async function readRecords(
 }
 
 export function readRecordNow(core: Core, { main, sub, into, at }: ValueRead): boolean {
-  const { values } = core.backend;
-  if (!values.isFast) return false;
   try {
-    values.readInto(main, sub, into, at);
-    return true;
+    return core.backend.values.readIfCached(main, sub, into, at);
   } catch {
     // The watcher reads the record again from the history, which reports the error.
     return false;

@@ -117,11 +117,14 @@ export class Reader {
     if (version === null) return found([], core.revision);
     const { main, sub } = version;
     const { values } = core.backend;
-    const size = scratch !== null && values.isFast ? values.sizeOf(main, sub) : -1;
-    if (scratch !== null && size >= 0 && size <= scratch.length) {
-      readFiled(core, main, sub, scratch, 0);
+    const size = scratch === null ? -1 : values.sizeOf(main, sub);
+    if (
+      scratch !== null &&
+      size >= 0 &&
+      size <= scratch.length &&
+      readFiled(core, main, sub, scratch, 0)
+    )
       return found([scratch.subarray(0, size)], core.revision);
-    }
     const record = version.record ?? core.storedRecords.now(main, sub);
     return record === undefined ? this.#load(version, position) : found([record], core.revision);
   }

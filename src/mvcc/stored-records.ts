@@ -41,28 +41,30 @@ export class StoredRecords {
   /** The record of a put if it is pending, or in a value file that needs no waiting for the disk. Throws "corruption". */
   now(main: number, sub: number): Uint8Array | undefined {
     const pending = this.#pending.record(main, sub);
-    if (pending !== undefined || !this.#backend.values.isFast) return pending;
+    if (pending !== undefined) return pending;
+    const { values } = this.#backend;
+    const size = values.sizeOf(main, sub);
+    if (size < 0) return undefined;
+    const record = Buffer.allocUnsafe(size);
     try {
-      return this.#readValue(main, sub);
+      return values.readIfCached(main, sub, record, 0) ? record : undefined;
     } catch (error) {
       this.#onDamage(error);
       throw error;
     }
   }
 
-  #readValue(main: number, sub: number): Uint8Array | undefined {
-    const { values } = this.#backend;
-    const size = values.sizeOf(main, sub);
-    if (size < 0) return undefined;
-    const record = Buffer.allocUnsafe(size);
-    values.readInto(main, sub, record, 0);
-    return record;
-  }
-
   /** May block the event loop, so only for applying entries. Throws "corruption" if the record is absent. */
   loadSync(main: number, sub: number): Uint8Array {
-    const record = this.#pending.record(main, sub) ?? this.#readValue(main, sub);
-    if (record !== undefined) return record;
+    const pending = this.#pending.record(main, sub);
+    if (pending !== undefined) return pending;
+    const { values } = this.#backend;
+    const size = values.sizeOf(main, sub);
+    if (size >= 0) {
+      const record = Buffer.allocUnsafe(size);
+      values.readInto(main, sub, record, 0);
+      return record;
+    }
     const recordKey = toRecordKey(Bucket.keys, toRevisionKey(main as Revision, sub, false));
     return requiredPayload(recordKey, this.#backend.getSync(recordKey));
   }

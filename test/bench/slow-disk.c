@@ -8,7 +8,7 @@
  *
  * If an argument is --data-dir=DIR and the file DIR.delays exists, that file holds a `struct delay` for writes and one for reads,
  * which replace MICROSECONDS and may change at any time. Reads are pread, stat and statfs of DIR and its files, cached or not.
- * Reads of mapped memory are no system calls, and are never delayed.
+ * One with RWF_NOWAIT fails meanwhile, as if nothing were cached. Reads of mapped memory are no system calls, and never wait.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -29,6 +29,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -180,6 +181,10 @@ static void supervise(int listener) {
     int kind = delays[WRITES].ms > 0 || delays[READS].ms > 0 ? kind_of(&call) : -1;
     if (kind < 0 || delays[kind].ms == 0) {
       resume(listener, call.id);
+      continue;
+    }
+    if (call.data.nr == SYS_preadv2 && (call.data.args[5] & RWF_NOWAIT)) {
+      ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &(struct seccomp_notif_resp){.id = call.id, .error = -EAGAIN});
       continue;
     }
     delays[kind].held++;

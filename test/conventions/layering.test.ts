@@ -47,7 +47,12 @@ const LIBRARIES: Readonly<Record<string, readonly string[]>> = {
   "src/backend/level/": ["src/base/", "node:fs/promises", "node:path"],
   "src/backend/level/snapshot.ts": ["classic-level"],
   "src/backend/value-backend.ts": ["src/base/", "node:fs/promises"],
-  "src/backend/values/": ["src/base/", "src/process/sync-directory.ts", "node:*"],
+  "src/backend/values/": [
+    "src/base/",
+    "src/process/read-cached.ts",
+    "src/process/sync-directory.ts",
+    "node:*",
+  ],
   "src/bbolt/": ["src/base/"],
   "src/mvcc/": ["src/base/", ...BACKEND_INTERFACE],
   [WATCH]: ["src/base/", ...BACKEND_INTERFACE],

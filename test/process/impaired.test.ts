@@ -20,7 +20,7 @@ import { awaitFinding } from "../support/doctor.ts";
 import { scrape } from "../support/scrape.ts";
 import { type Fault, Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, readAll, statusFields, withClient } from "./support.ts";
+import { awaitLeader, putMany, readAll, statusFields, withClient } from "./support.ts";
 
 const THREE = { product: "quorate", members: 3 } as const;
 const STALL: Fault = { kind: "writes", ms: Infinity };
@@ -150,6 +150,26 @@ it("a sick leader gives up leadership and readiness, says why, and does not lead
       await awaitAllReady(cluster);
       assert.equal(await awaitLeader(cluster), next);
     }
+  });
+});
+
+it("a leader whose reads stall stays responsive, and is impaired until they return", async () => {
+  await Sickness.use({ ...THREE, flags: ["--value-cache-bytes=0"] }, async (sickness, cluster) => {
+    const [sick] = await roles(cluster);
+    await withClient(sick, async (client) => {
+      const written = await putMany(client, "k", 20, 3_000);
+      await client.call("Maintenance/Defragment", {}, 20_000);
+      const bout = sickness.begin(sick, { kind: "reads", ms: Infinity });
+      const gets = [...written.keys()].map((key) =>
+        client.call("KV/Range", { key: Buffer.from(key), serializable: true }, 120_000),
+      );
+      await awaitImpairment(sick, /disk/);
+      await awaitLeader(cluster, sick);
+      await until("the member logs why", 30_000, () => /is impaired/.test(sick.logTail()));
+      bout.end();
+      await Promise.all(gets);
+    });
+    await awaitAllReady(cluster);
   });
 });
 

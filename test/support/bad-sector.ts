@@ -2,6 +2,7 @@
 import fs from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
+import { failCachedReads } from "./cached-reads.ts";
 
 export interface BadSector {
   readonly path: string;
@@ -13,11 +14,14 @@ export async function failReads(current: () => BadSector | null): Promise<Dispos
   await using handle = await open(import.meta.filename);
   const handles = Object.getPrototypeOf(handle) as { read: (...args: unknown[]) => unknown };
   const [{ read }, { readSync }] = [handles, fs];
-  const check = (fd: number, [, , length, from]: readonly unknown[]): void => {
-    if (typeof from !== "number" || from < 0) return;
+  const isBad = (fd: number, from: number, length: number): boolean => {
     const sector = current();
-    if (sector === null || sector.offset < from || sector.offset >= from + Number(length)) return;
-    if (fs.readlinkSync(`/proc/self/fd/${fd}`) !== sector.path) return;
+    if (sector === null || sector.offset < from || sector.offset >= from + length) return false;
+    return fs.readlinkSync(`/proc/self/fd/${fd}`) === sector.path;
+  };
+  const uncached = failCachedReads((...range) => (isBad(...range) ? "EAGAIN" : null));
+  const check = (fd: number, [, , length, from]: readonly unknown[]): void => {
+    if (typeof from !== "number" || from < 0 || !isBad(fd, from, Number(length))) return;
     throw Object.assign(new Error("EIO: i/o error, read"), { code: "EIO", syscall: "read" });
   };
   handles.read = async function (this: FileHandle, ...args) {
@@ -30,6 +34,7 @@ export async function failReads(current: () => BadSector | null): Promise<Dispos
   };
   syncBuiltinESMExports();
   const restore = (): void => {
+    uncached[Symbol.dispose]();
     handles.read = read;
     fs.readSync = readSync;
     syncBuiltinESMExports();

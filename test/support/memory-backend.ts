@@ -32,7 +32,8 @@ export class MemoryBackend implements Backend {
     separates: false,
     isUsed: false,
     isConverted: true,
-    isFast: true,
+    readDelayMs: 0,
+    probeReads: () => {},
     pauseConversion: () => {},
     sizeOf: () => -1,
   };

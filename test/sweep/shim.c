@@ -297,6 +297,12 @@ ssize_t read(int fd, void *data, size_t length) { ON_FD("read", fd, NEXT(read)(f
 ssize_t pread(int fd, void *data, size_t length, off_t at) { ON_FD("read", fd, NEXT(pread)(fd, data, length, at)); }
 ssize_t readv(int fd, const struct iovec *parts, int count) { ON_FD("read", fd, NEXT(readv)(fd, parts, count)); }
 ssize_t preadv(int fd, const struct iovec *parts, int count, off_t at) { ON_FD("read", fd, NEXT(preadv)(fd, parts, count, at)); }
+/* Nothing counts as cached, so that each read is one that can fail. */
+ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t at, int flags) {
+  if (!(flags & RWF_NOWAIT)) return preadv(fd, parts, count, at);
+  errno = EAGAIN;
+  return -1;
+}
 ALIAS(pread64, pread);
 ALIAS(preadv64, preadv);
 

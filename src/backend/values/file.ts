@@ -7,6 +7,7 @@ import { dirname } from "node:path";
 import { equalBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
 import { QuorateError } from "../../base/errors.ts";
+import { type CachedRead, readCached } from "../../process/read-cached.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";
 import { isReadError, storageError } from "../level/errors.ts";
@@ -163,6 +164,11 @@ export class ValueFile {
       this.#onReadFailed(error);
     }
     if (done < into.length) this.check(at, null);
+  }
+
+  /** Like `readSync`, if the page cache has all of it. */
+  readCached(at: number, into: Uint8Array): CachedRead {
+    return readCached(this.#handle.fd, into, this.index.offsetOf(at) + HEADER_BYTES);
   }
 
   /** Like `readSync`, in the thread pool. */

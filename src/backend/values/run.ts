@@ -2,7 +2,6 @@
 import { assert } from "../../base/assert.ts";
 import { giveBuffer, takeBuffer } from "../../base/buffer-pool.ts";
 import type { ValueRead } from "../backend.ts";
-import type { ValueFile } from "./file.ts";
 import type { Place } from "./files.ts";
 
 /** Copying this much in vain costs about as much as another system call. */
@@ -10,20 +9,29 @@ const GAP_BYTES_MAX = 16 * 1024;
 /** A run stays in the processor's cache until it is checked and copied. */
 const RUN_BYTES_MAX = 128 * 1024;
 
+/** The part of `into` that takes the payload of the record at `place`. */
+export function roomFor(place: Place, into: Uint8Array, at: number): Uint8Array {
+  const size = place.file.index.sizeOf(place.at);
+  assert(at + size <= into.length, "a payload fits into its buffer");
+  return new Uint8Array(into.buffer, into.byteOffset + at, size);
+}
+
 export class Run {
-  readonly #file: ValueFile;
+  /** Of the first record. */
+  readonly place: Place;
   readonly #reads: readonly ValueRead[];
   readonly #from: number;
   /** The number of the record of each read. */
   readonly #numbers: number[];
   /** From the first payload to the end of the last one. */
   readonly bytes: number;
-  /** Where the bytes of the file are read to. */
-  readonly #room: Uint8Array;
+  /** Where the bytes of the file are read to. `finish` must follow. */
+  readonly room: Uint8Array;
 
   /** Begins with `reads[from]`, which is at `place`, and takes as many of the next ones as it can. */
-  constructor({ file, at }: Place, reads: readonly ValueRead[], from: number) {
-    this.#file = file;
+  constructor(place: Place, reads: readonly ValueRead[], from: number) {
+    const { file, at } = place;
+    this.place = place;
     this.#reads = reads;
     this.#from = from;
     this.#numbers = [at];
@@ -38,7 +46,7 @@ export class Run {
       if (order === 0) this.#numbers.push((last = next));
     }
     this.bytes = index.offsetOf(last) - origin + index.sizeOf(last);
-    this.#room = this.#findRoom();
+    this.room = this.#findRoom();
   }
 
   /** Number of reads. */
@@ -46,29 +54,17 @@ export class Run {
     return this.#numbers.length;
   }
 
-  /** Blocks the event loop. `finish` must follow. */
-  readSync(): void {
-    this.#file.readSync(this.#numbers[0] as number, this.#room);
-  }
-
-  async read(): Promise<void> {
-    await this.#file.read(this.#numbers[0] as number, this.#room);
-    this.finish();
-  }
-
   /** A single record is read straight into its place. */
   #findRoom(): Uint8Array {
     if (this.count > 1) return takeBuffer(this.bytes).subarray(0, this.bytes);
     const { into, at } = this.#reads[this.#from] as ValueRead;
-    assert(at + this.bytes <= into.length, "a payload fits into its buffer");
-    return new Uint8Array(into.buffer, into.byteOffset + at, this.bytes);
+    return roomFor(this.place, into, at);
   }
 
   /** Checks the records, and puts them in their places. Throws "corruption" if one is damaged. */
   finish(): void {
-    const bytes = this.#room;
-    const file = this.#file;
-    const first = this.#numbers[0] as number;
+    const bytes = this.room;
+    const { file, at: first } = this.place;
     if (this.count === 1) return file.check(first, bytes);
     const { buffer, byteOffset } = bytes;
     const origin = file.index.offsetOf(first) - byteOffset;

@@ -31,6 +31,7 @@ const REPLACED: Readonly<Record<string, string>> = {
   "node/serve.ts": "serve.ts",
   "src/backup/s3.ts": "s3.ts",
   "src/process/logger.ts": "logger.ts",
+  "src/process/read-cached.ts": "read-cached.ts",
 };
 
 /** The global names that the program gets from its machine. */

@@ -2,13 +2,15 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it, type TestContext } from "node:test";
+import { after, before, describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Values } from "../../../../src/backend/backend.ts";
 import { toRecordValue } from "../../../../src/backend/record.ts";
 import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
 import { encodeRecord } from "../../../../src/mvcc/record.ts";
+import { failCachedReads } from "../../../support/cached-reads.ts";
 import { openValueFiles, type ValueFiles } from "../../../support/value-files.ts";
 
 const MAINS = Array.from({ length: 120 }, (_, at) => at + 1);
@@ -46,24 +48,32 @@ async function assertReads(values: Values, mains: readonly number[]): Promise<vo
   assert.ok(into.equals(expected));
 }
 
+function readsAtOnce(values: Values): boolean {
+  return values.readIfCached(1, 0, Buffer.alloc(4000), 0);
+}
+
 /** Makes every read on the event loop seem to take this long, and reads a few records. */
 function readDelayed(t: TestContext, values: Values, delayMs: number): void {
   let nowMs = 1;
   const now = t.mock.method(performance, "now", () => (nowMs += delayMs));
-  for (const main of MAINS.slice(0, 20)) values.readInto(main, 0, Buffer.alloc(4000), 0);
+  for (const main of MAINS.slice(0, 20)) values.readIfCached(main, 0, Buffer.alloc(4000), 0);
   now.mock.mockImplementation(() => nowMs);
 }
 
 describe("reads of value files", () => {
-  for (const [place, delayMs] of [
-    ["on the event loop", 0],
-    ["in the thread pool", 2],
+  for (const [place, delayMs, failure] of [
+    ["from the page cache", 0, () => null],
+    ["from the disk", 0, () => "EAGAIN" as const],
+    ["from both", 0, (_: number, from: number) => (from % 7 < 3 ? "EAGAIN" : null)],
+    ["on the event loop by a guess", 0, () => "EOPNOTSUPP" as const],
+    ["in the thread pool by a guess", 2, () => "EOPNOTSUPP" as const],
   ] as const) {
     it(`put each payload in its place, whatever their order and distance, ${place}`, async (t) => {
       await using files = await filled();
       const { values } = files.above;
+      using _ = failCachedReads(failure);
       readDelayed(t, values, delayMs);
-      assert.equal(values.isFast, delayMs === 0);
+      if (place.endsWith("guess")) assert.equal(readsAtOnce(values), delayMs === 0);
       for (const step of [1, 2, 7])
         await assertReads(
           values,
@@ -76,6 +86,7 @@ describe("reads of value files", () => {
     it(`reject a damaged record among its neighbors, and only that one, ${place}`, async (t) => {
       await using files = await filled();
       const { values } = files.above;
+      using _ = failCachedReads(failure);
       readDelayed(t, values, delayMs);
       const path = join(files.directory, readdirSync(files.directory).toSorted()[0] ?? "");
       const bytes = readFileSync(path);
@@ -84,6 +95,44 @@ describe("reads of value files", () => {
       await assertReads(values, [28, 29, 31, 32]);
     });
   }
+
+  it("take four threads at most, and tell the delay of the disk without their wait for each other", async (t) => {
+    await using files = await filled();
+    using _ = failCachedReads(() => "EAGAIN");
+    const { values } = files.above;
+    let nowMs = 1;
+    t.mock.method(performance, "now", () => nowMs);
+    assert.ok(!readsAtOnce(values));
+    const reading = Promise.all(MAINS.map((main) => assertReads(values, [main])));
+    const inPool = process.getActiveResourcesInfo().filter((name) => name === "FSReqPromise");
+    assert.ok(inPool.length >= 4 && inPool.length < 8, `${inPool.length} calls, commits included`);
+    nowMs += 700;
+    assert.equal(values.readDelayMs, 700);
+    await reading;
+    await assertReads(values, [1]);
+    assert.equal(values.readDelayMs, 0);
+  });
+
+  it("count as slow until a probe is fast", async (t) => {
+    await using files = await filled();
+    using _ = failCachedReads(() => "EAGAIN");
+    const { values } = files.above;
+    let nowMs = 1;
+    t.mock.method(performance, "now", () => nowMs);
+    const reading = assertReads(values, [1]);
+    nowMs += 700;
+    await reading;
+    assert.equal(values.readDelayMs, 700);
+    values.probeReads();
+    for (let turn = 0; turn < 1000 && values.readDelayMs > 0; turn++) await sleep(10);
+    assert.equal(values.readDelayMs, 0);
+  });
+});
+
+describe("reads of value files on a file system that cannot tell what is cached", () => {
+  let unsupported: Disposable;
+  before(() => (unsupported = failCachedReads(() => "EOPNOTSUPP")));
+  after(() => unsupported[Symbol.dispose]());
 
   it("stop in the middle of a batch when the disk turns slow", async (t) => {
     await using files = await filled();
@@ -96,7 +145,7 @@ describe("reads of value files", () => {
       into: Buffer.alloc(values.sizeOf(main, 0)),
       at: 0,
     }));
-    const done = values.readWhileFast(reads);
+    const done = values.readWhileCached(reads);
     assert.ok(done > 0 && done <= 4, `${done} reads have blocked the event loop`);
     assert.deepEqual(
       reads.map(({ main, into }) => into.includes(`<${main}>`)),
@@ -109,10 +158,10 @@ describe("reads of value files", () => {
     const usage = process.resourceUsage();
     t.mock.method(process, "resourceUsage", () => usage);
     readDelayed(t, files.above.values, 0.4);
-    assert.ok(files.above.values.isFast);
+    assert.ok(readsAtOnce(files.above.values));
     t.mock.method(process, "resourceUsage", () => ({ ...usage, fsRead: ++usage.fsRead }));
     readDelayed(t, files.above.values, 0.4);
-    assert.ok(!files.above.values.isFast);
+    assert.ok(!readsAtOnce(files.above.values));
   });
 
   it("stay on the event loop if few of them wait for a fast disk, and return to it after a while", async (t) => {
@@ -123,21 +172,22 @@ describe("reads of value files", () => {
     let [nowMs, delayMs] = [1, 0];
     t.mock.method(performance, "now", () => (nowMs += delayMs));
     const readMissing = (oneIn: number, missMs = 0.3): void => {
-      for (let read = 0; read < 400 && values.isFast; read++) {
+      for (let read = 0; read < 400; read++) {
         delayMs = read % oneIn === 0 ? missMs : 0;
-        values.readInto(1, 0, Buffer.alloc(4000), 0);
+        if (!readsAtOnce(values)) break;
       }
+      delayMs = 0;
     };
     readMissing(5);
-    assert.ok(values.isFast);
+    assert.ok(readsAtOnce(values));
     readMissing(2);
-    assert.ok(!values.isFast);
+    assert.ok(!readsAtOnce(values));
     nowMs += 1000;
-    assert.ok(values.isFast);
+    assert.ok(readsAtOnce(values));
     readMissing(100, 20);
-    assert.ok(values.isFast, "a single delay may be that of a busy machine");
+    assert.ok(readsAtOnce(values), "a single delay may be that of a busy machine");
     readMissing(15, 5);
-    assert.ok(!values.isFast, "rare misses count if the disk is slow");
+    assert.ok(!readsAtOnce(values), "rare misses count if the disk is slow");
   });
 
   it("go to the pool after one that stalls, and stay while reads stall or hang there", async (t) => {
@@ -145,21 +195,21 @@ describe("reads of value files", () => {
     const { values } = files.above;
     let [nowMs, delayMs] = [1, 500];
     t.mock.method(performance, "now", () => (nowMs += delayMs));
-    values.readInto(1, 0, Buffer.alloc(4000), 0);
+    assert.ok(readsAtOnce(values));
     delayMs = 0;
     for (let round = 0; round < 5; round++) {
       nowMs += 10_000;
-      assert.ok(!values.isFast, `round ${round}`);
+      assert.ok(!readsAtOnce(values), `round ${round}`);
       const reading = assertReads(values, [2]);
       nowMs += 500;
       await reading;
     }
     const hanging = assertReads(values, [2]);
     nowMs += 600_000;
-    assert.ok(!values.isFast, "a read hangs");
+    assert.ok(!readsAtOnce(values), "a read hangs");
     await hanging;
     await assertReads(values, [2]);
     nowMs += 60_000;
-    assert.ok(values.isFast);
+    assert.ok(readsAtOnce(values));
   });
 });
