@@ -15,7 +15,7 @@ const SLICE_BYTES = 128 * 1024;
 /** Slices for all changes of one response. */
 const SLICES_MAX = 512;
 
-type Log = Pick<Wal, "firstIndex" | "lastIndex" | "isResetting" | "entries">;
+type Log = Pick<Wal, "firstIndex" | "lastIndex" | "isResetting" | "entriesNow" | "load">;
 
 /** The revision of the store after an entry. */
 interface Point {
@@ -65,8 +65,10 @@ export class AuthorSearch {
       // A recovery raises the revision by more than one, and begins a new log.
       const isHeld = !wal.isResetting && wal.firstIndex() <= from.index + 1;
       if (!isHeld || end > wal.lastIndex() + 1 || ++this.#slices > SLICES_MAX) return null;
-      const entries = wal.entries(next as Index, end as Index, SLICE_BYTES);
-      if (entries === null) return null;
+      const slice = [next as Index, end as Index, SLICE_BYTES] as const;
+      const cached = wal.entriesNow(...slice);
+      if (cached === null) return null;
+      const entries = cached.length > 0 ? cached : await wal.load(...slice);
       for (const { data } of entries) {
         const author = authorOf(data, step);
         if (author === null) continue;

@@ -47,11 +47,13 @@ async function search(log: readonly (readonly [user: string, CommandKind])[], fi
     for (const { record } of fixture.changes.get(next) ?? [])
       made.push({ kv: decodeKeyValue(Buffer.from(record)), user });
   }
+  const read = (from: number, end: number) => entries.slice(from - 1, Math.min(end, from + 5) - 1);
   const wal = {
     isResetting: false,
     firstIndex: () => firstIndex as Index,
     lastIndex: () => entries.length as Index,
-    entries: (from: number, end: number) => entries.slice(from - 1, Math.min(end, from + 5) - 1),
+    entriesNow: (from: number, end: number) => (from % 2 === 0 ? read(from, end) : []),
+    load: async (from: number, end: number) => read(from, end),
   };
   const to = { index: entries.length, revision: store.revision };
   const found = made.map(async ({ kv, user }) => ({
