@@ -19,6 +19,7 @@ const DEFAULT_TIMEOUTS = ["--election-timeout=1000", "--heartbeat-interval=100"]
 const VALUE_BYTES = [0, 1_023, 1_024, 1_500, 3_000];
 /** The scrub finds damage that no client happens to read. */
 const FREQUENT_SCRUB = ["--scrub-interval=1s"];
+const NO_CACHES = ["--raft-cache-bytes=0", "--value-cache-bytes=0"];
 
 /** What only some runs have, and its share of the runs that can have it. */
 const SHARES = {
@@ -39,6 +40,8 @@ const SHARES = {
   /** Some members run the last release. Each shutdown upgrades them, or rolls them back. */
   released: 0.15,
   sickness: 0.3,
+  /** Entries and values are read back from the disk. */
+  noCaches: 0.25,
 } as const satisfies Record<string, number>;
 
 export type Part = keyof typeof SHARES;
@@ -110,6 +113,7 @@ export function drawSettings(random: Prng, needs: readonly Part[] | null): Setti
       ...(parts.has("hangs") ? SHORT_LOG : []),
       ...(parts.has("failover") || parts.has("sickness") ? DEFAULT_TIMEOUTS : []),
       ...(parts.has("valueFiles") ? FREQUENT_SCRUB : []),
+      ...(parts.has("noCaches") ? NO_CACHES : []),
     ],
     load: {
       ...drawLoad(random, isArchived ? [10, 30] : [30, 100, 300]),
