@@ -10,6 +10,8 @@ import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { Link } from "../peer/link.ts";
 import type { Links } from "../peer/links.ts";
+import type { DataDir } from "../storage/data-dir.ts";
+import { ReadProbe } from "../storage/read-probe.ts";
 import { type Delays, ImpairmentJudge } from "./impairment.ts";
 import { transferLeadershipAway } from "./leadership-transfer.ts";
 import type { Replica } from "./replica.ts";
@@ -28,6 +30,7 @@ const TRANSFER_PAUSE_ELECTIONS = 3;
 const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
 
 interface HealthContext extends Replica {
+  readonly dataDir: DataDir;
   readonly links: Links;
   readonly wal: Wal;
 }
@@ -52,6 +55,7 @@ interface Heard extends PeerHealth {
 export class HealthMonitor {
   readonly #context: HealthContext;
   readonly #judge: ImpairmentJudge;
+  readonly #reads: ReadProbe;
   readonly #intervalMs: number;
   readonly #heard = new Map<MemberId, Heard>();
   /** This member's delays during the last election timeout. Peers get the longest, so that equal faults look equal. */
@@ -67,6 +71,7 @@ export class HealthMonitor {
     const { electionMs, heartbeatMs } = context.config;
     this.#context = context;
     this.#judge = new ImpairmentJudge(electionMs);
+    this.#reads = new ReadProbe(context.dataDir.identityPath);
     this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
   }
 
@@ -116,7 +121,11 @@ export class HealthMonitor {
     const delays = peers.map((peer) => peer.delays);
     const cause = this.#judge.causeOf(this.#withoutOwnWork(own, lateMs), delays, quorum);
     this.#judge.observe(cause, config.heartbeatMs + lateMs);
-    if (own.disk > this.#judge.harmlessMs) this.#probeDisk(cause === "disk");
+    if (cause === "disk") this.#probeDisk();
+    // While any disk is slow, all members need current figures: the fault may have ended, or may affect them all.
+    const isAnySlow = [own, ...delays].some(({ disk }) => disk > this.#judge.harmlessMs);
+    if (others.length >= quorum)
+      void this.#reads.maybeRead(nowMs, isAnySlow ? 0 : config.electionMs);
     const isDispensable =
       !this.#context.isLearner() && peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
     this.#setImpairment(isDispensable && config.avoidImpaired ? this.#judge.impairment : null, own);
@@ -128,7 +137,7 @@ export class HealthMonitor {
 
   /** `needed` of the `voters` make a quorum together with this member. */
   #measure(nowMs: number, lateMs: number, voters: readonly Link[], needed: number): Delays {
-    const { machine, stats, wal } = this.#context;
+    const { stats, wal } = this.#context;
     // The other figures are outdated, because the event loop has yet to see what has happened meanwhile.
     if (lateMs > this.#judge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
     const roundTrips = voters.map((link) => this.#roundTripOf(link, nowMs));
@@ -138,7 +147,7 @@ export class HealthMonitor {
       disk: Math.max(
         stats.slowLogWrites.lastMs,
         nowMs - (wal.writeBeganMs ?? nowMs),
-        machine.backend.values.readDelayMs,
+        this.#reads.delayMs(nowMs),
       ),
       network: needed <= 0 ? 0 : (roundTrips.toSorted((a, b) => a - b)[needed - 1] ?? ENDLESS_MS),
       leaderLink: this.#context.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
@@ -193,15 +202,9 @@ export class HealthMonitor {
     );
   }
 
-  /**
-   * One slow read or write would otherwise stand for the disk until the next one, and an impaired member gets few. A write delays
-   * those of clients, so it is made only if this disk `isWorse` than the others.
-   */
-  #probeDisk(isWorse: boolean): void {
-    const { machine, wal } = this.#context;
-    const { values } = machine.backend;
-    if (values.readDelayMs > this.#judge.harmlessMs) values.probeReads();
-    if (!isWorse) return;
+  /** In an idle cluster, one slow write would otherwise stand for the disk until the next one. */
+  #probeDisk(): void {
+    const { wal } = this.#context;
     if (wal.writeBeganMs === null && wal.queued === 0 && !wal.full) wal.append([], null, () => {});
   }
 

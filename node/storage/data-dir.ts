@@ -99,7 +99,11 @@ export class DataDir {
 
   /** Whether the directory belongs to a member: its identity was written. */
   get hasMember(): boolean {
-    return isThere(join(this.member, "IDENTITY"));
+    return isThere(this.identityPath);
+  }
+
+  get identityPath(): string {
+    return join(this.member, "IDENTITY");
   }
 
   get lockPath(): string {
@@ -165,7 +169,7 @@ export class DataDir {
   }
 
   readIdentity(): Identity {
-    const path = join(this.member, "IDENTITY");
+    const path = this.identityPath;
     const found = readJson(path);
     const parts = ["clusterId", "memberId", "incarnation"].map((name) => hex(path, found[name]));
     const [clusterId, memberId, incarnation] = parts;

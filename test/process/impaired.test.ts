@@ -195,6 +195,7 @@ it("equally slow members keep their leader and their clients, and so does one wi
     const { raftTerm } = await statusFields(await awaitLeader(cluster));
     const cases: readonly (readonly [Fault, readonly Member[]])[] = [
       [SLOW_DISK, members],
+      [{ kind: "reads", ms: 300 }, members],
       [{ kind: "late", ms: 100 }, members],
       [SLOW_DISK, [cluster.member(0)]],
     ];

@@ -1,0 +1,46 @@
+/**
+ * Measures how long a read from the disk takes. The reads of clients cannot tell that: members get different ones,
+ * most are cached, and LevelDB's are page faults.
+ */
+import { constants } from "node:fs";
+import { open } from "node:fs/promises";
+
+const BLOCK_BYTES = 4096;
+
+export class ReadProbe {
+  readonly #path: string;
+  /** V8 maps a resizable buffer as whole pages, so it is aligned for direct I/O. */
+  readonly #block = new Uint8Array(
+    new ArrayBuffer(BLOCK_BYTES, { maxByteLength: BLOCK_BYTES }),
+    0,
+    BLOCK_BYTES,
+  );
+  #beganMs = Number.NEGATIVE_INFINITY;
+  #isReading = false;
+  #lastMs = 0;
+
+  /** `path` is a file that is not empty, and seldom changes. */
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** The duration of the last read, or of the one in progress if that is longer. */
+  delayMs(nowMs: number): number {
+    return Math.max(this.#lastMs, this.#isReading ? nowMs - this.#beganMs : 0);
+  }
+
+  /** Reads if the last read has ended, and began at least `everyMs` ago. */
+  async maybeRead(nowMs: number, everyMs: number): Promise<void> {
+    if (this.#isReading || nowMs - this.#beganMs < everyMs) return;
+    this.#isReading = true;
+    this.#beganMs = nowMs;
+    try {
+      await using file = await open(this.#path, constants.O_RDONLY | constants.O_DIRECT);
+      await file.read(this.#block, 0, BLOCK_BYTES, 0);
+    } catch {
+      // Some file systems have no direct I/O. Finding damage is the job of the scrub.
+    }
+    this.#lastMs = performance.now() - nowMs;
+    this.#isReading = false;
+  }
+}
