@@ -9,7 +9,6 @@ import type { HttpHandler, Limits } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import { AssertionError } from "../src/base/assert.ts";
 import { QuorateError } from "../src/base/errors.ts";
-import { loadCachedReads } from "../src/process/read-cached.ts";
 import { Boot, type BootOptions, type BootStart } from "./boot/boot.ts";
 import { findEtcdData } from "./boot/etcd-data.ts";
 import { FirstStart } from "./boot/first-start.ts";
@@ -224,7 +223,6 @@ async function startServing(
   requirePeerCertificates(tls.peer, config, member.identity.memberId, () => member.machine.members);
   await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer);
   await member.integrity.checkAtStart();
-  loadCachedReads();
   member.start(clients);
   await listenAll(clients, "listen-client-urls", config.listenClientUrls, tls.client);
   await listenAll(plain, "listen-client-http-urls", config.listenClientHttpUrls, tls.client);

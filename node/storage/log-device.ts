@@ -10,7 +10,7 @@ import { getSystemErrorName } from "node:util";
 import { assert, assertDefined } from "../../src/base/assert.ts";
 import { isDiskFull } from "./disk-error.ts";
 import { codeOf, QuorateError } from "../../src/base/errors.ts";
-import { readCached } from "../../src/process/read-cached.ts";
+import { prepareCachedReads, readCached } from "../../src/process/read-cached.ts";
 import type { LogDevice, Needed } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
 import { writeDurably } from "./log-writer-thread.ts";
@@ -112,6 +112,7 @@ export class FileLogDevice implements LogDevice {
 
   #open(name: string): void {
     const fd = fs.openSync(join(this.#directory, name), this.#openFlags);
+    prepareCachedReads(fd);
     this.#files.set(name, { fd, size: fs.fstatSync(fd).size });
   }
 
@@ -185,6 +186,7 @@ export class FileLogDevice implements LogDevice {
         await rename(path + TEMPORARY, path);
         await this.#syncDirectory();
         const handle = await open(path, this.#openFlags);
+        prepareCachedReads(handle.fd);
         this.#files.set(name, { fd: handle.fd, size, handle });
         return;
       }

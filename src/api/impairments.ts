@@ -12,7 +12,10 @@ export function describeImpairment(impairment: Impairment): string {
   return `this member is impaired: ${IMPAIRMENTS[impairment]}`;
 }
 
-/** An impaired member's answer to a call that it has not executed. etcd's Go client repeats a write only after this error (`isSafeRetryMutableRPC`). */
+/**
+ * An impaired member's answer to a call that it has not executed. etcd's Go client repeats a write only after this error
+ * (`isSafeRetryMutableRPC`).
+ */
 export const REDIRECTED = "there is no connection available";
 
 /** The request header with which Quorate's client library lets an impaired member send it away. etcd ignores it. */

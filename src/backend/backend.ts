@@ -52,10 +52,6 @@ export interface Values {
   readonly isUsed: boolean;
   /** Whether all stored records are where `separates` wants them. */
   readonly isConverted: boolean;
-  /** How long the disk has taken for the last read of a record that was not cached, or for one in progress. */
-  readonly readDelayMs: number;
-  /** Reads something in the background to update `readDelayMs`, unless a read is in progress. */
-  probeReads(): void;
   /** While paused, no stored record moves to a value file, which would take more space. Files are still reclaimed. */
   pauseConversion(isPaused: boolean): void;
   /** Size of the payload of a committed put if that is in a value file, else -1. Needs no disk. */

@@ -97,14 +97,6 @@ export class ValueBackend implements Backend, Values {
     return this.#tidier.isConverted;
   }
 
-  get readDelayMs(): number {
-    return this.#reader.delayMs;
-  }
-
-  probeReads(): void {
-    this.#reader.probe();
-  }
-
   sizeOf(main: number, sub: number): number {
     return this.#reader.sizeOf(main, sub);
   }

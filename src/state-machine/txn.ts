@@ -33,7 +33,7 @@ const DELETED_KEYS_PER_SLICE = 4_000;
 /** The records that a compare of a range has in memory at a time. */
 const RECORDS_PER_LOAD = 32;
 
-/** Work that changes nothing. It yields the versions whose records must be read from the disk, and continues with those records. */
+/** Work that changes nothing. It yields the versions whose records must be read from the disk, and continues with them. */
 export type Loading<Result> = Generator<readonly Version[], Result, readonly Uint8Array[]>;
 
 /** Work that may begin like `Loading`, and then yields undefined between slices of its changes. */

@@ -1,4 +1,4 @@
-/** Changes what the kernel answers to reads from the page cache. It must be imported before the first of them. */
+/** Changes what the kernel answers to reads from the page cache. It must be imported before a store is opened. */
 import { constants } from "node:os";
 import { loadKoffi } from "../../src/base/koffi.ts";
 

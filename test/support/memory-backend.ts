@@ -32,8 +32,6 @@ export class MemoryBackend implements Backend {
     separates: false,
     isUsed: false,
     isConverted: true,
-    readDelayMs: 0,
-    probeReads: () => {},
     pauseConversion: () => {},
     sizeOf: () => -1,
   };

@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import { equalBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
 import { QuorateError } from "../../base/errors.ts";
-import { type CachedRead, readCached } from "../../process/read-cached.ts";
+import { type CachedRead, prepareCachedReads, readCached } from "../../process/read-cached.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";
 import { isReadError, storageError } from "../level/errors.ts";
@@ -85,6 +85,7 @@ export class ValueFile {
     this.#handle = handle;
     this.index = index;
     this.isSealed = isSealed;
+    prepareCachedReads(handle.fd);
   }
 
   get bytes(): number {
@@ -146,6 +147,7 @@ export class ValueFile {
     await copyFile(this.path, draft);
     const shared = this.#handle;
     this.#handle = await open(draft, "r+");
+    prepareCachedReads(this.#handle.fd);
     await shared.close();
     await this.sync();
     await rename(draft, this.path);

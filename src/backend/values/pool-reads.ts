@@ -2,38 +2,59 @@
 
 /** Half of a member's threads. Reads that hang leave the others to its log lines, its name lookups, and its commits. */
 export const POOL_READS = 4;
+/** Each miss puts a request into the queue of the device. If that were full, the next attempt would block the event loop. */
+const MISSES_MAX = 16;
 
-export class PoolReads {
-  /** Oldest first. */
-  readonly #running: Set<{ readonly beganMs: number }> = new Set();
-  /** Oldest first. Each is called when it may have a thread. */
+class Slots {
+  /** Oldest first. Each is called when it gets a slot. */
   readonly #waiting: Set<() => void> = new Set();
-  #free = POOL_READS;
-  #lastMs = 0;
+  #free: number;
 
-  get isIdle(): boolean {
-    return this.#free === POOL_READS;
+  constructor(count: number) {
+    this.#free = count;
   }
 
-  /** The duration of the last read, or of one in progress if that is longer. The wait behind other reads is load, and left out. */
-  get delayMs(): number {
-    const [oldest] = this.#running;
-    return Math.max(this.#lastMs, oldest === undefined ? 0 : performance.now() - oldest.beganMs);
+  get isFull(): boolean {
+    return this.#free === 0;
   }
 
-  /** If the read has had to wait, its bytes may have arrived in the page cache, so `tryNow` goes first. */
-  async run(read: () => Promise<void>, tryNow: () => boolean = () => false): Promise<void> {
-    const mustWait = this.#free === 0;
+  /** Runs `task` in a slot, unless it has had to wait for one and `tryNow` then succeeds. */
+  async run(task: () => Promise<void>, tryNow: () => boolean): Promise<void> {
+    const mustWait = this.isFull;
     if (mustWait) await new Promise<void>((resolve) => this.#waiting.add(resolve));
     else this.#free--;
     try {
-      if (!mustWait || !tryNow()) await this.#measure(read);
+      if (!mustWait || !tryNow()) await task();
     } finally {
       const [next] = this.#waiting;
       if (next === undefined) this.#free++;
       else this.#waiting.delete(next);
       next?.();
     }
+  }
+}
+
+export class PoolReads {
+  /** Oldest first. */
+  readonly #running: Set<{ readonly beganMs: number }> = new Set();
+  readonly #misses = new Slots(MISSES_MAX);
+  readonly #threads = new Slots(POOL_READS);
+  #lastMs = 0;
+
+  /** If so, even a read that may be cached has to wait for its turn. */
+  get isFull(): boolean {
+    return this.#misses.isFull;
+  }
+
+  /** The duration of the last read, or of one in progress if that is longer. The wait behind other reads does not count. */
+  get delayMs(): number {
+    const [oldest] = this.#running;
+    return Math.max(this.#lastMs, oldest === undefined ? 0 : performance.now() - oldest.beganMs);
+  }
+
+  /** If the read has had to wait, its bytes may have arrived in the page cache, so `tryNow` goes first. */
+  run(read: () => Promise<void>, tryNow: () => boolean): Promise<void> {
+    return this.#misses.run(() => this.#threads.run(() => this.#measure(read), tryNow), tryNow);
   }
 
   async #measure(read: () => Promise<void>): Promise<void> {

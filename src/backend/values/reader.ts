@@ -16,8 +16,6 @@ import { roomFor, Run } from "./run.ts";
 const SLICE_MS = 3;
 /** A batch stays in the processor's cache until it is checked. */
 const BATCH_BYTES = 256 * 1024;
-/** A prime, so that probes visit all records, and seldom one that the last probe has brought into the page cache. */
-const PROBE_STRIDE = 7_919;
 
 type Files = readonly ValueFile[];
 
@@ -29,25 +27,10 @@ export class ValueReader {
   readonly #pool = new PoolReads();
   /** Null until the system has said that it cannot tell what is cached. */
   #guess: CacheGuess | null = null;
-  #probes = 0;
 
   constructor(files: ValueFiles, records: Records) {
     this.#files = files;
     this.#records = records;
-  }
-
-  get delayMs(): number {
-    return this.#pool.delayMs;
-  }
-
-  probe(): void {
-    if (!this.#pool.isIdle) return;
-    const files = this.#files.all.filter(({ index }) => index.count > 0);
-    const step = ++this.#probes * PROBE_STRIDE;
-    const file = files[step % files.length];
-    const read = async (): Promise<void> => file?.read(step % file.index.count, new Uint8Array(1));
-    // The record may be dead, so it is for the scrub to judge an error.
-    this.#pool.run(read).catch(() => {});
   }
 
   sizeOf(main: number, sub: number): number {
@@ -110,7 +93,11 @@ export class ValueReader {
   }
 
   /** Fills `room` from `place` on, unless that would wait for the disk. */
-  #tryRead({ file, at }: Place, room: Uint8Array): boolean {
+  #tryRead(place: Place, room: Uint8Array): boolean {
+    return !this.#pool.isFull && this.#readCached(place, room);
+  }
+
+  #readCached({ file, at }: Place, room: Uint8Array): boolean {
     const outcome = this.#guess === null ? file.readCached(at, room) : "unknown";
     if (outcome !== "unknown") return outcome === "read";
     this.#guess ??= new CacheGuess(this.#pool);
@@ -123,7 +110,7 @@ export class ValueReader {
     await using _ = place.file.hold();
     await this.#pool.run(
       () => place.file.read(place.at, room),
-      () => this.#tryRead(place, room),
+      () => this.#readCached(place, room),
     );
     run.finish();
   }

@@ -1,9 +1,8 @@
 /** `Values.readMany`, on the event loop and in the thread pool. */
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Values } from "../../../../src/backend/backend.ts";
 import { toRecordValue } from "../../../../src/backend/record.ts";
@@ -96,36 +95,27 @@ describe("reads of value files", () => {
     });
   }
 
-  it("take four threads at most, and tell the delay of the disk without their wait for each other", async (t) => {
+  it("take four threads at most, and leave room in the queue of the device", async (t) => {
     await using files = await filled();
-    using _ = failCachedReads(() => "EAGAIN");
-    const { values } = files.above;
-    let nowMs = 1;
-    t.mock.method(performance, "now", () => nowMs);
-    assert.ok(!readsAtOnce(values));
-    const reading = Promise.all(MAINS.map((main) => assertReads(values, [main])));
+    t.mock.method(performance, "now", () => 1);
+    const requested = new Set<string>();
+    using _ = failCachedReads((fd, from) => {
+      requested.add(`${fd} ${from}`);
+      return "EAGAIN";
+    });
+    const reading = Promise.all(MAINS.map((main) => assertReads(files.above.values, [main])));
     const inPool = process.getActiveResourcesInfo().filter((name) => name === "FSReqPromise");
     assert.ok(inPool.length >= 4 && inPool.length < 8, `${inPool.length} calls, commits included`);
-    nowMs += 700;
-    assert.equal(values.readDelayMs, 700);
+    assert.equal(requested.size, 16);
     await reading;
-    await assertReads(values, [1]);
-    assert.equal(values.readDelayMs, 0);
   });
 
-  it("count as slow until a probe is fast", async (t) => {
+  it("do not update the time of the last access, which would wait for the journal", async () => {
     await using files = await filled();
-    using _ = failCachedReads(() => "EAGAIN");
-    const { values } = files.above;
-    let nowMs = 1;
-    t.mock.method(performance, "now", () => nowMs);
-    const reading = assertReads(values, [1]);
-    nowMs += 700;
-    await reading;
-    assert.equal(values.readDelayMs, 700);
-    values.probeReads();
-    for (let turn = 0; turn < 1000 && values.readDelayMs > 0; turn++) await sleep(10);
-    assert.equal(values.readDelayMs, 0);
+    const path = join(files.directory, readdirSync(files.directory).toSorted()[0] ?? "");
+    utimesSync(path, 1, 2);
+    await assertReads(files.above.values, [1]);
+    assert.equal(statSync(path).atimeMs, 1000);
   });
 });
 

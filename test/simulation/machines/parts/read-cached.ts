@@ -1,4 +1,4 @@
-/** Takes the place of `src/process/read-cached.ts`: the page cache has most of the bytes, and may drop any of them at any time. */
+/** Takes the place of `src/process/read-cached.ts`: the page cache has most of the bytes, and may drop them at any time. */
 import { readSync } from "node:fs";
 import { machine } from "simulated:machine";
 import type { CachedRead } from "../../../../src/process/read-cached.ts";
@@ -14,4 +14,4 @@ export function readCached(fd: number, into: Uint8Array, position: number): Cach
   }
 }
 
-export function loadCachedReads(): void {}
+export function prepareCachedReads(): void {}
