@@ -181,7 +181,7 @@ describe("LevelBackend", () => {
       for (let page = 0; page < pages; page += step) {
         const copy = copyStore(directory);
         const damaged = readFileSync(join(copy, name));
-        if (page % 2 === 0) damaged.fill(0, page * PAGE, (page + 1) * PAGE);
+        if (page % 2 === 0) damaged.subarray(page * PAGE, (page + 1) * PAGE).fill(0);
         else damaged[page * PAGE + 100] = (damaged[page * PAGE + 100] ?? 0) ^ 0x40;
         writeFileSync(join(copy, name), damaged);
         assert.equal(await assertPrefix(copy), expected, `${name}, page ${page}`);
