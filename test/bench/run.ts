@@ -3,13 +3,13 @@
  *
  *   npm run bench -- [TABLE…] [--rounds 3] [--keys 60000] [--json FILE] [--a quorate] [--b etcd]
  *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
- *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--b none] [--logs FOLDER] [--json FILE]
+ *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--jobs 1] [--b none] [--logs FOLDER] [--json FILE]
  *   npm run bench -- --check
  *
  * The tables are in `TABLES`; the default is all but `small`. The exit code is 1 if a floor is missed. `--b ../other` compares
  * with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
  *
- * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.
+ * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours without `--jobs`.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -40,6 +40,7 @@ const { values, positionals } = parseArgs({
     nodes: { type: "string", default: "1" },
     only: { type: "string", default: "" },
     seconds: { type: "string" },
+    jobs: { type: "string", default: "1" },
     list: { type: "boolean", default: false },
     logs: { type: "string" },
     json: { type: "string" },

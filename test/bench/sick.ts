@@ -11,12 +11,24 @@ export interface SickOptions {
   /** Empty for the default rows. */
   readonly only: string;
   readonly rounds: number;
+  /** How many rows are measured at the same time, each on clusters of its own. */
+  readonly jobs: string;
   readonly tls: Pki;
   readonly list: boolean;
   readonly interrupted: AbortSignal;
   readonly seconds?: string | undefined;
   readonly logs?: string | undefined;
   readonly json?: string | undefined;
+}
+
+interface Measured {
+  readonly row: Row;
+  readonly seconds: number;
+  /** One for each side; null if its trial has failed, or does not apply. */
+  readonly outcomes: readonly (Outcome | null)[];
+  /** The sides whose trial has failed. */
+  readonly failed: readonly string[];
+  readonly missed: readonly string[];
 }
 
 const SECONDS = 15;
@@ -64,51 +76,77 @@ function missedFloors(row: Row, own: Outcome, other: Outcome | null): string[] {
   return missed;
 }
 
+/** Measures one row on each side in turn. */
+async function measureRow(row: Row, options: SickOptions): Promise<Measured> {
+  const { tls, logs, interrupted } = options;
+  const seconds = Number(options.seconds ?? row.seconds ?? SECONDS);
+  const outcomes: (Outcome | null)[] = [];
+  const failed: string[] = [];
+  for (const side of namesOf(options)) {
+    // etcd reads through a memory map, which the fault cannot reach.
+    const isImmune = side === "etcd" && isAboutReads(row);
+    const onFailure = (error: unknown): null => {
+      console.error(String(error));
+      failed.push(side);
+      return null;
+    };
+    const isSkipped = isImmune || interrupted.aborted;
+    outcomes.push(
+      isSkipped ? null : await runTrial({ row, side, seconds, tls, logs }).catch(onFailure),
+    );
+  }
+  const [own = null, other = null] = outcomes;
+  const missed = own === null ? [] : missedFloors(row, own, other);
+  return { row, seconds, outcomes, failed, missed };
+}
+
+function lineOf({ row, outcomes, missed }: Measured): string {
+  const cells = Object.values(COLUMNS).map((cellOf) =>
+    outcomes.map((outcome) => (outcome === null ? "-" : cellOf(outcome))).join(" / "),
+  );
+  const title = missed.length > 0 ? `${row.name} **MISSED**` : row.name;
+  const redirected = outcomes[0]?.redirectedCalls ?? "-";
+  return toLine([title, `${row.badPercentMax ?? ""}`, ...cells, `${redirected}`]);
+}
+
+function namesOf({ sides }: SickOptions): string[] {
+  return sides.b === "none" ? [sides.a] : [sides.a, sides.b];
+}
+
 /** Prints each row when it is measured. Returns the complaints. */
 export async function compareSick(options: SickOptions): Promise<string[]> {
-  const { sides, only, tls, logs } = options;
+  const { only, interrupted, json } = options;
   const wanted = only === "" ? DEFAULT_ROWS : new RegExp(only);
   const rows = ROWS.filter(({ name }) => wanted.test(name));
+  const jobs = Number(options.jobs);
   if (rows.length === 0) return [`no row matches ${only}: \`sick --list --only .\` prints all`];
   if (options.seconds !== undefined && !(Number(options.seconds) > GRACE_SECONDS))
     return [`--seconds must be more than ${GRACE_SECONDS}, after which requests count`];
+  if (!Number.isInteger(jobs) || jobs < 1) return ["--jobs must be a whole number, at least 1"];
   if (options.list) {
     for (const { name } of rows) console.log(name);
     return [];
   }
-  const names = sides.b === "none" ? [sides.a] : [sides.a, sides.b];
-  const heads = [names.join(" / "), "floor, %", ...Object.keys(COLUMNS), "calls turned away"];
-  console.log(`\n${toHead(heads)}`);
-  const complaints: string[] = [];
-  const all: object[] = [];
-  for (const row of rows.flatMap((each) => Array<Row>(options.rounds).fill(each))) {
-    const seconds = Number(options.seconds ?? row.seconds ?? SECONDS);
-    const outcomes: (Outcome | null)[] = [];
-    for (const side of names) {
-      // etcd reads through a memory map, which the fault cannot reach.
-      const isImmune = side === "etcd" && isAboutReads(row);
-      const onFailure = (error: unknown): null => {
-        console.error(String(error));
-        complaints.push(`trial failed in ${row.name}, with ${side}`);
-        return null;
-      };
-      outcomes.push(
-        isImmune ? null : await runTrial({ row, side, seconds, tls, logs }).catch(onFailure),
-      );
-      if (options.interrupted.aborted) return [...complaints, "interrupted"];
+  const sides = namesOf(options).join(" / ");
+  console.log(`\n${toHead([sides, "floor, %", ...Object.keys(COLUMNS), "calls turned away"])}`);
+  const all: Measured[] = [];
+  const work = async (queue: Row[]): Promise<void> => {
+    for (let row = queue.shift(); row !== undefined; row = queue.shift()) {
+      const measured = await measureRow(row, options);
+      if (interrupted.aborted) return;
+      console.log(lineOf(measured));
+      all.push(measured);
+      if (json !== undefined) writeFileSync(json, JSON.stringify(all, null, 1));
     }
-    const [own = null, other = null] = outcomes;
-    const missed = own === null ? [] : missedFloors(row, own, other);
-    complaints.push(...missed.map((what) => `floor missed in ${row.name}: ${what}`));
-    const cells = Object.values(COLUMNS).map((cellOf) =>
-      outcomes.map((outcome) => (outcome === null ? "-" : cellOf(outcome))).join(" / "),
-    );
-    const title = missed.length > 0 ? `${row.name} **MISSED**` : row.name;
-    console.log(
-      toLine([title, `${row.badPercentMax ?? ""}`, ...cells, `${own?.redirectedCalls ?? "-"}`]),
-    );
-    all.push({ row: row.name, seconds, a: own, b: other, missed });
-    if (options.json !== undefined) writeFileSync(options.json, JSON.stringify(all, null, 1));
-  }
-  return complaints;
+  };
+  const trials = rows.flatMap((row) => Array<Row>(options.rounds).fill(row));
+  const light = trials.filter(({ fault }) => fault !== "full load");
+  await Promise.all(Array.from({ length: jobs }, () => work(light)));
+  // A full load would starve the members of other trials.
+  await work(trials.filter(({ fault }) => fault === "full load"));
+  if (interrupted.aborted) return ["interrupted"];
+  return all.flatMap(({ row, failed, missed }) => [
+    ...failed.map((side) => `trial failed in ${row.name}, with ${side}`),
+    ...missed.map((what) => `floor missed in ${row.name}: ${what}`),
+  ]);
 }
