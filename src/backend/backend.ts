@@ -85,7 +85,7 @@ export interface Records extends Store<RecordsView> {
 }
 
 interface Store<View> {
-  /** Blocks the event loop: only for applying entries, and for keys that are read rarely. Undefined if absent. */
+  /** Blocks the event loop: only for opening the store, and where a caller cannot wait. Undefined if absent. */
   getSync(key: Uint8Array): Uint8Array | undefined;
   /** The values in the order of `keys`, undefined where absent. One call into the store for all of them. */
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;

@@ -25,6 +25,8 @@ export class PendingBatch {
   term = 0;
   /** Number of the last seal that is contained (see `BackendBuffer.seal`). */
   seal = 0;
+  /** The payload of the state record, which is added when the batch is closed. */
+  state: Uint8Array | null = null;
   readonly #overlay = new Map<string, Uint8Array | null>();
   /** Operations before this position are in `#overlay`, whatever their bucket. */
   #overlaid = 0;

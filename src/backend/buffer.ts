@@ -21,12 +21,26 @@ import {
   toRecordValue,
   type BucketTotals,
 } from "./record.ts";
-import { encodeState, readState, STATE_KEY, type StoreState, totalsOf } from "./state.ts";
+import { type BucketRow, readBucket } from "./scan.ts";
+import {
+  decodeState,
+  encodeState,
+  readState,
+  STATE_KEY,
+  type StoreState,
+  totalsOf,
+} from "./state.ts";
 import type { Summary } from "./values/summary.ts";
 
 /** A snapshot of the store at the end of a log entry. `view` must be closed. */
 export interface SealedView extends StoreState {
   readonly view: BackendView;
+}
+
+/** What a record adds to the totals of its bucket. `size` is that of the record key and the value together. */
+interface Counted {
+  readonly crc: number;
+  readonly size: number;
 }
 
 /** Buffered records are allocated from slabs of this size. */
@@ -38,6 +52,8 @@ export type RunSoon = (callback: () => void) => void;
 export class BackendBuffer implements BucketWriter, BucketReader {
   readonly #backend: Backend;
   readonly #totals: BucketTotals[];
+  /** For each loaded bucket, all its records by their record keys. */
+  readonly #loaded = new Map<Bucket, Map<string, Counted>>();
   readonly #slabs = new SlabAllocator(SLAB_BYTES);
   /** Closed batches, oldest first. The first one is being committed if `#committing`. */
   readonly #closed: PendingBatch[] = [];
@@ -63,6 +79,8 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   /** Invariant: #durableIndex <= #committedIndex <= #appliedIndex. */
   #committedIndex: number;
   #durableIndex: number;
+  /** The payload of the state record in the store, so that a view need not read it. */
+  #committedState: Uint8Array;
   readonly #policy = new FlushPolicy();
   /** The flush in progress. */
   #flushing: Promise<void> | null = null;
@@ -86,6 +104,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#term = state.term;
     this.#committedIndex = state.appliedIndex;
     this.#durableIndex = state.appliedIndex;
+    this.#committedState = encodeState(state.appliedIndex, state.term, state.totals);
     this.#totals = state.totals.map((totals) => totals.copy());
   }
 
@@ -141,6 +160,19 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#fatalListeners.push(listener);
   }
 
+  /**
+   * Like `readBucket`. From then on, writes to the bucket do not read the records that they replace, which could wait for the
+   * disk. That takes memory for each record, so it is not for the bucket `keys`.
+   */
+  async load(bucket: Bucket): Promise<readonly BucketRow[]> {
+    const records = new Map<string, Counted>();
+    const rows = await readBucket(this.#backend, bucket, this.totals(bucket), (recordKey, value) =>
+      records.set(toKey(recordKey), countedOfStored(recordKey, value)),
+    );
+    this.#loaded.set(bucket, records);
+    return rows;
+  }
+
   put(bucket: Bucket, key: Uint8Array, payload: Uint8Array): void {
     this.beginPut(bucket, key, payload.length).set(payload);
     this.finishPut();
@@ -176,7 +208,11 @@ export class BackendBuffer implements BucketWriter, BucketReader {
       () => bucket !== Bucket.keys || (this.#stored(recordKey) ?? null) === null,
       "a revision is put once",
     );
-    if (bucket !== Bucket.keys) this.#uncount(totals, recordKey, keyHash, this.#stored(recordKey));
+    if (bucket !== Bucket.keys) {
+      const old = this.#counted(recordKey);
+      if (old !== undefined) totals.apply(-1, keyHash, old.crc, old.size);
+      this.#loaded.get(bucket)?.set(toKey(recordKey), { crc, size });
+    }
     totals.apply(1, keyHash, crc, size);
     this.#filling.put(recordKey, record.subarray(keyBytes));
     this.#pendingBytes += size;
@@ -186,18 +222,10 @@ export class BackendBuffer implements BucketWriter, BucketReader {
 
   delete(bucket: Bucket, key: Uint8Array, known?: Uint8Array | Summary): void {
     const recordKey = toRecordKey(bucket, key);
-    const keyHash = hashRecordKey(recordKey);
-    const totals = totalsOf(this.#totals, bucket);
-    if (known === undefined) {
-      const stored = this.#stored(recordKey);
-      if (stored === undefined || stored === null) return;
-      this.#uncount(totals, recordKey, keyHash, stored);
-    } else {
-      const isPayload = known instanceof Uint8Array;
-      const crc = isPayload ? crc32(known, crcOfKey(recordKey)) : known.crc;
-      const size = isPayload ? known.length : known.size;
-      totals.apply(-1, keyHash, crc, recordKey.length + size + CRC_BYTES);
-    }
+    const old = known === undefined ? this.#counted(recordKey) : countedOfKnown(recordKey, known);
+    if (old === undefined) return;
+    totalsOf(this.#totals, bucket).apply(-1, hashRecordKey(recordKey), old.crc, old.size);
+    this.#loaded.get(bucket)?.delete(toKey(recordKey));
     this.#filling.delete(recordKey);
     this.#pendingBytes += recordKey.length;
     this.#unsealed = true;
@@ -304,9 +332,12 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     }
   }
 
-  #uncount(totals: BucketTotals, recordKey: Uint8Array, keyHash: number, stored: Overlaid): void {
-    if (stored === undefined || stored === null) return;
-    totals.apply(-1, keyHash, crcOf(stored), recordKey.length + stored.length);
+  /** Undefined if the record is absent. */
+  #counted(recordKey: Uint8Array): Counted | undefined {
+    const records = this.#loaded.get(recordKey[0] as Bucket);
+    if (records !== undefined) return records.get(toKey(recordKey));
+    const stored = this.#stored(recordKey);
+    return stored === undefined || stored === null ? undefined : countedOfStored(recordKey, stored);
   }
 
   /** The current value, buffered writes included. */
@@ -328,10 +359,10 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   #close(): void {
     assert(!this.#unsealed, "a batch ends at the end of a log entry");
     const batch = this.#filling;
-    const state = encodeState(batch.appliedIndex, batch.term, this.#totals);
+    batch.state = encodeState(batch.appliedIndex, batch.term, this.#totals);
     const recordKey = toRecordKey(Bucket.meta, STATE_KEY);
     const before = batch.bytes;
-    batch.put(recordKey, toRecordValue(recordKey, state));
+    batch.put(recordKey, toRecordValue(recordKey, batch.state));
     this.#pendingBytes += batch.bytes - before;
     this.#closed.push(batch);
     this.#filling = new PendingBatch();
@@ -384,6 +415,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#policy.operations += batch.operations.length;
     this.#committedIndex = batch.appliedIndex;
     this.#committedSeal = batch.seal;
+    this.#committedState = assertDefined(batch.state, "a committed batch was closed");
     for (const listener of this.#committedListeners) listener(batch.appliedIndex);
     this.#drains.resolveUpTo(batch.seal, () => {});
     // Before the next commit starts, since a view that is taken during a commit may or may not contain it.
@@ -394,7 +426,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   /** Only while no commit is in progress. */
   #takeView(): SealedView {
     assert(!this.#committing, "a view is taken between batches");
-    return { view: this.#backend.view(), ...readState(this.#backend) };
+    return { view: this.#backend.view(), ...decodeState(this.#committedState) };
   }
 
   #fail(error: unknown): void {
@@ -404,6 +436,18 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#viewers.fail(error);
     for (const listener of this.#fatalListeners) listener(error);
   }
+}
+
+function countedOfStored(recordKey: Uint8Array, value: Uint8Array): Counted {
+  return { crc: crcOf(value), size: recordKey.length + value.length };
+}
+
+function countedOfKnown(recordKey: Uint8Array, known: Uint8Array | Summary): Counted {
+  const isPayload = known instanceof Uint8Array;
+  return {
+    crc: isPayload ? crc32(known, crcOfKey(recordKey)) : known.crc,
+    size: recordKey.length + (isPayload ? known.length : known.size) + CRC_BYTES,
+  };
 }
 
 /** Callers that wait until everything up to a seal is committed, oldest first. */

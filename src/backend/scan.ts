@@ -17,6 +17,7 @@ export async function readBucket(
   backend: Backend,
   bucket: Bucket,
   expected: BucketTotals,
+  visit: RecordVisitor = () => {},
 ): Promise<readonly BucketRow[]> {
   const records: BucketRow[] = [];
   const counted = new BucketTotals();
@@ -29,6 +30,7 @@ export async function readBucket(
         // Elsewhere it is an ordinary key, such as the name of a user.
         if (bucket === Bucket.meta && Buffer.compare(key, STATE_KEY) === 0) continue;
         records.push([key, counted.addStored(recordKey, value)]);
+        visit(recordKey, value);
       }
     }
   } finally {

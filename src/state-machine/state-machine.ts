@@ -22,7 +22,6 @@ import { Auth } from "../auth/auth.ts";
 import type { Backend } from "../backend/backend.ts";
 import { BackendBuffer } from "../backend/buffer.ts";
 import { Bucket } from "../backend/buckets.ts";
-import { readBucket } from "../backend/scan.ts";
 import { Lessor } from "../lease/lessor.ts";
 import type { CheckpointHeader, CheckpointSink } from "../mvcc/checkpoint.ts";
 import { SUB_MAX } from "../mvcc/key-index.ts";
@@ -87,25 +86,23 @@ export class StateMachine {
       checkpoint: options.checkpoint ?? null,
       onFatal: options.onFatal,
     });
-    const rows = (bucket: Bucket): ReturnType<typeof readBucket> =>
-      readBucket(options.backend, bucket, buffer.totals(bucket));
     const lessor = new Lessor(buffer);
     const { scheduler } = options;
-    await visitInSlices(await rows(Bucket.lease), scheduler, ([key, payload]) =>
+    await visitInSlices(await buffer.load(Bucket.lease), scheduler, ([key, payload]) =>
       lessor.load(key, payload),
     );
     await visitInSlices(store.takeLeases(), scheduler, ([key, id]) => {
       if (lessor.has(id)) lessor.attach(id, key);
     });
     const auth = new Auth(buffer, AUTH_CODECS, {
-      auth: await rows(Bucket.auth),
-      users: await rows(Bucket.users),
-      roles: await rows(Bucket.roles),
+      auth: await buffer.load(Bucket.auth),
+      users: await buffer.load(Bucket.users),
+      roles: await buffer.load(Bucket.roles),
     });
     const machine = new StateMachine(options, buffer, store, lessor, auth);
-    await rows(Bucket.meta); // checks the bucket; its records are read by key
-    for (const [, payload] of await rows(Bucket.members)) machine.members.load(payload);
-    for (const [, payload] of await rows(Bucket.alarms)) machine.alarms.load(payload);
+    await buffer.load(Bucket.meta); // checks the bucket; its records are read by key
+    for (const [, payload] of await buffer.load(Bucket.members)) machine.members.load(payload);
+    for (const [, payload] of await buffer.load(Bucket.alarms)) machine.alarms.load(payload);
     store.resumeCompaction();
     return machine;
   }

@@ -17,7 +17,7 @@ type Step =
       readonly key: number;
       readonly size: number;
     }
-  | { readonly kind: "revision" | "seal" | "settle" | "flush" }
+  | { readonly kind: "revision" | "seal" | "settle" | "flush" | "load" }
   | { readonly kind: "forget"; readonly at: number };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -29,7 +29,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   }),
   fc.record({ kind: fc.constant("forget" as const), at: fc.nat() }),
   fc.record({
-    kind: fc.constantFrom("revision", "revision", "seal", "seal", "settle", "flush"),
+    kind: fc.constantFrom("revision", "revision", "seal", "seal", "settle", "flush", "load"),
   }) as fc.Arbitrary<Step>,
 );
 
@@ -100,6 +100,11 @@ class Run {
         break;
       case "flush":
         await this.buffer.flush();
+        break;
+      case "load":
+        this.seal();
+        await this.buffer.drain();
+        for (const bucket of [Bucket.lease, Bucket.meta]) await this.buffer.load(bucket);
         break;
     }
   }
