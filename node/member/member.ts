@@ -126,6 +126,8 @@ export class Member implements Replica {
   readonly #spaceQuota: SpaceQuota = new SpaceQuota(this);
   readonly #periodicTasks: PeriodicTasks;
   #machine: StateMachine;
+  /** The directory of `#machine`. Asking `dataDir` would wait for the disk. */
+  #storePath: string;
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
   /** Once this entry is applied, a single voter starts its election; null otherwise. */
   #campaignAt: Index | null = null;
@@ -149,6 +151,7 @@ export class Member implements Replica {
     this.logReaders = new LogReaders(opened.logTimes.hadReaders, performance.now());
     this.requestIds = opened.requestIds;
     this.#machine = opened.machine;
+    this.#storePath = opened.dataDir.storePath();
     this.headerIds = new HeaderIds(this.identity.clusterId, this.identity.memberId);
     this.responses = new ResponseBudget(config.responseBudgetBytes);
     this.#storage = new MemberRaftStorage(
@@ -190,7 +193,7 @@ export class Member implements Replica {
           Math.min(this.logReaders.firstNeeded(nowMs), this.snapshots.firstNeeded()),
       },
       machine: () => this.#machine,
-      storePath: () => this.dataDir.storePath(),
+      storePath: () => this.#storePath,
       disk: this.dataDir.space,
       catchUpEntries: config.snapshotCatchUpEntries,
       logger,
@@ -429,11 +432,12 @@ export class Member implements Replica {
   #installSnapshot(mark: SnapshotMark): void {
     const { path, machine } = this.snapshots.take(mark);
     const old = this.#machine;
-    const oldPath = this.dataDir.storePath();
+    const oldPath = this.#storePath;
     this.dataDir.useStore(path);
     this.events.add({ kind: "dataReplaced", cause: "behind" });
     machine.auth.inheritTokens(old.auth);
     this.#machine = machine;
+    this.#storePath = path;
     this.#connect(machine);
     this.watch.replaceHistory(machine.store);
     this.authenticator.openStreams.recheck();

@@ -27,6 +27,7 @@
  * A `store.<n>` that STORE does not name is an incomplete snapshot of a peer. The next start deletes it.
  */
 import {
+  constants,
   mkdirSync,
   readFileSync,
   readdirSync,
@@ -36,6 +37,7 @@ import {
   writeFileSync,
   type Dirent,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -280,6 +282,17 @@ export class DataDir {
       else writeFileSync(path, `${text}\n`, { mode: 0o600 });
     } catch {
       // The next start verifies fewer checksums.
+    }
+  }
+
+  /** Like `writeLastRun`, without blocking. It never creates the file, which a shutdown may have deleted meanwhile. */
+  async updateLastRun(text: string): Promise<void> {
+    const { O_WRONLY, O_TRUNC } = constants;
+    try {
+      await using file = await open(join(this.member, "LIFE"), O_WRONLY | O_TRUNC);
+      await file.writeFile(`${text}\n`);
+    } catch {
+      // The next start may verify the checksums needlessly.
     }
   }
 

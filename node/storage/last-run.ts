@@ -63,7 +63,7 @@ export class LastRun {
 
   onStoreOpen(): void {
     this.#record("serving", this.#previous.shortRuns + 1);
-    this.#timer = setTimeout(() => this.#record("serving", 0), STABLE_MS);
+    this.#timer = setTimeout(() => void this.#dataDir.updateLastRun("serving 0"), STABLE_MS);
     this.#timer.unref();
   }
 

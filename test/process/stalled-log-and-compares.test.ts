@@ -1,5 +1,7 @@
 /** A member answers while requests that need its WAL or its value files wait for them. */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CompareTarget } from "../../src/api/gen/kv.ts";
@@ -45,5 +47,21 @@ it("a member answers while a read-only transaction waits for a compared value", 
       withClient(cluster.member(0), (client) => client.call("KV/Txn", request, 30_000)),
     );
     assert.equal(succeeded, true);
+  });
+});
+
+it("a member answers while it writes an index checkpoint, although reads stall", async () => {
+  await Sickness.use(OPTIONS, async (sickness, cluster) => {
+    const member = cluster.member(0);
+    sickness.begin(member, { kind: "reads", ms: Infinity });
+    await withClient(member, async (client) => {
+      const success = Array.from({ length: 125 }, (_, at) => ({
+        requestPut: { key: Buffer.from(`k${at}`) },
+      }));
+      for (let round = 0; round < 200; round++) await client.call("KV/Txn", { success }, 10_000);
+      const index = join(member.dataDir, "member/store.0/INDEX");
+      while (![index, `${index}.tmp`].some(existsSync)) await statusFields(member);
+      await client.call("KV/Range", { key }, 10_000);
+    });
   });
 });

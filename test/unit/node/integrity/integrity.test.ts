@@ -362,4 +362,18 @@ describe("the record of the last run", () => {
     assert.equal(place.dir.readLastRun(), null);
     await new LastRun(place.dir).checkStore(place.dir.storePath(), silentLogger);
   });
+
+  it("records a long run without blocking the event loop, and not after a shutdown", async (t) => {
+    using place = scratch();
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const life = new LastRun(place.dir);
+    life.onStoreOpen();
+    t.mock.timers.tick(300_000);
+    assert.notEqual(place.dir.readLastRun(), "serving 0\n");
+    while (place.dir.readLastRun() !== "serving 0\n") await setImmediate();
+    const late = place.dir.updateLastRun("serving 0");
+    life.onShutdown();
+    await late;
+    assert.equal(place.dir.readLastRun(), null);
+  });
 });
