@@ -12,6 +12,7 @@ import { plainQuery, type RangeQuery } from "../../../../src/mvcc/range.ts";
 import { RowFields } from "../../../../src/mvcc/row-fields.ts";
 import { Store } from "../../../../src/mvcc/store.ts";
 import { OPEN_END } from "../../../../src/mvcc/tree-node.ts";
+import { failCachedReads } from "../../../support/cached-reads.ts";
 import { bytes, k, show, takeAll, testScheduler } from "../../../unit/src/mvcc/fixture.ts";
 
 const KEYS = 12_000;
@@ -159,11 +160,9 @@ describe("a long range on disk", () => {
     assert.deepEqual(rows.map(showRecord), expected().slice(0, 100));
   });
 
-  it("leaves the reads to the thread pool while the disk is slow", async (t) => {
-    let nowMs = 2e12;
-    t.mock.method(performance, "now", () => (nowMs += 2));
+  it("leaves the reads to the thread pool if nothing is cached", async () => {
+    using _ = failCachedReads(() => "EAGAIN");
     const rows = new RowFields();
-    // In their order in the file, these values would share one read, and one slow read does not make a disk slow.
     await store.rangeInto({ ...plainQuery(k("k"), k(keyOf(50))), sortOrder: "descend" }, rows);
     const first = rows.take();
     assert.ok(first instanceof Promise);
