@@ -3,22 +3,6 @@ import type { ValueRead } from "../backend/backend.ts";
 import type { Core } from "./core.ts";
 import type { Pin, Position } from "./pins.ts";
 
-/** Like `Values.readIfCached`, and reports damage. */
-export function readFiled(
-  core: Core,
-  main: number,
-  sub: number,
-  into: Uint8Array,
-  at: number,
-): boolean {
-  try {
-    return core.backend.values.readIfCached(main, sub, into, at);
-  } catch (error) {
-    core.onDamage(error);
-    throw error;
-  }
-}
-
 /** Keeps the position of the rows pinned until `release`. */
 export class FiledRows {
   readonly #core: Core;

@@ -6,7 +6,6 @@ import { giveBuffer } from "../base/buffer-pool.ts";
 import type { Key } from "../base/bytes.ts";
 import { SlabAllocator } from "../base/slabs.ts";
 import type { Core } from "./core.ts";
-import { readFiled } from "./filed-rows.ts";
 import { SUB_MAX } from "./key-index.ts";
 import type { Position } from "./pins.ts";
 import {
@@ -116,16 +115,7 @@ export class Reader {
     const version = core.index.at(key, position.main, position.sub);
     if (version === null) return found([], core.revision);
     const { main, sub } = version;
-    const { values } = core.backend;
-    const size = scratch === null ? -1 : values.sizeOf(main, sub);
-    if (
-      scratch !== null &&
-      size >= 0 &&
-      size <= scratch.length &&
-      readFiled(core, main, sub, scratch, 0)
-    )
-      return found([scratch.subarray(0, size)], core.revision);
-    const record = version.record ?? core.storedRecords.now(main, sub);
+    const record = version.record ?? core.storedRecords.now(main, sub, scratch);
     return record === undefined ? this.#load(version, position) : found([record], core.revision);
   }
 

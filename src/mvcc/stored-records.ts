@@ -38,14 +38,18 @@ export class StoredRecords {
     this.#onDamage = onDamage;
   }
 
-  /** The record of a put if it is pending, or in a value file that needs no waiting for the disk. Throws "corruption". */
-  now(main: number, sub: number): Uint8Array | undefined {
+  /**
+   * The record of a put if it is pending, or in a value file that needs no waiting for the disk. From there it is read into
+   * `scratch` if it fits. Throws "corruption".
+   */
+  now(main: number, sub: number, scratch: Uint8Array | null = null): Uint8Array | undefined {
     const pending = this.#pending.record(main, sub);
     if (pending !== undefined) return pending;
     const { values } = this.#backend;
     const size = values.sizeOf(main, sub);
     if (size < 0) return undefined;
-    const record = Buffer.allocUnsafe(size);
+    const fits = scratch !== null && size <= scratch.length;
+    const record = fits ? scratch.subarray(0, size) : Buffer.allocUnsafe(size);
     try {
       return values.readIfCached(main, sub, record, 0) ? record : undefined;
     } catch (error) {

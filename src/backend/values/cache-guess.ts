@@ -30,10 +30,20 @@ export class CacheGuess {
   #slowUntilMs = 0;
   /** Blocks that the process had read from disks at the last slow read. */
   #blocksRead = 0;
-  readonly #pool: { readonly delayMs: number };
+  /** The reads in the pool, oldest first. */
+  readonly #running: Set<{ readonly beganMs: number }> = new Set();
+  #lastPoolReadMs = 0;
 
-  constructor(pool: { readonly delayMs: number }) {
-    this.#pool = pool;
+  /** Makes a read in the pool, which shows whether the disk still stalls. */
+  async measure(read: () => Promise<void>): Promise<void> {
+    const running = { beganMs: performance.now() };
+    this.#running.add(running);
+    try {
+      await read();
+    } finally {
+      this.#running.delete(running);
+      this.#lastPoolReadMs = performance.now() - running.beganMs;
+    }
   }
 
   /** Calls `read`, which blocks the event loop, unless it would probably wait for the disk. Returns whether it has. */
@@ -41,13 +51,18 @@ export class CacheGuess {
     const beganMs = performance.now();
     if (beganMs < this.#slowUntilMs) return false;
     // A read that hangs in the pool would hang here too.
-    if (this.#slowUntilMs > 0 && this.#pool.delayMs >= STALL_MS) return false;
+    if (this.#slowUntilMs > 0 && this.#isPoolStalled(beganMs)) return false;
     this.#slowUntilMs = 0;
     read();
     const nowMs = performance.now();
     const poolMs = this.#poolMsAfter(nowMs - beganMs - bytes / COPIED_BYTES_PER_MS);
     if (poolMs > 0) this.#slowUntilMs = nowMs + poolMs;
     return true;
+  }
+
+  #isPoolStalled(nowMs: number): boolean {
+    const [oldest] = this.#running;
+    return Math.max(this.#lastPoolReadMs, nowMs - (oldest?.beganMs ?? nowMs)) >= STALL_MS;
   }
 
   /** For how long reads go to the pool after one on the event loop with this delay. */

@@ -1,4 +1,4 @@
-/** Runs the reads that wait for the disk in libuv's thread pool, a few at a time, and measures them. */
+/** Runs the reads that wait for the disk in libuv's thread pool, a few at a time. */
 
 /** Half of a member's threads. Reads that hang leave the others to its log lines, its name lookups, and its commits. */
 export const POOL_READS = 4;
@@ -35,36 +35,16 @@ class Slots {
 }
 
 export class PoolReads {
-  /** Oldest first. */
-  readonly #running: Set<{ readonly beganMs: number }> = new Set();
   readonly #misses = new Slots(MISSES_MAX);
   readonly #threads = new Slots(POOL_READS);
-  #lastMs = 0;
 
   /** If so, even a read that may be cached has to wait for its turn. */
   get isFull(): boolean {
     return this.#misses.isFull;
   }
 
-  /** The duration of the last read, or of one in progress if that is longer. The wait behind other reads does not count. */
-  get delayMs(): number {
-    const [oldest] = this.#running;
-    return Math.max(this.#lastMs, oldest === undefined ? 0 : performance.now() - oldest.beganMs);
-  }
-
   /** If the read has had to wait, its bytes may have arrived in the page cache, so `tryNow` goes first. */
   run(read: () => Promise<void>, tryNow: () => boolean): Promise<void> {
-    return this.#misses.run(() => this.#threads.run(() => this.#measure(read), tryNow), tryNow);
-  }
-
-  async #measure(read: () => Promise<void>): Promise<void> {
-    const running = { beganMs: performance.now() };
-    this.#running.add(running);
-    try {
-      await read();
-    } finally {
-      this.#running.delete(running);
-      this.#lastMs = performance.now() - running.beganMs;
-    }
+    return this.#misses.run(() => this.#threads.run(read, tryNow), tryNow);
   }
 }

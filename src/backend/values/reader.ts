@@ -78,8 +78,9 @@ export class ValueReader {
         const run = this.#runAt(reads, next, files);
         if (run === null) this.#readConverted(reads[next++] as ValueRead);
         else {
+          const hasMissed = next === batch.end;
           next += run.count;
-          if (this.#tryRead(run.place, run.room)) run.finish();
+          if (!hasMissed && this.#tryRead(run.place, run.room)) run.finish();
           else await this.#readInPool(run);
         }
         if (next === reads.length || performance.now() < untilMs) continue;
@@ -100,7 +101,7 @@ export class ValueReader {
   #readCached({ file, at }: Place, room: Uint8Array): boolean {
     const outcome = this.#guess === null ? file.readCached(at, room) : "unknown";
     if (outcome !== "unknown") return outcome === "read";
-    this.#guess ??= new CacheGuess(this.#pool);
+    this.#guess ??= new CacheGuess();
     return this.#guess.tryRead(room.length, () => file.readSync(at, room));
   }
 
@@ -108,8 +109,9 @@ export class ValueReader {
     const { place, room } = run;
     // The file may be rewritten while the read waits for a thread.
     await using _ = place.file.hold();
+    const read = (): Promise<void> => place.file.read(place.at, room);
     await this.#pool.run(
-      () => place.file.read(place.at, room),
+      () => this.#guess?.measure(read) ?? read(),
       () => this.#readCached(place, room),
     );
     run.finish();

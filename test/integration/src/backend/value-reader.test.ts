@@ -110,6 +110,17 @@ describe("reads of value files", () => {
     await reading;
   });
 
+  it("ask the page cache once before they go to the pool", async () => {
+    await using files = await filled();
+    let attempts = 0;
+    using _ = failCachedReads(() => {
+      attempts++;
+      return "EAGAIN";
+    });
+    await assertReads(files.above.values, [1]);
+    assert.equal(attempts, 1);
+  });
+
   it("do not update the time of the last access, which would wait for the journal", async () => {
     await using files = await filled();
     const path = join(files.directory, readdirSync(files.directory).toSorted()[0] ?? "");
