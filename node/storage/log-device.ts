@@ -10,6 +10,7 @@ import { getSystemErrorName } from "node:util";
 import { assert, assertDefined } from "../../src/base/assert.ts";
 import { isDiskFull } from "./disk-error.ts";
 import { codeOf, QuorateError } from "../../src/base/errors.ts";
+import { TaskQueue } from "../../src/base/task-queue.ts";
 import { prepareCachedReads, readCached } from "../../src/process/read-cached.ts";
 import type { LogDevice, Needed } from "../../src/wal/log-device.ts";
 import { LogThread } from "./log-thread.ts";
@@ -45,12 +46,7 @@ interface OpenFile {
 
 const TEMPORARY = ".tmp";
 const ZEROS_SIZE = 1024 * 1024;
-/** V8 maps a resizable buffer as whole pages: it is aligned for direct I/O, and takes no memory while it is only read. */
-const ZEROS = new Uint8Array(
-  new ArrayBuffer(ZEROS_SIZE, { maxByteLength: ZEROS_SIZE }),
-  0,
-  ZEROS_SIZE,
-);
+const ZEROS = alignedBytes(ZEROS_SIZE);
 /**
  * Files that are created ahead of need are filled in small steps with pauses, so that they hardly delay the log's
  * writes.
@@ -79,7 +75,7 @@ export class FileLogDevice implements LogDevice {
   #threadStart: NodeJS.Timeout | null = null;
   /** The buffer in which the caller builds batches. */
   #batch: SharedArrayBuffer = new SharedArrayBuffer(0);
-  #loads: Promise<void> = Promise.resolve();
+  readonly #loads = new TaskQueue();
   #busy = false;
   #hasPeers = false;
 
@@ -156,9 +152,7 @@ export class FileLogDevice implements LogDevice {
 
   /** One at a time, so that reads that hang take only one thread of the pool. */
   load(name: string, offset: number, length: number): Promise<Uint8Array> {
-    const loading = this.#loads.then(() => this.#load(name, offset, length));
-    this.#loads = Promise.allSettled([loading]).then(() => undefined);
-    return loading;
+    return this.#loads.run(() => this.#load(name, offset, length));
   }
 
   /** Has a descriptor of its own, so that `remove` and `close` need not wait for it. */
@@ -341,6 +335,11 @@ export class FileLogDevice implements LogDevice {
 async function closeFile({ fd, handle }: OpenFile): Promise<void> {
   if (handle === undefined) fs.closeSync(fd);
   else await handle.close();
+}
+
+/** Zeros for direct I/O. V8 maps a resizable buffer as whole pages: it is aligned, and takes no memory while it is only read. */
+export function alignedBytes(size: number): Uint8Array {
+  return new Uint8Array(new ArrayBuffer(size, { maxByteLength: size }), 0, size);
 }
 
 function roomFor(length: number, memory: Uint8Array | undefined): Uint8Array {

@@ -4,17 +4,13 @@
  */
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
+import { alignedBytes } from "./log-device.ts";
 
 const BLOCK_BYTES = 4096;
 
 export class ReadProbe {
   readonly #path: string;
-  /** V8 maps a resizable buffer as whole pages, so it is aligned for direct I/O. */
-  readonly #block = new Uint8Array(
-    new ArrayBuffer(BLOCK_BYTES, { maxByteLength: BLOCK_BYTES }),
-    0,
-    BLOCK_BYTES,
-  );
+  readonly #block = alignedBytes(BLOCK_BYTES);
   #beganMs = Number.NEGATIVE_INFINITY;
   #isReading = false;
   #lastMs = 0;

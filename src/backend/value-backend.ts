@@ -2,6 +2,7 @@
 import { readdir } from "node:fs/promises";
 
 import { QuorateError } from "../base/errors.ts";
+import { TaskQueue } from "../base/task-queue.ts";
 import {
   type Backend,
   type BackendOperation,
@@ -23,7 +24,6 @@ import { ValueReader } from "./values/reader.ts";
 import { newestRevision, recoverFiles } from "./values/recover.ts";
 import type { Parts } from "./values/rewrite.ts";
 import { isPutKey, summaryOf } from "./values/summary.ts";
-import { TaskQueue } from "./values/task-queue.ts";
 import { type Effort, SEPARATED, Tidier } from "./values/tidy.ts";
 import { verifyValues } from "./values/verify.ts";
 import { ValueView } from "./values/view.ts";

@@ -4,9 +4,9 @@
  */
 import { assert, assertDefined } from "../../base/assert.ts";
 import { compareBytes, EMPTY, equalBytes } from "../../base/bytes.ts";
+import { TaskQueue } from "../../base/task-queue.ts";
 import type { BackendRow, IterateOptions } from "../backend.ts";
 import { BUCKETS } from "../state.ts";
-import { TaskQueue } from "../values/task-queue.ts";
 import type { NativeIterator, RowSource, Snapshot } from "./snapshot.ts";
 
 /** The first cursor has no lower bound, and the last one no upper bound. */

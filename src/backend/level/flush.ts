@@ -7,7 +7,7 @@ import { join } from "node:path";
 
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import { QuorateError } from "../../base/errors.ts";
-import { TaskQueue } from "../values/task-queue.ts";
+import { TaskQueue } from "../../base/task-queue.ts";
 import { ManifestReader } from "./manifest.ts";
 
 /** After this many attempts the disk counts as failed. */

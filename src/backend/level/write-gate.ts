@@ -4,7 +4,7 @@
  * A write stays in the memtable until a later write, or `compactRange`, replaces that. So these run one at a time, and each first
  * ends the snapshots that may lack the write before it. Reads never wait.
  */
-import { TaskQueue } from "../values/task-queue.ts";
+import { TaskQueue } from "../../base/task-queue.ts";
 
 /** Resolves once a snapshot is released. */
 export type Release = () => Promise<unknown>;

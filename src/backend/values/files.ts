@@ -4,13 +4,13 @@ import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { codeOf, QuorateError } from "../../base/errors.ts";
+import { TaskQueue } from "../../base/task-queue.ts";
 import { syncDirectory } from "../../process/sync-directory.ts";
 import type { BackendRow } from "../backend.ts";
 import { storageError } from "../level/errors.ts";
 import { corruption } from "../record.ts";
 import { type Position, positionOf } from "./file-index.ts";
 import { DRAFT, ValueFile } from "./file.ts";
-import { TaskQueue } from "./task-queue.ts";
 import type { Summary } from "./summary.ts";
 
 /** A file is sealed when it has reached this size. A rewrite needs as much free space. */

@@ -1,10 +1,10 @@
 /** Writes to LevelDB and to the value files in such an order that no crash leaves a summary without its record (backend-8). */
 import { QuorateError } from "../../base/errors.ts";
+import { TaskQueue } from "../../base/task-queue.ts";
 import type { BackendOperation, BackendRow, Records } from "../backend.ts";
 import { type Position, positionOf } from "./file-index.ts";
 import type { ValueFiles } from "./files.ts";
 import { isLarge, isPutKey, summarize } from "./summary.ts";
-import { TaskQueue } from "./task-queue.ts";
 
 export class ValueWriter {
   separates: boolean;
