@@ -2,7 +2,7 @@
  * Sends Raft messages to one peer, over one long stream. All messages of a `Ready` share one gRPC message. Messages
  * that cannot be sent are dropped and reported, since Raft repeats what still matters.
  */
-import { encodePeerMessages, decodePeerMessages } from "../../src/api/gen/peer.ts";
+import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import type { Handshake, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { DecodeError } from "../../src/api/reader.ts";
@@ -50,6 +50,8 @@ const NEWS_QUEUED_BYTES_MAX = 8 * 1024 * 1024;
  * counts as unreachable.
  */
 const SILENCE_MS_MAX = 4_000;
+/** After a pause of this process, timers run before the answers are read. So time alone does not show that the peer is silent. */
+const SILENT_CHECKS_MIN = 3;
 
 export class Link {
   readonly peer: MemberId;
@@ -92,6 +94,9 @@ export class Link {
   /** Seconds from a handshake or probe to its answer. */
   readonly roundTrips: Histogram = new Histogram(exponentialBounds(0.0001, 2, 16));
   #probedAtMs = 0;
+  /** When `probe` was last called, and how many calls in a row found that nothing had arrived since the one before. */
+  #checkedAtMs = 0;
+  #silentChecks = 0;
 
   /** `makeHandshake` returns the handshake of this member, with its current URLs. */
   constructor(
@@ -188,8 +193,11 @@ export class Link {
   probe(): void {
     const stream = this.#stream;
     if (stream === null) return;
-    const nowMs = performance.now();
-    if (stream.isAttached && nowMs - stream.lastReceivedAtMs > SILENCE_MS_MAX) {
+    const { isAttached, lastReceivedAtMs } = stream;
+    this.#silentChecks = lastReceivedAtMs < this.#checkedAtMs ? this.#silentChecks + 1 : 0;
+    this.#checkedAtMs = performance.now();
+    const isSilent = isAttached && this.#checkedAtMs - lastReceivedAtMs > SILENCE_MS_MAX;
+    if (isSilent && this.#silentChecks >= SILENT_CHECKS_MIN) {
       stream.fail("the peer does not answer");
     } else if (!this.#down) this.#sendProbe(stream);
   }
@@ -201,14 +209,7 @@ export class Link {
 
   #sendProbe(stream: ClientStream): void {
     this.#probedAtMs = performance.now();
-    stream.send(
-      encodePeerMessages({
-        handshake: this.#makeHandshake(),
-        messages: [],
-        leaseNews: null,
-        health: null,
-      }),
-    );
+    stream.send(encodePeerMessages(peerMessages({ handshake: this.#makeHandshake() })));
     stream.flush();
   }
 

@@ -260,6 +260,16 @@ describe("a link", () => {
     assert.equal(calls(), 1);
   });
 
+  it("does not take a pause of its own process for silence of the peer", async () => {
+    const link = await linkTo((await peer()).url);
+    await until("the answer", 5_000, () => link.isActive);
+    link.probe();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4_100);
+    link.probe();
+    await until("the answers to both probes", 5_000, () => link.roundTrips.count === 3);
+    assert.deepEqual(events, []);
+  });
+
   it("closes the connection to a silent peer, and retries", async () => {
     const taken: Socket[] = [];
     const silent = createServer((socket) => taken.push(socket.on("error", () => {}).resume()));
