@@ -3,11 +3,14 @@
  * impaired leader. Readiness, metrics, and the redirection of clients all read `impairment`. Older members send no reports, and
  * so never count as healthy peers.
  */
+import { Peer } from "../../src/api/gen/methods.ts";
 import { encodePeerMessages, type HealthReport, peerMessages } from "../../src/api/gen/peer.ts";
 import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
 import { majority } from "../../src/raft/quorum.ts";
 import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
+import type { PeerCalls } from "../peer/calls.ts";
+import { makeHandshake } from "../peer/handshake.ts";
 import type { Link } from "../peer/link.ts";
 import type { Links } from "../peer/links.ts";
 import type { DataDir } from "../storage/data-dir.ts";
@@ -27,11 +30,14 @@ const BUSY_CPU_SHARE = 1 / 4;
 const ENDLESS_MS = 1_000_000;
 /** In election timeouts. The leader accepts no writes during an attempt. */
 const TRANSFER_PAUSE_ELECTIONS = 3;
+/** In election timeouts. Links that turn slow so soon after those of the last leader are probably filled by the same load. */
+const INHERITED_ELECTIONS = 5;
 const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
 
 interface HealthContext extends Replica {
   readonly dataDir: DataDir;
   readonly links: Links;
+  readonly peers: PeerCalls;
   readonly wal: Wal;
 }
 
@@ -66,6 +72,8 @@ export class HealthMonitor {
   #traffic = { bytes: 0, isBusy: false };
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   #transferAtMs = 0;
+  /** When the links of the leader were last slow, without a break since those of another leader were. */
+  #slowLeaderAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: HealthContext) {
     const { electionMs, heartbeatMs } = context.config;
@@ -78,6 +86,11 @@ export class HealthMonitor {
   /** Why clients should avoid this member. Null if it is healthy, or if the healthy members are no quorum without it. */
   get impairment(): Impairment | null {
     return this.#impairment;
+  }
+
+  get isStalled(): boolean {
+    const { delays = NO_DELAYS } = this.#recent.at(-1) ?? {};
+    return this.#impairment !== null && delays[this.#impairment] > this.#context.config.electionMs;
   }
 
   isPeerImpaired(peer: MemberId): boolean {
@@ -119,7 +132,7 @@ export class HealthMonitor {
 
     const peers = this.#healthOf(this.#standIns(others));
     const delays = peers.map((peer) => peer.delays);
-    const cause = this.#judge.causeOf(this.#withoutOwnWork(own, lateMs), delays, quorum);
+    const cause = this.#judge.causeOf(this.#withoutOwnWork(own, nowMs, lateMs), delays, quorum);
     this.#judge.observe(cause, config.heartbeatMs + lateMs);
     if (cause === "disk") this.#probeDisk();
     // While any disk is slow, all members need current figures: the fault may have ended, or may affect them all.
@@ -155,16 +168,34 @@ export class HealthMonitor {
   }
 
   /** Work would follow leadership and clients to the next member, so the delays that it causes do not count. */
-  #withoutOwnWork(delays: Delays, lateMs: number): Delays {
+  #withoutOwnWork(delays: Delays, nowMs: number, lateMs: number): Delays {
     const { user, system } = process.threadCpuUsage();
     const cpuMs = (user + system) / 1000 - this.#cpuMs;
     this.#cpuMs += cpuMs;
     const isBusy = cpuMs > BUSY_CPU_SHARE * (this.#context.config.heartbeatMs + lateMs);
+    const areLinksBusy = this.#hasInheritedDelay(delays, nowMs) || this.#traffic.isBusy;
     return {
       ...delays,
       ...(isBusy && { process: 0 }),
-      ...(this.#traffic.isBusy && { network: 0, leaderLink: 0 }),
+      ...(areLinksBusy && { network: 0, leaderLink: 0 }),
     };
+  }
+
+  /**
+   * If all links are too thin for the load, only those of the leader are slow. That shows when the next leader has the same delay,
+   * and it then keeps the leadership instead of passing it around.
+   */
+  #hasInheritedDelay({ network, leaderLink }: Delays, nowMs: number): boolean {
+    const { harmlessMs } = this.#judge;
+    if (!this.#context.isLeader()) {
+      if (network <= harmlessMs && leaderLink > harmlessMs && leaderLink < ENDLESS_MS)
+        this.#slowLeaderAtMs = nowMs;
+      return false;
+    }
+    const sinceMs = nowMs - this.#slowLeaderAtMs;
+    if (sinceMs > INHERITED_ELECTIONS * this.#context.config.electionMs) return false;
+    if (network > harmlessMs) this.#slowLeaderAtMs = nowMs;
+    return true;
   }
 
   /** It grows without bound while the link fails in either direction. */
@@ -248,7 +279,23 @@ export class HealthMonitor {
 
   async #maybeTransfer(nowMs: number): Promise<void> {
     if (nowMs < this.#transferAtMs) return;
-    this.#transferAtMs = nowMs + TRANSFER_PAUSE_ELECTIONS * this.#context.config.electionMs;
+    const { electionMs } = this.#context.config;
+    this.#transferAtMs = nowMs + TRANSFER_PAUSE_ELECTIONS * electionMs;
+    const timer = setTimeout(() => this.#maybeForceTransfer(), electionMs);
     if (!(await transferLeadershipAway(this.#context))) this.#transferAtMs = nowMs;
+    clearTimeout(timer);
+  }
+
+  /**
+   * A thin link can take many seconds to deliver the entries that are queued on it, so the target campaigns without them. Their
+   * members propose them again. If another voter has received more, the target loses, and an ordinary election follows.
+   */
+  #maybeForceTransfer(): void {
+    const { identity, logger, peers } = this.#context;
+    const { transferTarget: to, term } = this.#context.raftStatus();
+    if (to === null || this.#impairment !== "network") return;
+    logger.info({ to }, "asking a peer to take over leadership before it has all entries");
+    // If the call fails, the transfer goes on as before.
+    peers.ask(to, Peer.takeOver, { handshake: makeHandshake(identity, to), term }).catch(() => {});
   }
 }

@@ -16,6 +16,8 @@ import type { RequestIds } from "./request-ids.ts";
 /** See `health-monitor.ts`. */
 export interface Health {
   readonly impairment: Impairment | null;
+  /** Whether the impairment makes requests wait for more than an election timeout. */
+  readonly isStalled: boolean;
   isPeerImpaired(peer: MemberId): boolean;
 }
 

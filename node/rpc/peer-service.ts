@@ -9,6 +9,8 @@ import type {
   Handshake,
   LeaseRenewRequest,
   LeaseRenewResponse,
+  TakeOverRequest,
+  TakeOverResponse,
 } from "../../src/api/gen/peer.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
@@ -86,6 +88,7 @@ export function buildPeerRouter(
     }),
     describe: unary(() => describe(context, integrity)),
     condemn: unary((request) => markDivergent(context, integrity, request)),
+    takeOver: unary((request) => takeOver(context, request)),
   };
   const router = new Map<string, Method>();
   for (const [name, spec] of Object.entries(Peer)) {
@@ -243,11 +246,24 @@ function markDivergent(
   integrity: Integrity,
   { handshake, reason, condemned }: CondemnRequest,
 ): CondemnResponse {
+  checkedSender(context, handshake);
+  const rebuilds = integrity.onDivergent(reason, condemned as readonly MemberId[]);
+  return { rebuilds };
+}
+
+function takeOver(context: RpcContext, request: TakeOverRequest): TakeOverResponse {
+  const from = checkedSender(context, request.handshake);
+  const { leader, term } = context.loop.softState;
+  if (from === leader && request.term === term)
+    context.loop.receive({ kind: "timeoutNow", from, to: context.identity.memberId, term });
+  return {};
+}
+
+function checkedSender(context: RpcContext, handshake: Handshake | null): MemberId {
   if (handshake === null)
     throw new QuorateError("failedPrecondition", "the request has no handshake");
   assertSameHistory(context, handshake);
-  const rebuilds = integrity.onDivergent(reason, condemned as readonly MemberId[]);
-  return { rebuilds };
+  return handshake.from as MemberId;
 }
 
 function describe(context: RpcContext, { isLeaving }: Integrity): DescribeResponse {

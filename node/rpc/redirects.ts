@@ -9,13 +9,13 @@
  */
 import {
   describeImpairment,
-  type Impairment,
   REDIRECT_HEADER,
   type RedirectConsent,
   REDIRECTED,
 } from "../../src/api/impairments.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
+import type { Health } from "../consensus/replica.ts";
 
 /** A rejected call is remembered for one to two periods. etcd's client waits half a second before it opens a stream again. */
 const PERIOD_MS = 1_000;
@@ -32,7 +32,7 @@ const SETTLING_TICKS = 1;
 
 interface RedirectContext {
   readonly config: { readonly heartbeatMs: number };
-  readonly health: { readonly impairment: Impairment | null };
+  readonly health: Pick<Health, "impairment" | "isStalled">;
   isLeader(): boolean;
 }
 
@@ -139,12 +139,14 @@ export class Redirects {
     const [{ early }, { connected }] = [this.#previous, this.#current];
     this.#nextPeriod();
     if (!mayEnd) return;
-    this.#endStreams(
-      (call, { hasToken }) =>
-        (early.has(call) && !hasToken) ||
-        connected.has(call.remoteAddress) ||
-        hasOthers(this.#clients.get(call.remoteAddress)),
-    );
+    const { isStalled } = this.#context.health;
+    this.#endStreams((call, { hasToken }) => {
+      const client = this.#clients.get(call.remoteAddress);
+      if (connected.has(call.remoteAddress) || hasOthers(client)) return true;
+      // A stream also comes back by chance, or during an election. On a stalled member, it loses nothing by another try.
+      const deservesRetry = isStalled && client !== undefined && !isAlone(client);
+      return !hasToken && (early.has(call) || deservesRetry);
+    });
   }
 
   #sendAway(call: ServerCall): true {
@@ -166,7 +168,7 @@ export class Redirects {
         known.count = 0;
         return false;
       }
-    } else if (client.score <= -SCORE_SURE && client.period === this.#periods) {
+    } else if (isAlone(client) && client.period === this.#periods) {
       return false; // One call in each period is enough to notice that the client has found another endpoint.
     }
     const rejection = known ?? { client, count: 0, hasComeBack: false };
@@ -207,6 +209,10 @@ export class Redirects {
 
 function hasOthers(client: Client | undefined): boolean {
   return client !== undefined && client.score >= SCORE_SURE;
+}
+
+function isAlone(client: Client): boolean {
+  return client.score <= -SCORE_SURE;
 }
 
 /** Whether the call comes from etcd's Go client. Other libraries may pass the error on to the application. */

@@ -1,6 +1,7 @@
 /** A member that is much slower than its peers gives up leadership, readiness, and clients. Equally slow members do not. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { type ClientHttp2Stream, connect, constants } from "node:http2";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,6 +11,7 @@ import {
   putRequest,
   rangeRequest,
 } from "../../src/api/gen/kv.ts";
+import { encodeLeaseKeepAliveRequest } from "../../src/api/gen/lease.ts";
 import {
   decodeWatchResponse,
   encodeWatchRequest,
@@ -76,7 +78,11 @@ class Connection implements Disposable {
   }
 
   /** `ended` is "refused", "ok", or the text of the error. */
-  open(method: string, message: Uint8Array): { stream: ClientHttp2Stream; ended: Promise<string> } {
+  open(
+    method: string,
+    message: Uint8Array,
+    isLast = true,
+  ): { stream: ClientHttp2Stream; ended: Promise<string> } {
     const frame = Buffer.concat([Buffer.alloc(5), message]);
     frame.writeUInt32BE(message.length, 1);
     const stream = this.#session.request({
@@ -94,12 +100,13 @@ class Connection implements Disposable {
     stream.on("error", (error) =>
       resolve(stream.rstCode === constants.NGHTTP2_REFUSED_STREAM ? "refused" : error.message),
     );
-    stream.end(frame);
+    stream.write(frame);
+    if (isLast) stream.end();
     return { stream, ended };
   }
 
-  put(key: string): Promise<string> {
-    const request = putRequest({ key: Buffer.from(key), value: Buffer.from("1") });
+  put(key: string, bytes = 1): Promise<string> {
+    const request = putRequest({ key: Buffer.from(key), value: Buffer.alloc(bytes) });
     return this.open("KV/Put", encodePutRequest(request)).ended;
   }
 
@@ -266,6 +273,68 @@ it("a member that is cut off ends the watches that can resume, and takes them ba
     assert.equal(await resumed.ended, "etcdserver: no leader");
     assert.equal(await stateOf(quiet.ended), "open", "it would resume at a compacted revision");
     assert.equal(await stateOf(withToken.ended), "open", "its client could not log in again");
+  });
+});
+
+it("a stalled member ends a watch again that has come back by chance", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader, sick] = await roles(cluster);
+    sickness.begin(sick, STALL);
+    nudge(leader);
+    await awaitImpairment(sick, /disk/);
+    await sleep(VERDICT_MS);
+    using connection = new Connection(sick);
+    assert.equal(await (await connection.watch(true)).ended, "refused");
+    const { ended } = await connection.watch(true);
+    await until("the watch has ended", 30_000, async () => /impaired/.test(await stateOf(ended)));
+  });
+});
+
+it("a member that lacks CPU time ends watches, but keeps passing on renewals", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [, sick] = await roles(cluster);
+    using connection = new Connection(sick);
+    const renewal = encodeLeaseKeepAliveRequest({ id: 1n });
+    const renewals = connection.open("Lease/LeaseKeepAlive", renewal, false);
+    const watch = await connection.watch(true);
+    sickness.begin(sick, { kind: "starved", runsMs: 100, everyMs: 600 });
+    assert.match(await watch.ended, /impaired: its process/);
+    assert.equal(await stateOf(renewals.ended), "open");
+  });
+});
+
+it("a leader with thin links does not wait for its backlog before another member takes over", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [sick] = await roles(cluster);
+    using connection = new Connection(sick, { "user-agent": "test" });
+    sickness.begin(sick, { kind: "thin", kbitPerSecond: 250 });
+    // The links need a minute for these. Each message is short, so the followers keep hearing the leader.
+    for (let at = 0; at < 500; at++) {
+      void connection.put("backlog", 4_000);
+      await sleep(2);
+    }
+    await awaitLeader(cluster, sick);
+  });
+});
+
+it("leadership is not passed around if the load fills the links of whichever member leads", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader] = await roles(cluster);
+    for (const member of cluster.members)
+      sickness.begin(member, { kind: "thin", kbitPerSecond: 750 });
+    const endMs = performance.now() + 5 * VERDICT_MS;
+    const write = async (member: Member): Promise<void> => {
+      using connection = new Connection(member, { "user-agent": "test" });
+      while (performance.now() < endMs) await connection.put("load", 4_000);
+    };
+    await Promise.all(Array.from({ length: 15 }, (_, at) => write(cluster.member(at % 3))));
+    const blamed = cluster.members.filter(({ logFile }) =>
+      /transferring leadership/.test(readFileSync(logFile, "utf8")),
+    );
+    assert.deepEqual(
+      blamed.map(({ name }) => name),
+      [leader.name],
+    );
   });
 });
 

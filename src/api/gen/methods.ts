@@ -27,8 +27,8 @@ import { encodeLogRequest, decodeLogRequest, encodeLogResponse, decodeLogRespons
 import type { LogRequest, LogResponse } from "./log.ts";
 import { encodeAlarmRequest, decodeAlarmRequest, encodeAlarmResponse, decodeAlarmResponse, encodeDefragmentRequest, decodeDefragmentRequest, encodeDefragmentResponse, decodeDefragmentResponse, encodeDowngradeRequest, decodeDowngradeRequest, encodeDowngradeResponse, decodeDowngradeResponse, encodeHashKVRequest, decodeHashKVRequest, encodeHashKVResponse, decodeHashKVResponse, encodeHashRequest, decodeHashRequest, encodeHashResponse, decodeHashResponse, encodeMoveLeaderRequest, decodeMoveLeaderRequest, encodeMoveLeaderResponse, decodeMoveLeaderResponse, encodeSnapshotRequest, decodeSnapshotRequest, encodeSnapshotResponse, decodeSnapshotResponse, encodeStatusRequest, decodeStatusRequest, encodeStatusResponse, decodeStatusResponse } from "./maintenance.ts";
 import type { AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeRequest, DowngradeResponse, HashKVRequest, HashKVResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse } from "./maintenance.ts";
-import { encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, decodeCondemnResponse, encodeDescribeRequest, decodeDescribeRequest, encodeDescribeResponse, decodeDescribeResponse, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, encodeLeaseRenewRequest, decodeLeaseRenewRequest, encodeLeaseRenewResponse, decodeLeaseRenewResponse, encodePeerMessages, decodePeerMessages, encodeRebuildRequest, decodeRebuildRequest, encodeSnapshotChunk, decodeSnapshotChunk, encodeSnapshotReply, decodeSnapshotReply } from "./peer.ts";
-import type { CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply } from "./peer.ts";
+import { encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, decodeCondemnResponse, encodeDescribeRequest, decodeDescribeRequest, encodeDescribeResponse, decodeDescribeResponse, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, encodeLeaseRenewRequest, decodeLeaseRenewRequest, encodeLeaseRenewResponse, decodeLeaseRenewResponse, encodePeerMessages, decodePeerMessages, encodeRebuildRequest, decodeRebuildRequest, encodeSnapshotChunk, decodeSnapshotChunk, encodeSnapshotReply, decodeSnapshotReply, encodeTakeOverRequest, decodeTakeOverRequest, encodeTakeOverResponse, decodeTakeOverResponse } from "./peer.ts";
+import type { CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply, TakeOverRequest, TakeOverResponse } from "./peer.ts";
 import { encodeServerReflectionRequest, decodeServerReflectionRequest, encodeServerReflectionResponse, decodeServerReflectionResponse } from "./reflection.ts";
 import type { ServerReflectionRequest, ServerReflectionResponse } from "./reflection.ts";
 import { encodeUsageRequest, decodeUsageRequest, encodeUsageResponse, decodeUsageResponse } from "./usage.ts";
@@ -987,6 +987,7 @@ export const Peer: {
   readonly describe: MethodSpec<DescribeRequest, DescribeResponse, "unary">;
   readonly rebuild: MethodSpec<RebuildRequest, SnapshotChunk, "bidiStream">;
   readonly condemn: MethodSpec<CondemnRequest, CondemnResponse, "unary">;
+  readonly takeOver: MethodSpec<TakeOverRequest, TakeOverResponse, "unary">;
 } = {
   stream: {
     path: "/quorate.Peer/Stream",
@@ -1195,6 +1196,19 @@ export const Peer: {
     decodeRequest: decodeCondemnRequest,
     encodeResponse: encodeCondemnResponse,
     decodeResponse: decodeCondemnResponse,
+  },
+  takeOver: {
+    path: "/quorate.Peer/TakeOver",
+    service: "quorate.Peer",
+    name: "TakeOver",
+    kind: "unary",
+    rest: [],
+    requestType: "TakeOverRequest",
+    responseType: "TakeOverResponse",
+    encodeRequest: encodeTakeOverRequest,
+    decodeRequest: decodeTakeOverRequest,
+    encodeResponse: encodeTakeOverResponse,
+    decodeResponse: decodeTakeOverResponse,
   },
 };
 

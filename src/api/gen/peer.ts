@@ -2477,6 +2477,95 @@ export function decodeRebuildRequest(buffer: Uint8Array, start = 0, end: number 
   return mergeRebuildRequest(openReader(buffer, start, end), rebuildRequest());
 }
 
+export interface TakeOverRequest {
+  handshake: Handshake | null;
+  /** The request is ignored unless its sender still leads in this term. */
+  term: number;
+}
+
+export function takeOverRequest(init: Partial<TakeOverRequest> | null = null): TakeOverRequest {
+  const m: TakeOverRequest = { handshake: null, term: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendTakeOverRequest(w: Writer, m: TakeOverRequest): void {
+  if (m.term !== 0) {
+    w.int(16, m.term);
+  }
+  if (m.handshake !== null) {
+    const before = w.size;
+    appendHandshake(w, m.handshake);
+    w.wrap(10, before);
+  }
+}
+
+export function encodeTakeOverRequest(m: TakeOverRequest): Uint8Array {
+  const w = openWriter();
+  appendTakeOverRequest(w, m);
+  return w.finish();
+}
+
+const KNOWN_TakeOverRequest: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeTakeOverRequest(r: Reader, m: TakeOverRequest): TakeOverRequest {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.handshake = mergeHandshake(r, (m.handshake) ?? handshake());
+        r.leave(outer);
+        break;
+      }
+      case 16: {
+        m.term = r.uint64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_TakeOverRequest);
+    }
+  }
+  return m;
+}
+
+export function decodeTakeOverRequest(buffer: Uint8Array, start = 0, end: number = buffer.length): TakeOverRequest {
+  return mergeTakeOverRequest(openReader(buffer, start, end), takeOverRequest());
+}
+
+export interface TakeOverResponse {
+}
+
+export function takeOverResponse(init: Partial<TakeOverResponse> | null = null): TakeOverResponse {
+  const m: TakeOverResponse = {};
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendTakeOverResponse(_w: Writer, _m: TakeOverResponse): void {
+}
+
+export function encodeTakeOverResponse(m: TakeOverResponse): Uint8Array {
+  const w = openWriter();
+  appendTakeOverResponse(w, m);
+  return w.finish();
+}
+
+const KNOWN_TakeOverResponse: ReadonlySet<number> = new Set([]);
+
+export function mergeTakeOverResponse(r: Reader, m: TakeOverResponse): TakeOverResponse {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      default:
+        r.skip(tag, KNOWN_TakeOverResponse);
+    }
+  }
+  return m;
+}
+
+export function decodeTakeOverResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): TakeOverResponse {
+  return mergeTakeOverResponse(openReader(buffer, start, end), takeOverResponse());
+}
+
 export interface CondemnRequest {
   handshake: Handshake | null;
   /** What was compared, for log output. */
