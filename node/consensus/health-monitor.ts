@@ -150,21 +150,21 @@ export class HealthMonitor {
 
   /** `needed` of the `voters` make a quorum together with this member. */
   #measure(nowMs: number, lateMs: number, voters: readonly Link[], needed: number): Delays {
-    const { stats, wal } = this.#context;
     // The other figures are outdated, because the event loop has yet to see what has happened meanwhile.
     if (lateMs > this.#judge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
     const roundTrips = voters.map((link) => this.#roundTripOf(link, nowMs));
     const leaderAt = voters.findIndex(({ peer }) => peer === this.#context.leader());
     return {
       process: lateMs,
-      disk: Math.max(
-        stats.slowLogWrites.lastMs,
-        nowMs - (wal.writeBeganMs ?? nowMs),
-        this.#reads.delayMs(nowMs),
-      ),
+      disk: Math.max(this.#writeDelayMs(nowMs), this.#reads.delayMs(nowMs)),
       network: needed <= 0 ? 0 : (roundTrips.toSorted((a, b) => a - b)[needed - 1] ?? ENDLESS_MS),
       leaderLink: this.#context.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
     };
+  }
+
+  #writeDelayMs(nowMs: number): number {
+    const { stats, wal } = this.#context;
+    return Math.max(stats.slowLogWrites.lastMs, nowMs - (wal.writeBeganMs ?? nowMs));
   }
 
   /** Work would follow leadership and clients to the next member, so the delays that it causes do not count. */
@@ -176,6 +176,7 @@ export class HealthMonitor {
     const areLinksBusy = this.#hasInheritedDelay(delays, nowMs) || this.#traffic.isBusy;
     return {
       ...delays,
+      disk: Math.min(delays.disk, Math.max(this.#writeDelayMs(nowMs), this.#reads.idleMs)),
       ...(isBusy && { process: 0 }),
       ...(areLinksBusy && { network: 0, leaderLink: 0 }),
     };

@@ -14,6 +14,9 @@ export class ReadProbe {
   #beganMs = Number.NEGATIVE_INFINITY;
   #isReading = false;
   #lastMs = 0;
+  /** How long the event loop had been idle in all when the read began, and how long it was idle during the last read. */
+  #idleBeforeMs = 0;
+  #lastIdleMs = 0;
 
   /** `path` is a file that is not empty, and seldom changes. */
   constructor(path: string) {
@@ -25,11 +28,17 @@ export class ReadProbe {
     return Math.max(this.#lastMs, this.#isReading ? nowMs - this.#beganMs : 0);
   }
 
+  /** The part of `delayMs` in which the event loop had nothing to do. A read takes three turns, so a busy loop delays it too. */
+  get idleMs(): number {
+    return Math.max(this.#lastIdleMs, this.#isReading ? loopIdleMs() - this.#idleBeforeMs : 0);
+  }
+
   /** Reads if the last read has ended, and began at least `everyMs` ago. */
   async maybeRead(nowMs: number, everyMs: number): Promise<void> {
     if (this.#isReading || nowMs - this.#beganMs < everyMs) return;
     this.#isReading = true;
     this.#beganMs = nowMs;
+    this.#idleBeforeMs = loopIdleMs();
     try {
       await using file = await open(this.#path, constants.O_RDONLY | constants.O_DIRECT);
       await file.read(this.#block, 0, BLOCK_BYTES, 0);
@@ -37,6 +46,11 @@ export class ReadProbe {
       // Some file systems have no direct I/O. Finding damage is the job of the scrub.
     }
     this.#lastMs = performance.now() - nowMs;
+    this.#lastIdleMs = loopIdleMs() - this.#idleBeforeMs;
     this.#isReading = false;
   }
+}
+
+function loopIdleMs(): number {
+  return performance.eventLoopUtilization().idle;
 }

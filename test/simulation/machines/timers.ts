@@ -98,7 +98,8 @@ export const GLOBALS: Readonly<Record<string, unknown>> & { readonly performance
   clearImmediate: clear,
   performance: {
     now: (): number => Machine.running.monotonicMs(),
-    eventLoopUtilization: () => ({ idle: 0, active: 1, utilization: 1 }),
+    // Simulated code takes no time. The loop still counts as fully used, so that members do not reclaim memory.
+    eventLoopUtilization: () => ({ idle: Machine.running.monotonicMs(), utilization: 1 }),
   },
   Date: SimulatedDate,
   AbortSignal: new Proxy(AbortSignal, {
