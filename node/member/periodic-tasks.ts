@@ -52,6 +52,7 @@ export class PeriodicTasks {
   readonly #disk: DiskWatch;
   readonly #timers: NodeJS.Timeout[] = [];
   #lastTickMs = 0;
+  #isSampling = false;
 
   constructor(
     context: TaskContext,
@@ -130,7 +131,11 @@ export class PeriodicTasks {
 
   async #tendStore(): Promise<void> {
     const { dataDir, logger, space } = this.#context;
+    // On a stalled disk, each further sample would take another thread of the pool, which also writes the log output.
+    if (this.#isSampling) return;
+    this.#isSampling = true;
     await space.sample();
+    this.#isSampling = false;
     await space.maybeReclaim(dataDir.space).catch((error: unknown) => {
       const { code, message: reason } = QuorateError.from(error);
       if (code === "corruption") throw error;

@@ -55,6 +55,7 @@ export class DiskSpace {
   readonly #reserve: string;
   /** Null unless the member runs. Nothing waits then: a start or a stop must end, with an error if need be. */
   #store: (() => StoreBytes) | null = null;
+  #hasStarted = false;
   #size: DiskSize = UNLIMITED;
   #logSize: DiskSize = UNLIMITED;
   /** Whether log and store are on one file system. Null until both directories exist. */
@@ -81,9 +82,9 @@ export class DiskSpace {
     return this.#isFull;
   }
 
-  /** Of the data directory's file system; infinite if it does not tell. While the member runs, from the last measurement. */
+  /** Of the data directory's file system; infinite if it does not tell. Once the member has started, from the last measurement. */
   get size(): DiskSize {
-    return this.#store === null ? sizeNow(this.#directory) : this.#size;
+    return this.#hasStarted ? this.#size : sizeNow(this.#directory);
   }
 
   /** The store cannot write at all. */
@@ -93,6 +94,7 @@ export class DiskSpace {
 
   start(store: () => StoreBytes): void {
     this.#store = store;
+    this.#hasStarted = true;
     this.#onSize(sizeNow(this.#directory));
   }
 

@@ -180,6 +180,20 @@ it("a leader whose reads stall stays responsive, and is impaired until they retu
   });
 });
 
+it("a member whose reads have stalled for long still writes its log, and its event loop outlasts a stop", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [, sick] = await roles(cluster);
+    sickness.begin(sick, { kind: "reads", ms: Infinity });
+    // One hung call each second would have taken all threads of the pool by then.
+    await sleep(10_000);
+    sick.signal("SIGTERM");
+    await until("it logs the signal", 15_000, () => /"stopping"/.test(sick.logTail()));
+    await until("the stop has an outcome", 60_000, () =>
+      /"stopped"|did not stop in time/.test(sick.logTail()),
+    );
+  });
+});
+
 it("a follower is impaired while its link to the leader is cut, and doctor names it", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
