@@ -141,14 +141,13 @@ export class Calls {
     let last: ClientError | null = null;
     let rejections = 0;
     for (;;) {
-      const endpoint = await this.#endpointFor(options.endpoint, tried, deadline, last);
-      const token = method.path === Auth.authenticate.path ? "" : await this.#tokens.get();
+      const { endpoint, token } = await this.#targetFor(method, options, tried, deadline, last);
       // Does not repeat a write shortly before the deadline: it would probably end with an unknown outcome.
       if (kind === "write" && last !== null) deadline.check(last, REPEAT_MIN_MS);
       try {
         if (kind === "write") await assertAlive(endpoint, timeoutMs);
         if (endpoint.isClosed) continue;
-        const metadata = metadataOf(token, kind, this.#consent(endpoint, options));
+        const metadata = metadataOf(token, kind, this.#consent(endpoint, options, deadline));
         const attempt = { endpoint, kind, timeoutMs, metadata, deadline };
         const response = await callOnce(method, bytes, attempt);
         endpoint.succeeded();
@@ -180,11 +179,11 @@ export class Calls {
   ): Promise<OpenStream<Request>> {
     const deadline = this.deadline(options);
     for (;;) {
-      const endpoint = await this.#endpointFor(options.endpoint, new Set(), deadline, null);
-      const token = await this.#tokens.get();
+      const { endpoint, token } = await this.#targetFor(method, options, new Set(), deadline, null);
       if (endpoint.isClosed) continue;
       // A stream may outlive its token, and without a password it could not be opened again.
-      const consent = token === "" || this.hasCredentials ? this.#consent(endpoint, options) : null;
+      const consent =
+        token === "" || this.hasCredentials ? this.#consent(endpoint, options, deadline) : null;
       return openStream(method, first, handlers, endpoint, metadataOf(token, kind, consent));
     }
   }
@@ -199,6 +198,23 @@ export class Calls {
     return this.#tokens.user !== null;
   }
 
+  /** Waits for a connection before it logs in, because a login is shared, and does not end with this call's deadline. */
+  async #targetFor(
+    { path }: { readonly path: string },
+    { endpoint: name }: MemberCallOptions,
+    tried: Set<Endpoint>,
+    deadline: Deadline,
+    last: ClientError | null,
+  ): Promise<{ readonly endpoint: Endpoint; readonly token: string }> {
+    const endpoint = await this.#endpointFor(name, tried, deadline, last);
+    const known = path === Auth.authenticate.path ? "" : this.#tokens.known;
+    if (known !== null) return { endpoint, token: known };
+    const token = await this.#tokens.get();
+    if (name !== undefined) return { endpoint, token };
+    // The login may have failed at that member.
+    return { endpoint: await this.endpoints.acquire(tried, deadline, last), token };
+  }
+
   async #endpointFor(
     name: string | undefined,
     tried: Set<Endpoint>,
@@ -210,9 +226,13 @@ export class Calls {
     return await this.endpoints.await(name, deadline, last);
   }
 
-  #consent(chosen: Endpoint, { endpoint }: MemberCallOptions): RedirectConsent | null {
+  #consent(
+    chosen: Endpoint,
+    { endpoint }: MemberCallOptions,
+    deadline: Deadline,
+  ): RedirectConsent | null {
     if (endpoint !== undefined || this.endpoints.count === 1) return null;
-    return this.endpoints.hasAlternative(chosen) ? "now" : "later";
+    return this.endpoints.hasAlternative(chosen, deadline) ? "now" : "later";
   }
 
   #decideRetry(kind: CallKind, failure: Failure, mayUseOthers: boolean): RetryDecision {

@@ -35,6 +35,10 @@ export interface EndpointSettings {
 /** After a failure, other endpoints are preferred for this time. It doubles with each further failure. */
 const BACKOFF: Backoff = { firstMs: 100, longestMs: 5_000 };
 
+/** For this part of the dial timeout, and at most this long, a new connection is expected to succeed. */
+const EXPECTED_PART = 1 / 10;
+const EXPECTED_MS_MAX = 2_000;
+
 const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.min_reconnect_backoff_ms": 100,
@@ -60,6 +64,8 @@ export class Endpoint {
   #heardAtMs = Number.NEGATIVE_INFINITY;
   #failures = 0;
   #backoffUntilMs = 0;
+  /** Null until a connection is found missing. Only a connection resets it, so an unreachable member is expected just once. */
+  #expectedUntilMs: number | null = null;
   /** Number of calls that wait for the connection. Connecting is only repeated while there are any. */
   #waiting = 0;
   /** Why the last connection attempt failed; empty if none did. */
@@ -86,8 +92,12 @@ export class Endpoint {
   }
 
   get isReady(): boolean {
-    if (this.#closed) return false;
-    return this.#client.getChannel().getConnectivityState(true) === connectivityState.READY;
+    return this.#connect() === connectivityState.READY;
+  }
+
+  /** True if the endpoint has only just begun to connect, and has not failed to. */
+  get isExpected(): boolean {
+    return this.#expectedMs(this.#connect()) > 0;
   }
 
   /** True for a while after a failure. Other endpoints are preferred then. */
@@ -137,6 +147,17 @@ export class Endpoint {
     this.#waiting--;
   }
 
+  /** Resolves when `isExpected` may have changed. */
+  progress(): Promise<void> {
+    const state = this.#connect();
+    const leftMs = this.#expectedMs(state);
+    if (leftMs <= 0) return Promise.resolve();
+    const deadline = Date.now() + Math.ceil(leftMs);
+    return new Promise((resolve) => {
+      this.#client.getChannel().watchConnectivityState(state, deadline, () => resolve());
+    });
+  }
+
   /** Sends a health check. If there is no reply in time, opens a new connection and returns false. */
   probe(): Promise<boolean> {
     if (this.#closed) return Promise.resolve(false);
@@ -169,6 +190,22 @@ export class Endpoint {
     this.#stopMonitoring();
     for (const stream of Array.from(this.#streams)) stream.cancel();
     this.#client.close();
+  }
+
+  /** Begins to connect if there is no connection. Returns the state before that. */
+  #connect(): connectivityState {
+    if (this.#closed) return connectivityState.SHUTDOWN;
+    const state = this.#client.getChannel().getConnectivityState(true);
+    if (state === connectivityState.READY) this.#expectedUntilMs = null;
+    else
+      this.#expectedUntilMs ??=
+        performance.now() + Math.min(this.#settings.dialTimeoutMs * EXPECTED_PART, EXPECTED_MS_MAX);
+    return state;
+  }
+
+  #expectedMs(state: connectivityState): number {
+    if (state !== connectivityState.IDLE && state !== connectivityState.CONNECTING) return 0;
+    return (this.#expectedUntilMs ?? 0) - performance.now();
   }
 
   #open(): Client {
@@ -236,6 +273,7 @@ export class Endpoint {
   /** The member hangs. Cancels its streams, which are then opened at other members, and opens a new connection. */
   #abandon(): void {
     this.failed();
+    this.#expectedUntilMs = 0;
     for (const stream of Array.from(this.#streams)) stream.cancel();
     this.#replace();
   }

@@ -7,6 +7,9 @@ import { ClientError } from "./error.ts";
 import { retryPauseMs } from "./retry.ts";
 import type { Deadline } from "./time.ts";
 
+/** A call with less time left does not count on a member that is still connecting. */
+const EXPECT_MIN_MS = 250;
+
 export class Endpoints {
   #settings: EndpointSettings;
   #list: readonly Endpoint[] = [];
@@ -64,6 +67,8 @@ export class Endpoints {
   ): Promise<Endpoint> {
     let failure = last;
     for (let round = 0; ; round++) {
+      if (this.#list.some((endpoint) => endpoint.isBackingOff))
+        await this.#awaitExpected(tried, deadline);
       deadline.check(failure);
       const fresh = this.#pick((endpoint) => !tried.has(endpoint));
       if (fresh !== null) return fresh;
@@ -79,9 +84,14 @@ export class Endpoints {
   }
 
   /** Whether a call has a good place to go if `chosen` rejects it. One that is backing off was already the last resort. */
-  hasAlternative(chosen: Endpoint): boolean {
+  hasAlternative(chosen: Endpoint, deadline: Deadline): boolean {
     if (chosen.isBackingOff) return false;
-    return this.#list.some((other) => other !== chosen && !other.isBackingOff && other.isReady);
+    return this.#list.some(
+      (other) =>
+        other !== chosen &&
+        !other.isBackingOff &&
+        (other.isReady || (other.isExpected && deadline.leftMs > EXPECT_MIN_MS)),
+    );
   }
 
   /** Waits until the endpoint is connected. */
@@ -106,6 +116,19 @@ export class Endpoints {
     const preferred = ready.filter((endpoint) => !endpoint.isBackingOff);
     const from = preferred.length > 0 ? preferred : ready;
     return from[this.#turn++ % from.length] ?? null;
+  }
+
+  /** Before a call returns to a member that has failed, it gives those that are about to connect up to half of its time. */
+  async #awaitExpected(tried: Set<Endpoint>, deadline: Deadline): Promise<void> {
+    if (deadline.leftMs <= EXPECT_MIN_MS) return;
+    const untilMs = performance.now() + deadline.leftMs / 2;
+    while (performance.now() < untilMs && !deadline.isAborted) {
+      const good = this.#list.filter((endpoint) => !tried.has(endpoint) && !endpoint.isBackingOff);
+      const expected = good.filter((endpoint) => endpoint.isExpected);
+      if (expected.length === 0 || good.some((endpoint) => endpoint.isReady)) return;
+      const progress = Promise.race(expected.map((endpoint) => endpoint.progress()));
+      await deadline.wait(untilMs - performance.now(), progress);
+    }
   }
 
   async #anyReady(endpoints: readonly Endpoint[], deadline: Deadline): Promise<void> {

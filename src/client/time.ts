@@ -27,6 +27,10 @@ export class Deadline {
     return Math.max(0, this.#end - performance.now());
   }
 
+  get isAborted(): boolean {
+    return this.#signals.some((signal) => signal.aborted);
+  }
+
   /** Throws if a signal was aborted, or if no more than `neededMs` are left. `last` is the error of the latest attempt. */
   check(last: ClientError | null, neededMs = 0): void {
     for (const signal of this.#signals) {

@@ -14,6 +14,8 @@ export class Tokens {
   readonly #issued: string;
   readonly #authenticate: (user: UserPassword) => Promise<string>;
   #current: Promise<string> | null = null;
+  /** The result of `#current`, once it has one. */
+  #known: string | null = null;
 
   /** `authenticate` returns an empty token if authentication is disabled in the cluster. */
   constructor(identity: Identity | null, authenticate: (user: UserPassword) => Promise<string>) {
@@ -23,12 +25,19 @@ export class Tokens {
     this.#authenticate = authenticate;
   }
 
+  /** The token, or null if `get` has to wait for a login. */
+  get known(): string | null {
+    return this.user === null ? this.#issued : this.#known;
+  }
+
   /** Returns an empty text if no token is needed. After a failure the next call tries again. */
   async get(): Promise<string> {
     if (this.user === null) return this.#issued;
     const requested = (this.#current ??= this.#authenticate(this.user));
     try {
-      return await requested;
+      const token = await requested;
+      if (this.#current === requested) this.#known = token;
+      return token;
     } catch (thrown) {
       if (this.#current === requested) this.#current = null;
       throw thrown;
@@ -38,6 +47,8 @@ export class Tokens {
   /** Called when a member has rejected `token`. Discards it, unless another call has already replaced it. */
   async discard(token: string): Promise<void> {
     const current = await this.#current?.catch(() => null);
-    if (current === token) this.#current = null;
+    if (current !== token) return;
+    this.#current = null;
+    this.#known = null;
   }
 }

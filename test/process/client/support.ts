@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { Server as GrpcServer, ServerCredentials, type StatusObject } from "@grpc/grpc-js";
 import { METHODS } from "../../../src/api/gen/methods.ts";
+import { REDIRECT_HEADER } from "../../../src/api/impairments.ts";
 import { Client, type ClientOptions } from "../../../src/client/client.ts";
 
 /** Closes the client after `body`. */
@@ -35,6 +36,7 @@ export class TcpProxy {
   #target: string;
   readonly #sockets = new Set<Socket>();
   #isSilent = false;
+  #held: Socket[] | null = null;
 
   private constructor(target: string) {
     this.#target = target;
@@ -57,6 +59,16 @@ export class TcpProxy {
   silence(): void {
     this.#isSilent = true;
     for (const socket of this.#sockets) socket.unpipe();
+  }
+
+  /** Lets new connections wait until the returned function is called. */
+  hold(): () => void {
+    const held: Socket[] = [];
+    this.#held = held;
+    return () => {
+      this.#held = null;
+      for (const socket of held.splice(0)) this.#carry(socket);
+    };
   }
 
   /** Forwards new connections again. */
@@ -84,7 +96,8 @@ export class TcpProxy {
 
   #carry(near: Socket): void {
     this.#keep(near);
-    if (this.#isSilent) return;
+    this.#held?.push(near);
+    if (this.#isSilent || this.#held !== null) return;
     const [host, port] = this.#target.split(":");
     const far = connect(Number(port), host ?? "");
     this.#keep(far);
@@ -108,6 +121,7 @@ export type Answer = Partial<StatusObject> | object;
 export class ScriptedMember {
   readonly calls: string[] = [];
   readonly tokens: string[] = [];
+  readonly consents: string[] = [];
   readonly #server = new GrpcServer();
   #port = 0;
 
@@ -134,6 +148,7 @@ export class ScriptedMember {
             if (method.name !== "Check") {
               this.calls.push(method.name);
               this.tokens.push((call.metadata.get("token")[0] ?? "").toString());
+              this.consents.push((call.metadata.get(REDIRECT_HEADER)[0] ?? "").toString());
             }
             const response = method.name === "Check" ? { status: 1 } : script(method.name, this);
             // Null leaves the call without an answer.
