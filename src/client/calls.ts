@@ -31,8 +31,10 @@ import {
   type CallKind,
   type Failure,
   isOutcomeUnknown,
+  isTokenRejected,
   decideRetry,
   provesUnsent,
+  REJECTIONS_MAX,
   type RetryDecision,
 } from "./retry.ts";
 import { Deadline, type CallOptions } from "./time.ts";
@@ -79,6 +81,8 @@ export interface OpenStream<Request> {
   resume(): void;
   /** Calls `onEnd` with the code "cancelled". */
   cancel(): void;
+  /** If the error is due to the stream's token and a login can replace that, discards it and returns true. */
+  maybeDiscardToken(error: ClientError): boolean;
 }
 
 interface Attempt {
@@ -155,21 +159,24 @@ export class Calls {
       } catch (thrown) {
         if (!(thrown instanceof AttemptError)) throw thrown;
         last = errorOf(kind, thrown, endpoint);
-        const decision = this.#decideRetry(kind, thrown.failure, options.endpoint === undefined);
+        const decision = this.#decideRetry(kind, thrown.failure, options, token);
         if (decision === "fail" || rejections > REJECTIONS_MAX) throw last;
         if (decision === "elsewhere") {
           if (last.message === REDIRECTED) endpoint.avoid();
           else endpoint.failed();
           tried.add(endpoint);
         } else {
-          await this.#tokens.discard(token);
+          this.#tokens.discard(token);
           await deadline.wait(REJECTION_PAUSE_MS * rejections++);
         }
       }
     }
   }
 
-  /** Opens a stream at a connected member. `onEnd` reports every error of the member, also if it rejects the stream. */
+  /**
+   * Opens a stream at a connected member. `onEnd` reports every error of the member, also if it rejects the stream. If it has
+   * rejected the token, the next stream gets a new one.
+   */
   async stream<Request, Response>(
     method: MethodSpec<Request, Response>,
     first: Request | null,
@@ -184,13 +191,19 @@ export class Calls {
       // A stream may outlive its token, and without a password it could not be opened again.
       const consent =
         token === "" || this.hasCredentials ? this.#consent(endpoint, options, deadline) : null;
-      return openStream(method, first, handlers, endpoint, metadataOf(token, kind, consent));
+      const maybeDiscardToken = ({ message }: ClientError): boolean => {
+        if (!this.hasCredentials || !isTokenRejected(message, token === "")) return false;
+        this.#tokens.discard(token);
+        return true;
+      };
+      const onEnd = (error: ClientError | null): void => {
+        if (error !== null) maybeDiscardToken(error);
+        handlers.onEnd(error);
+      };
+      const metadata = metadataOf(token, kind, consent);
+      const stream = openStream(method, first, { ...handlers, onEnd }, endpoint, metadata);
+      return { ...stream, maybeDiscardToken };
     }
-  }
-
-  /** Called when a member has rejected a stream because of its token. */
-  async rejectToken(): Promise<void> {
-    await this.#tokens.discard(await this.#tokens.get());
   }
 
   /** True if a rejected token can be replaced. */
@@ -235,9 +248,16 @@ export class Calls {
     return this.endpoints.hasAlternative(chosen, deadline) ? "now" : "later";
   }
 
-  #decideRetry(kind: CallKind, failure: Failure, mayUseOthers: boolean): RetryDecision {
-    const hasOthers = mayUseOthers && this.endpoints.count > 1;
-    return decideRetry(kind, failure, { hasCredentials: this.hasCredentials, hasOthers });
+  #decideRetry(
+    kind: CallKind,
+    failure: Failure,
+    { endpoint }: MemberCallOptions,
+    token: string,
+  ): RetryDecision {
+    const { hasCredentials } = this;
+    const hasOthers = endpoint === undefined && this.endpoints.count > 1;
+    const lacksToken = hasCredentials && token === "";
+    return decideRetry(kind, failure, { hasCredentials, hasOthers, lacksToken });
   }
 
   async #authenticate(user: UserPassword): Promise<string> {
@@ -255,8 +275,6 @@ export class Calls {
 const REPEAT_MIN_MS = 50;
 /** Pause between two attempts at the same member. */
 const RETRY_SAME_MS = 50;
-/** After this many rejected tokens the call fails, because new ones do not help. */
-const REJECTIONS_MAX = 3;
 const REJECTION_PAUSE_MS = 20;
 
 /**
@@ -378,7 +396,7 @@ function openStream<Request, Response>(
   handlers: StreamHandlers<Response>,
   endpoint: Endpoint,
   metadata: Metadata,
-): OpenStream<Request> {
+): Omit<OpenStream<Request>, "maybeDiscardToken"> {
   const encode = (request: Request): Buffer => Buffer.from(method.encodeRequest(request));
   const decode = (encoded: Buffer): Response => method.decodeResponse(encoded);
   const bidi = method.kind === "bidiStream";

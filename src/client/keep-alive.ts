@@ -177,7 +177,6 @@ export class KeepAlive {
   #onEnd(error: ClientError | null): void {
     this.#stream = null;
     this.#lastError = error ?? this.#lastError;
-    if (error?.is("invalidAuthToken") === true) void this.#calls.rejectToken().catch(() => {});
     this.#change();
   }
 

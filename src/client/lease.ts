@@ -23,7 +23,7 @@ import {
 } from "./check.ts";
 import { ClientError } from "./error.ts";
 import { KeepAlive } from "./keep-alive.ts";
-import { type CallKind, isStreamRetryable, REPEATABLE } from "./retry.ts";
+import { type CallKind, isStreamRetryable, REJECTIONS_MAX, REPEATABLE } from "./retry.ts";
 import type { CallOptions } from "./time.ts";
 
 export interface GrantOptions extends CallOptions {
@@ -182,9 +182,11 @@ export class Leases {
     check("id", id, ID);
     check("options", options, READ_OPTIONS);
     const deadline = this.#calls.deadline(options);
+    let rejections = 0;
+    const mayLogIn = (): boolean => ++rejections <= REJECTIONS_MAX;
     for (;;) {
       deadline.check(null);
-      const response = await this.#renewOnce(id, deadline.leftMs, options);
+      const response = await this.#renewOnce(id, deadline.leftMs, options, mayLogIn);
       if (response !== null) return response;
       await deadline.wait(RENEW_AGAIN_MS);
     }
@@ -236,6 +238,7 @@ export class Leases {
     id: bigint,
     leftMs: number,
     options: CallOptions,
+    mayLogIn: () => boolean,
   ): Promise<LeaseKeepAliveResponse | null> {
     const firstResponse = deferred<Renewal>();
     const deadline = this.#calls.deadline({ ...options, timeoutMs: leftMs });
@@ -258,7 +261,7 @@ export class Leases {
     } finally {
       stream.cancel();
     }
-    return readRenewal(response);
+    return readRenewal(response, (error) => stream.maybeDiscardToken(error) && mayLogIn());
   }
 }
 
@@ -268,9 +271,12 @@ const RENEW_AGAIN_MS = 50;
 /** The first response of a stream, or its error. Null if there was neither. */
 type Renewal = LeaseKeepAliveResponse | ClientError | null;
 
-function readRenewal(response: Renewal): LeaseKeepAliveResponse | null {
+function readRenewal(
+  response: Renewal,
+  isLoginDue: (error: ClientError) => boolean,
+): LeaseKeepAliveResponse | null {
   if (response instanceof ClientError) {
-    if (isStreamRetryable(response.code)) return null;
+    if (isStreamRetryable(response.code) || isLoginDue(response)) return null;
     throw response;
   }
   if (response !== null && response.ttl <= 0)

@@ -25,7 +25,7 @@ import {
   optional,
 } from "./check.ts";
 import { ClientError, toClientError } from "./error.ts";
-import { retryPauseMs, isStreamRetryable } from "./retry.ts";
+import { retryPauseMs, isStreamRetryable, isTokenRejected, REJECTIONS_MAX } from "./retry.ts";
 import { onAborted } from "./time.ts";
 
 export type { LogMark, LogRecord };
@@ -83,8 +83,6 @@ const LOG_READ_OPTIONS = object<LogReadOptions>({
   signal: optional(SIGNAL),
 });
 
-/** After this many rejected tokens in a row, opening a reader fails. */
-const REJECTIONS_MAX = 3;
 /** Numbers of unread batches at which the stream is paused and resumed. A batch has 1 MiB, or one larger entry. */
 const QUEUE_MAX = 4;
 const QUEUE_RESUME = 1;
@@ -115,11 +113,8 @@ export class Log {
         return await this.#open(options);
       } catch (thrown) {
         last = toClientError(thrown);
-        const isToken =
-          last.is("invalidAuthToken") || last.is("authOldRevision") || last.is("userEmpty");
-        if (isToken && this.#calls.hasCredentials && ++rejections <= REJECTIONS_MAX)
-          await this.#calls.rejectToken();
-        else if (!isStreamRetryable(last.code)) throw last;
+        const isToken = this.#calls.hasCredentials && isTokenRejected(last.message);
+        if (isToken ? ++rejections > REJECTIONS_MAX : !isStreamRetryable(last.code)) throw last;
         await deadline.wait(retryPauseMs(round));
       }
     }

@@ -29,6 +29,8 @@ export interface RetryContext {
   readonly hasCredentials: boolean;
   /** True if there are other members to try. */
   readonly hasOthers: boolean;
+  /** True if the request had no token because authentication was disabled at the last login. */
+  readonly lacksToken?: boolean;
 }
 
 /** Errors because of the token. The request was not executed. */
@@ -37,6 +39,14 @@ const TOKEN_REJECTED: ReadonlySet<string> = new Set([
   API_ERRORS.authOldRevision.text,
   API_ERRORS.userEmpty.text,
 ]);
+
+/** After this many rejected tokens in a row, a call or a stream fails, because new ones do not help. */
+export const REJECTIONS_MAX = 3;
+
+/** Returns whether a new token may help. Without a token, a member takes the client for the user that its certificate names. */
+export function isTokenRejected(text: string, lacksToken = false): boolean {
+  return TOKEN_REJECTED.has(text) || (lacksToken && text === API_ERRORS.permissionDenied.text);
+}
 
 /** Errors after which a proposal may still be applied. */
 const UNCERTAIN: ReadonlySet<string> = new Set([
@@ -89,7 +99,7 @@ export function decideRetry(
   context: RetryContext,
 ): RetryDecision {
   if (!failure.sent) return "elsewhere";
-  if (TOKEN_REJECTED.has(failure.text)) {
+  if (isTokenRejected(failure.text, context.lacksToken)) {
     // Without a password the client may be authenticated by its certificate. The same request then works after a change of users.
     const again = context.hasCredentials || failure.text === API_ERRORS.authOldRevision.text;
     return again ? "authenticate" : "fail";

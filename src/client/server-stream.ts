@@ -3,13 +3,16 @@ import type { MethodSpec } from "../api/method.ts";
 import { type Deferred, deferred } from "../base/deferred.ts";
 import type { Calls, MemberCallOptions, OpenStream } from "./calls.ts";
 import { type ClientError, abortedError } from "./error.ts";
-import type { CallKind } from "./retry.ts";
+import { type CallKind, REJECTIONS_MAX } from "./retry.ts";
 import { onAborted } from "./time.ts";
 
 /** Number of unread messages at which the stream is paused. */
 const QUEUE_MAX = 16;
 
-/** Rejects if the stream ends with an error. `timeoutMs` limits only the time to open the stream. */
+/**
+ * Rejects if the stream ends with an error, but opens another one if the token is rejected before the first message. `timeoutMs`
+ * limits only the time to open a stream.
+ */
 export async function* readServerStream<Request, Response>(
   calls: Calls,
   method: MethodSpec<Request, Response>,
@@ -17,9 +20,25 @@ export async function* readServerStream<Request, Response>(
   options: MemberCallOptions,
   kind: CallKind = "local",
 ): AsyncGenerator<Response, void, undefined> {
+  for (let rejections = 0; ; rejections++) {
+    const rejection = yield* readOnce(calls, method, request, options, kind);
+    if (rejection === null) return;
+    if (rejections >= REJECTIONS_MAX) throw rejection;
+  }
+}
+
+/** Returns the error if a new token may help, and null at the end of the stream. */
+async function* readOnce<Request, Response>(
+  calls: Calls,
+  method: MethodSpec<Request, Response>,
+  request: Request,
+  options: MemberCallOptions,
+  kind: CallKind,
+): AsyncGenerator<Response, ClientError | null, undefined> {
   const queue: Response[] = [];
+  let hasYielded = false;
   let waiting: Deferred<void> = deferred();
-  let end: { readonly error: ClientError | null } | null = null;
+  let end = null as { readonly error: ClientError | null } | null;
   let stream: OpenStream<Request> | null = null;
   stream = await calls.stream(
     method,
@@ -46,10 +65,12 @@ export async function* readServerStream<Request, Response>(
       const message = queue.shift();
       if (message !== undefined) {
         if (queue.length === 0) stream.resume();
+        hasYielded = true;
         yield message;
       } else if (end !== null) {
-        throwEnd(end);
-        return;
+        const { error } = end;
+        if (error === null || (!hasYielded && stream.maybeDiscardToken(error))) return error;
+        throw error;
       } else {
         await waiting.promise;
         waiting = deferred();
@@ -59,8 +80,4 @@ export async function* readServerStream<Request, Response>(
     undo?.();
     stream.cancel();
   }
-}
-
-function throwEnd(end: { readonly error: ClientError | null }): void {
-  if (end.error !== null) throw end.error;
 }

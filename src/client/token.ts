@@ -45,9 +45,8 @@ export class Tokens {
   }
 
   /** Called when a member has rejected `token`. Discards it, unless another call has already replaced it. */
-  async discard(token: string): Promise<void> {
-    const current = await this.#current?.catch(() => null);
-    if (current !== token) return;
+  discard(token: string): void {
+    if (this.#known !== token) return;
     this.#current = null;
     this.#known = null;
   }

@@ -31,7 +31,7 @@ import {
 } from "./check.ts";
 import { ClientError, CompactedError, statusTextError, toClientError } from "./error.ts";
 import { KeyValue, toKeyValue } from "./key-value.ts";
-import { retryPauseMs, isStreamRetryable } from "./retry.ts";
+import { retryPauseMs, isStreamRetryable, REJECTIONS_MAX } from "./retry.ts";
 import { onAborted } from "./time.ts";
 
 export interface WatchOptions {
@@ -85,8 +85,6 @@ const WATCH_OPTIONS = object<WatchOptions>({
 const QUEUE_MAX = 64;
 const QUEUE_RESUME = 16;
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024;
-/** After this many rejected tokens in a row, the watch fails. */
-const REJECTIONS_MAX = 3;
 
 interface QueuedBatch {
   readonly batch: WatchBatch;
@@ -229,7 +227,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       this.#stream = stream;
       if (this.#isPaused) stream.pause();
       undo = onAborted(signal, cancel);
-      await this.#onEnd(await over.promise);
+      this.#onEnd(stream, await over.promise);
     } catch (thrown) {
       if (!isStreamRetryable(toClientError(thrown).code)) throw thrown;
     } finally {
@@ -253,14 +251,11 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     return { requestUnion: { kind: "createRequest", value } };
   }
 
-  async #onEnd(error: ClientError | null): Promise<void> {
+  #onEnd(stream: OpenStream<WatchRequest>, error: ClientError | null): void {
     if (error === null || isStreamRetryable(error.code)) return;
     // A watch that has had to move looks further for a voter.
     if (this.#wasCreated && error.is("notSupportedForLearner")) return;
-    const isToken =
-      error.is("invalidAuthToken") || error.is("authOldRevision") || error.is("userEmpty");
-    if (!isToken || !this.#calls.hasCredentials || ++this.#rejections > REJECTIONS_MAX) throw error;
-    await this.#calls.rejectToken();
+    if (!stream.maybeDiscardToken(error) || ++this.#rejections > REJECTIONS_MAX) throw error;
   }
 
   #onMessage(message: WatchResponse, over: Deferred<ClientError | null>): void {
