@@ -7,6 +7,7 @@
  *
  * Quorate's client library needs no such guess, because it says so in a header.
  */
+import { Watch } from "../../src/api/gen/methods.ts";
 import {
   describeImpairment,
   REDIRECT_HEADER,
@@ -131,8 +132,7 @@ export class Redirects {
   tick(): void {
     this.#ticksAsFollower = this.#context.isLeader() ? 0 : this.#ticksAsFollower + 1;
     const mayEnd = this.isActive && this.#ticksAsFollower > SETTLING_TICKS;
-    // With a token, the client may log in again before it opens a stream, and this member may be unable to answer that.
-    if (mayEnd && !this.#hasEndedStreams) this.#endStreams((_, { hasToken }) => !hasToken);
+    if (mayEnd && !this.#hasEndedStreams) this.#endStreams(isSafeToEnd);
     this.#hasEndedStreams = mayEnd;
     if (++this.#ticks * this.#context.config.heartbeatMs < PERIOD_MS) return;
     this.#ticks = 0;
@@ -140,12 +140,12 @@ export class Redirects {
     this.#nextPeriod();
     if (!mayEnd) return;
     const { isStalled } = this.#context.health;
-    this.#endStreams((call, { hasToken }) => {
+    this.#endStreams((call, stream) => {
       const client = this.#clients.get(call.remoteAddress);
       if (connected.has(call.remoteAddress) || hasOthers(client)) return true;
       // A stream also comes back by chance, or during an election. On a stalled member, it loses nothing by another try.
       const deservesRetry = isStalled && client !== undefined && !isAlone(client);
-      return !hasToken && (early.has(call) || deservesRetry);
+      return isSafeToEnd(call, stream) && (early.has(call) || deservesRetry);
     });
   }
 
@@ -205,6 +205,15 @@ export class Redirects {
       else call.end(Status.unavailable, describeImpairment(impairment));
     }
   }
+}
+
+/**
+ * Whether a stream may be ended although its client may have no other member. With a token, the client may have to log in again,
+ * and this member may be unable to answer that. Quorate's client keeps trying, and its watch loses nothing by the wait. But a lease
+ * would expire.
+ */
+function isSafeToEnd(call: ServerCall, { hasToken }: ResumableStream): boolean {
+  return !hasToken || (call.path === Watch.watch.path && consentOf(call) !== null);
 }
 
 function hasOthers(client: Client | undefined): boolean {

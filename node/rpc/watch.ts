@@ -147,13 +147,17 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
     this.#context.watch.close(this.#stream);
   }
 
-  /** A stream may outlive its token, but a client without a password could not open another one. */
+  /**
+   * A stream may outlive its token, but a client without a password could not open another one. Quorate's client consents only if
+   * it has a password or needs no token.
+   */
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;
-    if (machine.auth.enabled && identify(this.#context, this.#call).kind === "denied") return false;
+    const hasConsent = consentOf(this.#call) !== null;
+    const needsToken = machine.auth.enabled && !hasConsent;
+    if (needsToken && identify(this.#context, this.#call).kind === "denied") return false;
     // Quorate's client hides a progress notification that the application has not asked for.
-    const notifiesAll = consentOf(this.#call) !== null;
-    return watch.prepareToResume(this.#stream, machine.store.compactRevision, notifiesAll);
+    return watch.prepareToResume(this.#stream, machine.store.compactRevision, hasConsent);
   }
 
   /** Cancels the watchers of keys that the user may no longer read. Ends the stream if another cluster has taken over. */
