@@ -209,8 +209,8 @@ export class Redirects {
 
 /**
  * Whether a stream may be ended although its client may have no other member. With a token, the client may have to log in again,
- * and this member may be unable to answer that. Quorate's client keeps trying, and its watch loses nothing by the wait. But a lease
- * would expire.
+ * and this member may be unable to answer that. Quorate's client keeps trying, and its watch loses nothing by the wait. But a
+ * lease would expire.
  */
 function isSafeToEnd(call: ServerCall, { hasToken }: ResumableStream): boolean {
   return !hasToken || (call.path === Watch.watch.path && consentOf(call) !== null);
