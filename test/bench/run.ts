@@ -9,8 +9,8 @@
  * The tables are in `TABLES`; the default is all but `small`. The exit code is 1 if a floor is missed. `--b ../other` compares
  * with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
  *
- * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours. `--jobs`
- * measures several rows at the same time; each needs about a third of a core.
+ * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.
+ * `--jobs` measures several rows at the same time; each needs about a third of a core.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";

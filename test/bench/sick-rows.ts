@@ -16,6 +16,8 @@ export interface Row {
   readonly cycleSeconds?: number;
   /** The client knows only the sick member, as under kubeadm. It cannot be helped, so it is only compared with the other side. */
   readonly isPinned?: true;
+  /** No other trial runs at the same time, because this one uses the whole machine, or needs all of its short time slices. */
+  readonly isAlone?: true;
   /** A cut affects only the link to one peer, which is the leader if a follower is sick. */
   readonly isOneLink?: true;
 }
@@ -80,13 +82,19 @@ export const ROWS: readonly Row[] = [
     ...[30, 100, 1000].map(writes),
     ...[20, 70, 600].map(late),
     starved(50, 150),
-    starved(50, 2000),
+    { ...starved(50, 2000), isAlone: true },
   ]),
   ...group("comes and goes", WITHOUT_FLOORS, { seconds: 40, cycleSeconds: 5 }),
   ...group("one endpoint", WITHOUT_FLOORS, { isPinned: true }),
   ...group(
     "control",
-    [writes(50), writes(300), late(20), late(200), { name: "full load", fault: "full load" }],
+    [
+      writes(50),
+      writes(300),
+      late(20),
+      late(200),
+      { name: "full load", fault: "full load", isAlone: true },
+    ],
     { on: "all", seconds: 30 },
   ),
   ...group("five minutes", BASIC, { seconds: 300 }),

@@ -140,10 +140,9 @@ export async function compareSick(options: SickOptions): Promise<string[]> {
     }
   };
   const trials = rows.flatMap((row) => Array<Row>(options.rounds).fill(row));
-  const light = trials.filter(({ fault }) => fault !== "full load");
+  const light = trials.filter(({ isAlone }) => isAlone !== true);
   await Promise.all(Array.from({ length: jobs }, () => work(light)));
-  // A full load would starve the members of other trials.
-  await work(trials.filter(({ fault }) => fault === "full load"));
+  await work(trials.filter(({ isAlone }) => isAlone === true));
   if (interrupted.aborted) return ["interrupted"];
   return all.flatMap(({ row, failed, missed }) => [
     ...failed.map((side) => `trial failed in ${row.name}, with ${side}`),
