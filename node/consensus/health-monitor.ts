@@ -32,6 +32,8 @@ const ENDLESS_MS = 1_000_000;
 const TRANSFER_PAUSE_ELECTIONS = 3;
 /** In election timeouts. Links that turn slow so soon after those of the last leader are probably filled by the same load. */
 const INHERITED_ELECTIONS = 5;
+/** In case that guess is wrong, it holds only for so long. */
+const INHERITED_ELECTIONS_MAX = 60;
 const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
 
 interface HealthContext extends Replica {
@@ -72,8 +74,8 @@ export class HealthMonitor {
   #traffic = { bytes: 0, isBusy: false };
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   #transferAtMs = 0;
-  /** When the links of the leader were last slow, without a break since those of another leader were. */
-  #slowLeaderAtMs = Number.NEGATIVE_INFINITY;
+  /** When the links of another leader were last slow, and when those of that leader or, without a break, of this member were. */
+  #slowLeader = { otherAtMs: Number.NEGATIVE_INFINITY, anyAtMs: Number.NEGATIVE_INFINITY };
 
   constructor(context: HealthContext) {
     const { electionMs, heartbeatMs } = context.config;
@@ -183,29 +185,33 @@ export class HealthMonitor {
   }
 
   /**
-   * If all links are too thin for the load, only those of the leader are slow. That shows when the next leader has the same delay,
-   * and it then keeps the leadership instead of passing it around.
+   * If all links are too thin for the load, only those of the leader are slow. That shows when the next leader has the same
+   * delay, and it then keeps leading instead of passing leadership around.
    */
-  #hasInheritedDelay({ network, leaderLink }: Delays, nowMs: number): boolean {
+  #hasInheritedDelay({ network }: Delays, nowMs: number): boolean {
     const { harmlessMs } = this.#judge;
+    const { electionMs } = this.#context.config;
     if (!this.#context.isLeader()) {
-      if (network <= harmlessMs && leaderLink > harmlessMs && leaderLink < ENDLESS_MS)
-        this.#slowLeaderAtMs = nowMs;
+      // Only an answer that came late counts. A leader that has fallen silent says nothing about the load.
+      const leader = this.#heard.get(this.#context.leader());
+      if (network <= harmlessMs && leader !== undefined && lastRoundTripOf(leader) > harmlessMs)
+        this.#slowLeader = { otherAtMs: nowMs, anyAtMs: nowMs };
       return false;
     }
-    const sinceMs = nowMs - this.#slowLeaderAtMs;
-    if (sinceMs > INHERITED_ELECTIONS * this.#context.config.electionMs) return false;
-    if (network > harmlessMs) this.#slowLeaderAtMs = nowMs;
-    return true;
+    const { otherAtMs, anyAtMs } = this.#slowLeader;
+    const isInherited =
+      nowMs - anyAtMs < INHERITED_ELECTIONS * electionMs &&
+      nowMs - otherAtMs < INHERITED_ELECTIONS_MAX * electionMs;
+    if (isInherited && network > harmlessMs) this.#slowLeader.anyAtMs = nowMs;
+    return isInherited;
   }
 
   /** It grows without bound while the link fails in either direction. */
   #roundTripOf(link: Link, nowMs: number): number {
     const heard = this.#heard.get(link.peer);
     if (heard === undefined || heard.report.echoMs === 0) return ENDLESS_MS;
-    const { echoMs, heldMs } = heard.report;
-    const overdueMs = nowMs - echoMs - ECHO_INTERVALS * this.#intervalMs;
-    return Math.max(0, heard.atMs - echoMs - heldMs, overdueMs);
+    const overdueMs = nowMs - heard.report.echoMs - ECHO_INTERVALS * this.#intervalMs;
+    return Math.max(lastRoundTripOf(heard), overdueMs);
   }
 
   /**
@@ -288,8 +294,8 @@ export class HealthMonitor {
   }
 
   /**
-   * A thin link can take many seconds to deliver the entries that are queued on it, so the target campaigns without them. Their
-   * members propose them again. If another voter has received more, the target loses, and an ordinary election follows.
+   * A thin link can take many seconds to deliver the entries that are queued on it, so the target campaigns without them. The
+   * followers propose theirs again. If another voter has received more, the target loses, and an ordinary election follows.
    */
   #maybeForceTransfer(): void {
     const { identity, logger, peers } = this.#context;
@@ -299,4 +305,8 @@ export class HealthMonitor {
     // If the call fails, the transfer goes on as before.
     peers.ask(to, Peer.takeOver, { handshake: makeHandshake(identity, to), term }).catch(() => {});
   }
+}
+
+function lastRoundTripOf({ report: { echoMs, heldMs }, atMs }: Heard): number {
+  return echoMs === 0 ? 0 : Math.max(0, atMs - echoMs - heldMs);
 }

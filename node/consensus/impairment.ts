@@ -14,8 +14,8 @@ const HARMLESS_MS_MIN = 100;
 const CLEARLY = 4;
 /** The following are in election timeouts. A member is impaired once it has been slower for so long. */
 const IMPAIRED_AFTER = 1;
-/** A single pause says nothing about the time after it, however long it was. */
-const SAMPLE_MAX = 0.4;
+/** A single pause says nothing about the time after it, however long it was. Two in a row do. */
+const SAMPLE_MAX = 0.5;
 /** With `RECOVERY_RATE`, this keeps a member impaired for up to six election timeouts, in case its fault comes back. */
 const EVIDENCE_MAX = 3;
 const RECOVERY_RATE = 1 / 2;

@@ -100,7 +100,7 @@ export class PeriodicTasks {
     this.#context.recorder.onHeartbeat(late);
     loop.tick();
     this.#context.health.tick(now, late);
-    this.#context.redirects.tick();
+    this.#context.redirects.tick(now);
     this.#context.holders.tick(now);
     leases.tick();
     // A removed leader still needs its connections to transfer leadership. Any other removed member probes its peers

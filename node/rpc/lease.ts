@@ -163,12 +163,9 @@ class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
     this.#context.redirects.onClose(this.#call);
   }
 
-  /**
-   * The client repeats a renewal until it gets an answer. But if this process was paused, a renewal may have waited here for most of
-   * the lease's time. Passing it on to the leader is then quicker than a new stream, which could wait for another pause.
-   */
+  /** The client repeats a renewal until it gets an answer. */
   prepareToResume(): boolean {
-    return this.#context.health.impairment !== "process";
+    return true;
   }
 
   /**

@@ -29,7 +29,7 @@ const SCORE_MAX = 8;
 const REJECTIONS_WITH_OTHERS = 4;
 const IDLE_PERIODS_MAX = 120;
 /** Heartbeats after a leadership transfer in which the peers may know no leader, and would reject a watch that requires one. */
-const SETTLING_TICKS = 1;
+const SETTLING_HEARTBEATS = 1.5;
 
 interface RedirectContext {
   readonly config: { readonly heartbeatMs: number };
@@ -80,7 +80,7 @@ export class Redirects {
   #periods = 0;
   /** Counts heartbeats instead of time, so that a pause of the process does not make it forget a call that is on its way back. */
   #ticks = 0;
-  #ticksAsFollower = 0;
+  #ledAtMs = Number.NEGATIVE_INFINITY;
   /** The streams that were open when the impairment began have been offered a move. */
   #hasEndedStreams = false;
   /** Calls that were rejected, and streams that were ended. */
@@ -129,12 +129,13 @@ export class Redirects {
   }
 
   /** Called at each heartbeat. */
-  tick(): void {
-    this.#ticksAsFollower = this.#context.isLeader() ? 0 : this.#ticksAsFollower + 1;
-    const mayEnd = this.isActive && this.#ticksAsFollower > SETTLING_TICKS;
+  tick(nowMs: number): void {
+    const { heartbeatMs } = this.#context.config;
+    if (this.#context.isLeader()) this.#ledAtMs = nowMs;
+    const mayEnd = this.isActive && nowMs - this.#ledAtMs > SETTLING_HEARTBEATS * heartbeatMs;
     if (mayEnd && !this.#hasEndedStreams) this.#endStreams(isSafeToEnd);
     this.#hasEndedStreams = mayEnd;
-    if (++this.#ticks * this.#context.config.heartbeatMs < PERIOD_MS) return;
+    if (++this.#ticks * heartbeatMs < PERIOD_MS) return;
     this.#ticks = 0;
     const [{ early }, { connected }] = [this.#previous, this.#current];
     this.#nextPeriod();
@@ -143,8 +144,10 @@ export class Redirects {
     this.#endStreams((call, stream) => {
       const client = this.#clients.get(call.remoteAddress);
       if (connected.has(call.remoteAddress) || hasOthers(client)) return true;
-      // A stream also comes back by chance, or during an election. On a stalled member, it loses nothing by another try.
-      const deservesRetry = isStalled && client !== undefined && !isAlone(client);
+      // A stream also comes back by chance, or during an election. A watch on a stalled member loses nothing by another try,
+      // but a stream of renewals would lose the answers that are on their way.
+      const isStuck = isStalled && call.path === Watch.watch.path;
+      const deservesRetry = isStuck && client !== undefined && !isAlone(client);
       return isSafeToEnd(call, stream) && (early.has(call) || deservesRetry);
     });
   }

@@ -82,7 +82,7 @@ export class DiskSpace {
     return this.#isFull;
   }
 
-  /** Of the data directory's file system; infinite if it does not tell. Once the member has started, from the last measurement. */
+  /** Of the data directory's file system; infinite if it does not tell. After the start, from the last measurement. */
   get size(): DiskSize {
     return this.#hasStarted ? this.#size : sizeNow(this.#directory);
   }

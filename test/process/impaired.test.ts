@@ -290,7 +290,7 @@ it("a member that is cut off ends the watches that can resume, and takes them ba
   });
 });
 
-it("a stalled member ends a watch again that has come back by chance", async () => {
+it("a stalled member ends a watch again that has come back by chance, but no stream of renewals", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const [leader, sick] = await roles(cluster);
     sickness.begin(sick, STALL);
@@ -298,22 +298,15 @@ it("a stalled member ends a watch again that has come back by chance", async () 
     await awaitImpairment(sick, /disk/);
     await sleep(VERDICT_MS);
     using connection = new Connection(sick);
+    const renewal = encodeLeaseKeepAliveRequest({ id: 1n });
+    const renew = (): Promise<string> =>
+      connection.open("Lease/LeaseKeepAlive", renewal, false).ended;
+    assert.equal(await renew(), "refused");
+    const renewals = renew();
     assert.equal(await (await connection.watch(true)).ended, "refused");
     const { ended } = await connection.watch(true);
     await until("the watch has ended", 30_000, async () => /impaired/.test(await stateOf(ended)));
-  });
-});
-
-it("a member that lacks CPU time ends watches, but keeps passing on renewals", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [, sick] = await roles(cluster);
-    using connection = new Connection(sick);
-    const renewal = encodeLeaseKeepAliveRequest({ id: 1n });
-    const renewals = connection.open("Lease/LeaseKeepAlive", renewal, false);
-    const watch = await connection.watch(true);
-    sickness.begin(sick, { kind: "starved", runsMs: 100, everyMs: 600 });
-    assert.match(await watch.ended, /impaired: its process/);
-    assert.equal(await stateOf(renewals.ended), "open");
+    assert.equal(await stateOf(renewals), "open");
   });
 });
 
@@ -349,6 +342,16 @@ it("leadership is not passed around if the load fills the links of whichever mem
       blamed.map(({ name }) => name),
       [leader.name],
     );
+  });
+});
+
+it("the successor of a leader that fell silent gives up leadership if its own links turn slow", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [first] = await roles(cluster);
+    first.signal("SIGSTOP");
+    const second = await awaitLeader(cluster, first).finally(() => first.signal("SIGCONT"));
+    sickness.begin(second, { kind: "late", ms: 200 });
+    await awaitLeader(cluster, second);
   });
 });
 

@@ -69,6 +69,10 @@ describe("the verdict", () => {
     assert.equal(untilChange(new ImpairmentJudge(1_000), [["disk", 20_000], ...calm]), null);
   });
 
+  it("follows from two long pauses in a row", () => {
+    assert.equal(untilChange(new ImpairmentJudge(1_000), [["disk", 2_000]]), 4_000);
+  });
+
   it("holds while a fault comes and goes", () => {
     const judge = new ImpairmentJudge(1_000);
     const times = (cause: "disk" | null) => Array.from({ length: 20 }, () => [cause, 100] as const);
