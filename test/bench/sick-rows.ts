@@ -64,6 +64,10 @@ function group(title: string, cases: readonly Case[], shared: Partial<Row> = {})
 
 const WITHOUT_FLOORS = BASIC.map(({ name, fault }) => ({ name, fault }));
 
+/** A member that gets all requests needs most of each time slice for them. */
+const aloneIfStarved = (each: Case): Case =>
+  each.fault !== "full load" && each.fault.kind === "starved" ? { ...each, isAlone: true } : each;
+
 export const DEFAULT_ROWS: RegExp = /^basic/;
 
 export const ROWS: readonly Row[] = [
@@ -85,7 +89,7 @@ export const ROWS: readonly Row[] = [
     { ...starved(50, 2000), isAlone: true },
   ]),
   ...group("comes and goes", WITHOUT_FLOORS, { seconds: 40, cycleSeconds: 5 }),
-  ...group("one endpoint", WITHOUT_FLOORS, { isPinned: true }),
+  ...group("one endpoint", WITHOUT_FLOORS.map(aloneIfStarved), { isPinned: true }),
   ...group(
     "control",
     [

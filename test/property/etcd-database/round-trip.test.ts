@@ -83,7 +83,11 @@ async function summary(fixture: MachineFixture): Promise<object> {
     hash: await fixture.hash(),
     live: await fixture.live(),
     leases: lessor.list().map(String).toSorted(),
-    alarms: alarms.list(),
+    // Alarms have no order: a member lists them as they were raised, and after a start by their keys.
+    alarms: alarms
+      .list()
+      .map(({ alarm, memberId }) => `${alarm}/${memberId}`)
+      .toSorted(),
     keys: buffer.totals(Bucket.keys).toString(),
     lease: buffer.totals(Bucket.lease).toString(),
     alarm: buffer.totals(Bucket.alarms).toString(),
