@@ -1,0 +1,10 @@
+/** The name under which this process was started. Installers and scripts for etcd call its three programs by name. */
+import { basename } from "node:path";
+
+export const ETCD_PROGRAMS = ["etcd", "etcdctl", "etcdutl"] as const;
+export type Program = "quorate" | (typeof ETCD_PROGRAMS)[number];
+
+/** `script` is the path that Node was given, before any link in it is resolved. */
+export function programOf(script: string = process.argv[1] ?? ""): Program {
+  return ETCD_PROGRAMS.find((name) => name === basename(script)) ?? "quorate";
+}
