@@ -35,7 +35,7 @@ import { notifyReady } from "./runtime/systemd-notify.ts";
 import { openMember } from "./boot/open-member.ts";
 import { type PeerConnector, peerConnector, type PeerDialer, peerDialer } from "./peer/dialer.ts";
 import { grpcJs } from "./peer/grpc-js.ts";
-import { buildPeerRouter, type ReceivedBytes } from "./rpc/peer-service.ts";
+import { buildPeerRouter } from "./rpc/peer-service.ts";
 import { HealthService } from "./rpc/health.ts";
 import { LocalCalls } from "./rpc/local-call.ts";
 import { nameOfCaller } from "./rpc/principal.ts";
@@ -194,8 +194,7 @@ async function startServing(
 ): Promise<(graceful: boolean) => Promise<void>> {
   const { config, logger } = options;
   const { member, tls, probes } = parts;
-  const received: ReceivedBytes = new Map();
-  const peers = buildPeerServer(options, member, received);
+  const peers = buildPeerServer(options, member);
   const watchdog = new StreamWatchdog();
   const slow = new SlowRequests({
     logger,
@@ -210,7 +209,7 @@ async function startServing(
   const { clients, plain, http, observer } = buildListeners(served, async (calls, server) => {
     // Loaded at the first scrape, to keep the start short.
     const { buildMetrics } = await import("./metrics/build.ts");
-    return buildMetrics({ member, calls, clients: server, received, tls, slow });
+    return buildMetrics({ member, calls, clients: server, tls, slow });
   });
   member.recorder.attach({
     clients,
@@ -250,13 +249,9 @@ async function startServing(
   };
 }
 
-function buildPeerServer(
-  options: ServeOptions,
-  member: Member,
-  received: ReceivedBytes,
-): GrpcServer {
+function buildPeerServer(options: ServeOptions, member: Member): GrpcServer {
   return new GrpcServer({
-    router: buildPeerRouter(member, member.snapshots.inbox, member.integrity, received),
+    router: buildPeerRouter(member, member.snapshots.inbox, member.integrity),
     http: null,
     limits: {
       ...defaultLimits,

@@ -17,23 +17,18 @@ import type { DataDir } from "../storage/data-dir.ts";
 import { ReadProbe } from "../storage/read-probe.ts";
 import { type Delays, ImpairmentJudge } from "./impairment.ts";
 import { transferLeadershipAway } from "./leadership-transfer.ts";
+import { LinkLoad } from "./link-load.ts";
 import type { Replica } from "./replica.ts";
 
 const REPORTS_PER_ELECTION = 5;
 /** Until the next echo arrives, the last one ages by up to an interval on each side. One more allows for late timers. */
 const ECHO_INTERVALS = 3;
-/** Messages wait behind each other on a link that carries more. */
-const BUSY_BYTES_PER_MS = 4_000;
 /** An event loop that has used more of the elapsed time was late because of its own work. */
 const BUSY_CPU_SHARE = 1 / 4;
 /** Stands for a peer that was never heard, or a leader that is unknown. */
 const ENDLESS_MS = 1_000_000;
 /** In election timeouts. The leader accepts no writes during an attempt. */
 const TRANSFER_PAUSE_ELECTIONS = 3;
-/** In election timeouts. Links that turn slow so soon after those of the last leader are probably filled by the same load. */
-const INHERITED_ELECTIONS = 5;
-/** In case that guess is wrong, it holds only for so long. */
-const INHERITED_ELECTIONS_MAX = 60;
 const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
 
 interface HealthContext extends Replica {
@@ -64,23 +59,21 @@ export class HealthMonitor {
   readonly #context: HealthContext;
   readonly #judge: ImpairmentJudge;
   readonly #reads: ReadProbe;
+  readonly #load: LinkLoad;
   readonly #intervalMs: number;
   readonly #heard = new Map<MemberId, Heard>();
   /** This member's delays during the last election timeout. Peers get the longest, so that equal faults look equal. */
   #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
   #impairment: Impairment | null = null;
   #cpuMs = 0;
-  /** The bytes that all links had sent at the last report, and whether they were busy before that. */
-  #traffic = { bytes: 0, isBusy: false };
   #reportedAtMs = Number.NEGATIVE_INFINITY;
   #transferAtMs = 0;
-  /** When the links of another leader were last slow, and when those of that leader or, without a break, of this member were. */
-  #slowLeader = { otherAtMs: Number.NEGATIVE_INFINITY, anyAtMs: Number.NEGATIVE_INFINITY };
 
   constructor(context: HealthContext) {
     const { electionMs, heartbeatMs } = context.config;
     this.#context = context;
     this.#judge = new ImpairmentJudge(electionMs);
+    this.#load = new LinkLoad(electionMs);
     this.#reads = new ReadProbe(context.dataDir.identityPath);
     this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
   }
@@ -131,6 +124,7 @@ export class HealthMonitor {
     const own = this.#measure(nowMs, lateMs, others, needed);
     this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < config.electionMs);
     this.#recent.push({ delays: own, atMs: nowMs });
+    this.#noteSlowLeader(own, nowMs);
 
     const peers = this.#healthOf(this.#standIns(others));
     const delays = peers.map((peer) => peer.delays);
@@ -175,7 +169,8 @@ export class HealthMonitor {
     const cpuMs = (user + system) / 1000 - this.#cpuMs;
     this.#cpuMs += cpuMs;
     const isBusy = cpuMs > BUSY_CPU_SHARE * (this.#context.config.heartbeatMs + lateMs);
-    const areLinksBusy = this.#hasInheritedDelay(delays, nowMs) || this.#traffic.isBusy;
+    const areLinksBusy =
+      this.#load.isBusy(nowMs) || (this.#context.isLeader() && this.#load.isInherited(nowMs));
     return {
       ...delays,
       disk: Math.min(delays.disk, Math.max(this.#writeDelayMs(nowMs), this.#reads.idleMs)),
@@ -184,26 +179,15 @@ export class HealthMonitor {
     };
   }
 
-  /**
-   * If all links are too thin for the load, only those of the leader are slow. That shows when the next leader has the same
-   * delay, and it then keeps leading instead of passing leadership around.
-   */
-  #hasInheritedDelay({ network }: Delays, nowMs: number): boolean {
+  #noteSlowLeader({ network }: Delays, nowMs: number): void {
     const { harmlessMs } = this.#judge;
-    const { electionMs } = this.#context.config;
-    if (!this.#context.isLeader()) {
-      // Only an answer that came late counts. A leader that has fallen silent says nothing about the load.
-      const leader = this.#heard.get(this.#context.leader());
-      if (network <= harmlessMs && leader !== undefined && lastRoundTripOf(leader) > harmlessMs)
-        this.#slowLeader = { otherAtMs: nowMs, anyAtMs: nowMs };
-      return false;
-    }
-    const { otherAtMs, anyAtMs } = this.#slowLeader;
-    const isInherited =
-      nowMs - anyAtMs < INHERITED_ELECTIONS * electionMs &&
-      nowMs - otherAtMs < INHERITED_ELECTIONS_MAX * electionMs;
-    if (isInherited && network > harmlessMs) this.#slowLeader.anyAtMs = nowMs;
-    return isInherited;
+    const isLeader = this.#context.isLeader();
+    const leader = this.#heard.get(this.#context.leader());
+    // Only an answer that came late counts. A leader that has fallen silent says nothing about the load.
+    const isSlow = isLeader
+      ? network > harmlessMs
+      : network <= harmlessMs && leader !== undefined && lastRoundTripOf(leader) > harmlessMs;
+    if (isSlow) this.#load.onSlowLeader(isLeader, nowMs);
   }
 
   /** It grows without bound while the link fails in either direction. */
@@ -257,9 +241,12 @@ export class HealthMonitor {
 
   #report(nowMs: number, current: Delays): void {
     const links = this.#context.links.all();
-    const bytes = links.reduce((sum, { bytesSent }) => sum + bytesSent, 0);
-    const bytesMax = BUSY_BYTES_PER_MS * links.length * (nowMs - this.#reportedAtMs);
-    this.#traffic = { bytes, isBusy: bytes - this.#traffic.bytes > bytesMax };
+    const { peerBytesReceived } = this.#context.stats;
+    const bytesOf = ({ peer, bytesSent }: Link): [MemberId, number] => [
+      peer,
+      bytesSent + (peerBytesReceived.get(peer) ?? 0),
+    ];
+    this.#load.onTraffic(new Map(links.map(bytesOf)), nowMs);
     this.#reportedAtMs = nowMs;
     const longest = (cause: Impairment): number => {
       // A peer or a leader that was unknown a moment ago says nothing about the network.

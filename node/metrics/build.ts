@@ -3,7 +3,6 @@ import type { Registry } from "prom-client";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { CallStats } from "../stats/grpc-calls.ts";
 import type { Member } from "../member/member.ts";
-import type { ReceivedBytes } from "../rpc/peer-service.ts";
 import { exposeAbsent } from "./absent.ts";
 import { exposeCalls } from "./grpc-calls.ts";
 import { exposeDisk } from "./disk.ts";
@@ -25,7 +24,6 @@ export interface MetricsParts {
   readonly member: Member;
   readonly calls: CallStats;
   readonly clients: GrpcServer;
-  readonly received: ReceivedBytes;
   readonly slow: SlowRequests;
   readonly tls: MemberTls;
 }
@@ -36,7 +34,7 @@ export function buildMetrics(parts: MetricsParts): Registry {
   exposeStore(registry, parts.member);
   exposeDisk(registry, parts.member);
   exposeCalls(registry, parts);
-  exposeNetwork(registry, parts);
+  exposeNetwork(registry, parts.member);
   exposeQuorate(registry, parts);
   exposeIntegrity(registry, parts.member.integrity, parts.member.admission);
   exposeLeases(registry, parts.member);

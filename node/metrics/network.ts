@@ -9,13 +9,7 @@ import {
 } from "../../src/process/metrics.ts";
 import type { Member } from "../member/member.ts";
 import type { Link } from "../peer/link.ts";
-import type { ReceivedBytes } from "../rpc/peer-service.ts";
 import type { TransferStats, Transfers } from "../stats/transfer-stats.ts";
-
-export interface NetworkParts {
-  readonly member: Member;
-  readonly received: ReceivedBytes;
-}
 
 interface LinkLabels {
   readonly names: readonly string[];
@@ -24,7 +18,7 @@ interface LinkLabels {
 
 const hex = (id: MemberId): string => id.toString(16);
 
-export function exposeNetwork(registry: Registry, { member, received }: NetworkParts): void {
+export function exposeNetwork(registry: Registry, member: Member): void {
   const ofLinks = (
     type: "gauge" | "counter",
     name: string,
@@ -75,7 +69,11 @@ export function exposeNetwork(registry: Registry, { member, received }: NetworkP
     "etcd_network_peer_received_bytes_total",
     "The total number of bytes received from peers.",
     ["From"],
-    () => Array.from(received, ([from, bytes]): Sample => [{ From: hex(from) }, bytes]),
+    () =>
+      Array.from(member.stats.peerBytesReceived, ([from, bytes]): Sample => [
+        { From: hex(from) },
+        bytes,
+      ]),
   );
   exposeHistograms(
     registry,

@@ -48,14 +48,10 @@ import type { RpcContext } from "./context.ts";
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
 const slabs = new SlabAllocator(32 * 1024);
 
-/** Bytes received from each peer. */
-export type ReceivedBytes = Map<MemberId, number>;
-
 export function buildPeerRouter(
   context: RpcContext,
   snapshots: SnapshotInbox,
   integrity: Integrity,
-  received: ReceivedBytes,
 ): Router {
   const load: RebuildLoad = { streams: 0 };
   const leader = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
@@ -64,7 +60,7 @@ export function buildPeerRouter(
       return run(context, request);
     });
   const rows: { [Name in keyof typeof Peer]: PeerRow<(typeof Peer)[Name]> } = {
-    stream: stream((call) => new PeerStream(context, call, received)),
+    stream: stream((call) => new PeerStream(context, call)),
     snapshot: stream((call) => snapshots.open(call)),
     rebuild: stream((call) => new RebuildStream(context, call, load)),
     leaseRenew: unary((request) => renew(context, request)),
@@ -129,14 +125,12 @@ function unary<Request, Response>(
 class PeerStream implements StreamReceiver {
   readonly #context: RpcContext;
   readonly #call: StreamCall;
-  readonly #received: ReceivedBytes;
   /** The last handshake that was accepted. */
   #theirs: Handshake | null = null;
 
-  constructor(context: RpcContext, call: StreamCall, received: ReceivedBytes) {
+  constructor(context: RpcContext, call: StreamCall) {
     this.#context = context;
     this.#call = call;
-    this.#received = received;
   }
 
   onMessage(message: Uint8Array): void {
@@ -162,7 +156,8 @@ class PeerStream implements StreamReceiver {
       }
       if (batch.leaseNews !== null) this.#context.holders.onNews(from, batch.leaseNews);
       if (batch.health !== null) this.#context.health.onReport(from, batch.health);
-      this.#received.set(from, (this.#received.get(from) ?? 0) + message.length);
+      const { peerBytesReceived } = this.#context.stats;
+      peerBytesReceived.set(from, (peerBytesReceived.get(from) ?? 0) + message.length);
     } catch (error) {
       // Any other error is a bug in this member and must not look like a lost connection.
       if (!(error instanceof DecodeError)) throw error;

@@ -1,4 +1,5 @@
 /** What a member counts and measures while it works. The metrics are built from it at each scrape. */
+import type { MemberId } from "../../src/raft/types.ts";
 import { exponentialBounds, Histogram } from "./histogram.ts";
 import { ApplyStats } from "./apply-stats.ts";
 import { CompactionStats } from "./compaction-stats.ts";
@@ -51,6 +52,8 @@ export class MemberStats {
   /** Snapshots sent to peers, and received from them. */
   readonly sent: TransferStats = new TransferStats();
   readonly received: TransferStats = new TransferStats();
+  /** The bytes of Raft messages and reports, by sender. */
+  readonly peerBytesReceived: Map<MemberId, number> = new Map();
   /** Grows with each read that needs this member, whether it serves the read or confirms its leader. */
   readActivity = 0;
   /** Applies that exceeded --warning-apply-duration, including ranges. */

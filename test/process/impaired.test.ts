@@ -345,6 +345,20 @@ it("leadership is not passed around if the load fills the links of whichever mem
   });
 });
 
+it("a follower does not blame its link to the leader while the load keeps that link busy", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader, behind] = await roles(cluster);
+    // The follower falls behind, as it does when the load saturates its machine.
+    sickness.begin(behind, { kind: "thin", kbitPerSecond: 80_000 });
+    using connection = new Connection(leader, { "user-agent": "test" });
+    for (let at = 0; at < 100; at++) await connection.put("load", 1_000_000);
+    await withClient(behind, (client) =>
+      client.call("KV/Range", { key: Buffer.from("k") }, 60_000),
+    );
+    assert.doesNotMatch(readFileSync(behind.logFile, "utf8"), /"cause":"(leaderLink|network)"/);
+  });
+});
+
 it("the successor of a leader that fell silent gives up leadership if its own links turn slow", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const [first] = await roles(cluster);

@@ -26,9 +26,6 @@ export async function serve(options: ServeOptions): Promise<Running> {
     config.listenClientUrls,
     buildRouter(member, new StreamWatchdog(), onError, new HealthService()),
   );
-  answer(
-    config.listenPeerUrls,
-    buildPeerRouter(member, member.snapshots.inbox, member.integrity, new Map()),
-  );
+  answer(config.listenPeerUrls, buildPeerRouter(member, member.snapshots.inbox, member.integrity));
   return running;
 }
