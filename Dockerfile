@@ -1,5 +1,6 @@
 # One image for the member (`quorate`), the operator (`quorate-operator`) and the plugin (`kubectl-quorate`).
 #   docker build --load --build-arg REVISION=$(git rev-parse HEAD) -t quorate .
+# With --target etcd, an image that is laid out like etcd's.
 # Where npm needs a registry, a certificate or a token of its own: --secret id=npmrc,src=$HOME/.npmrc. It is in no layer.
 # A file of CAs is a second secret, id=ca, which that configuration names as cafile=/run/secrets/ca.
 FROM docker.io/library/node:24-bookworm-slim AS build
@@ -42,6 +43,19 @@ RUN mkdir cache && chown 65532:65532 cache \
     for try in $(seq 100); do node node/bin/quorate.js ctl endpoint health >/dev/null 2>&1 && break; sleep 0.1; done; \
     node node/bin/quorate.js ctl put warm up; kill "$!"; wait "$!"; rm -r /tmp/warm' \
   && chown -R 0:0 cache && chmod -R a+rX,go-w cache
+
+FROM docker.io/library/node:24-bookworm-slim AS etcd
+COPY --from=assemble /opt/quorate /opt/quorate
+ENV NODE_ENV=production NODE_COMPILE_CACHE=/opt/quorate/cache
+RUN for name in etcd etcdctl etcdutl quorate; do ln -s /opt/quorate/node/bin/quorate.js /usr/local/bin/$name; done \
+  && rm -r /opt/quorate/cache/* && mkdir -p /var/etcd \
+  && { quorate --data-dir=/tmp/warm --log-level=error & } \
+  && for try in $(seq 100); do quorate ctl endpoint health >/dev/null 2>&1 && break; sleep 0.1; done \
+  && quorate ctl put warm up && kill "$!" && wait "$!" && rm -r /tmp/warm
+WORKDIR /var/lib/etcd
+EXPOSE 2379 2380
+ENTRYPOINT []
+CMD ["/usr/local/bin/etcd"]
 
 FROM docker.io/library/node:24-bookworm-slim
 ARG VERSION=
