@@ -3,12 +3,13 @@
  * first restarts itself in place, with runtime options and an environment that can only be set before the process
  * starts. The process id stays the same.
  */
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { enableCompileCache } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isCommand } from "./cli/is-command.ts";
 import { ignoreUnusedSignals } from "./runtime/end-signals.ts";
+import { programOf } from "./runtime/program.ts";
 
 const TUNED = "QUORATE_RUNTIME";
 /**
@@ -58,7 +59,7 @@ function rejectLostFiles(): void {
   const [path] = /\/(?:dev|proc\/self)\/fd\/(?:[3-9]|1[0-5])\b/.exec(given) ?? [];
   if (path === undefined) return;
   process.stderr.write(
-    `quorate: ${path} cannot be read, because Node.js closes the descriptors 3 to 15: use - for standard input, a named pipe, or a higher descriptor\n`,
+    `${program}: ${path} cannot be read, because Node.js closes the descriptors 3 to 15: use - for standard input, a named pipe, or a higher descriptor\n`,
   );
   process.exit(2);
 }
@@ -70,6 +71,16 @@ function supportedV8Flags(): readonly string[] {
   const { stdout } = spawnSync(process.execPath, ["--v8-options"], { timeout: 10_000 });
   const listed = new Set(String(stdout).match(/(?<=^ +--)\S+/gm));
   return V8_FLAGS.filter((flag) => listed.has(flag.replaceAll(/^--(?:no-)?|=.*/g, "")));
+}
+
+/** For `ps` and `pgrep`. `process.title` would also overwrite the arguments, which audits of a cluster read. */
+function nameProcess(): boolean {
+  try {
+    writeFileSync("/proc/self/comm", program);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function restartTuned(): void {
@@ -87,7 +98,15 @@ function restartTuned(): void {
   const flags = process.execArgv.filter((flag) => flag !== NO_WARNINGS);
   process.execve(
     process.execPath,
-    [process.execPath, ...supportedV8Flags(), NO_WARNINGS, ...flags, script, ...args],
+    // Without /proc, Node finds its own path only in this argument.
+    [
+      isNamed ? program : process.execPath,
+      ...supportedV8Flags(),
+      NO_WARNINGS,
+      ...flags,
+      script,
+      ...args,
+    ],
     environment,
   );
 }
@@ -108,8 +127,10 @@ function compileCache(): string | null {
 }
 
 ignoreUnusedSignals();
+const program = programOf();
+const isNamed = nameProcess();
 const args = process.argv.slice(2);
-if (isCommand(args)) {
+if (program === "etcdctl" || program === "etcdutl" || isCommand(args)) {
   // Most of a command's time is spent on compiling its modules.
   const cache = compileCache();
   if (cache !== null) enableCompileCache(cache);

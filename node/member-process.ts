@@ -13,9 +13,10 @@ import { helpText } from "./cli/help.ts";
 import { describeFinding, findingOf, restartToRebuild } from "./integrity/damage.ts";
 import type { Finding } from "./storage/rebuild-request.ts";
 import { openLogger, type MemberLogger } from "./runtime/logger.ts";
+import { programOf } from "./runtime/program.ts";
 import { memoryLimitBytes } from "./runtime/process-limits.ts";
 import { serve, type Running } from "./serve.ts";
-import { versionText } from "./runtime/version.ts";
+import { etcdVersionText, versionText } from "./runtime/version.ts";
 
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
@@ -28,7 +29,7 @@ export async function main(args: readonly string[]): Promise<void> {
     return;
   }
   if (args.some((each) => /^--?version(=(1|t|true))?$/i.test(each))) {
-    process.stdout.write(versionText());
+    process.stdout.write(programOf() === "etcd" ? etcdVersionText() : versionText());
     return;
   }
   let config: Config;
@@ -39,7 +40,7 @@ export async function main(args: readonly string[]): Promise<void> {
     logger = openLogger(config.logLevel, config.logOutputs, config.logFormat);
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    process.stderr.write(`quorate: ${error.message}\n`);
+    process.stderr.write(`${programOf()}: ${error.message}\n`);
     process.exitCode = EXIT_USAGE;
     return;
   }
@@ -97,7 +98,7 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
       "cannot start",
     );
     logger.flush();
-    process.stderr.write(`quorate: ${known.message}\n`);
+    process.stderr.write(`${programOf()}: ${known.message}\n`);
     process.exit(known.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE);
   }
 }

@@ -21,7 +21,6 @@ export async function launch(name, folder, { mayFetch = true } = {}) {
   const source = join(root, folder, "main.ts");
   const main = existsSync(source) ? source : join(root, "dist/bin", `${name}.js`);
   if (isRecent(process.versions.node)) {
-    process.argv[1] = main;
     await import(main);
     return;
   }
@@ -34,7 +33,8 @@ export async function launch(name, folder, { mayFetch = true } = {}) {
     );
     process.exit(2);
   }
-  const args = [main, ...process.argv.slice(2)];
+  // The new Node runs this launcher again, by the same path: the name of a link to it selects the program.
+  const args = process.argv.slice(1);
   const descriptors = descriptorsFor(args);
   // systemd accepts the message that a service is ready only from the process that it has started.
   if (process.env.NOTIFY_SOCKET) replaceProcess(node, args, descriptors);

@@ -2,9 +2,16 @@
 import type { Writable } from "node:stream";
 import { QuorateError } from "../../src/base/errors.ts";
 import { ensurePromptExit } from "../../src/process/prompt-exit.ts";
-import { type CommandIo, ENDED_BY_SIGNAL } from "./base/command-io.ts";
-import { runCommand } from "./commands.ts";
+import { type CommandIo, ENDED_BY_SIGNAL, type RunCommand } from "./base/command-io.ts";
 import { endBySignal, type EndSignal, onEndSignal } from "../runtime/end-signals.ts";
+import { type Program, programOf } from "../runtime/program.ts";
+
+const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {
+  quorate: async () => (await import("./commands.ts")).runCommand,
+  etcd: async () => (await import("./commands.ts")).runCommand,
+  etcdctl: async () => (await import("./ctl/ctl.ts")).run,
+  etcdutl: async () => (await import("./ctl/etcdutl.ts")).run,
+};
 
 const EXIT_FAILURE = 1;
 /**
@@ -36,7 +43,8 @@ export async function main(args: readonly string[]): Promise<void> {
     environment: process.env,
     signal: abort.signal,
   };
-  const code = await runCommand(args, io);
+  const run = await PROGRAMS[programOf()]();
+  const code = await run(args, io);
   // The end of the process would discard output that a pipe has not accepted yet.
   await Promise.all([process.stdout, process.stderr].map(drained));
   if (code === ENDED_BY_SIGNAL) endBySignal(signalOf(received));

@@ -8,3 +8,16 @@ export type Program = "quorate" | (typeof ETCD_PROGRAMS)[number];
 export function programOf(script: string = process.argv[1] ?? ""): Program {
   return ETCD_PROGRAMS.find((name) => name === basename(script)) ?? "quorate";
 }
+
+const ETCD_NAMES: readonly (readonly [RegExp, string])[] = [
+  [/^quorate ctl\b/, "etcdctl"],
+  [/^quorate(?= snapshot save\b)/, "etcdctl"],
+  [/^quorate(?= snapshot (restore|status)\b)/, "etcdutl"],
+  [/^quorate(?= -|$)/, "etcd"],
+];
+
+/** `command` begins with `quorate`. A user who has called one of etcd's names gets it under such a name, if there is one. */
+export function asCalled(command: string): string {
+  const found = ETCD_NAMES.find(([pattern]) => pattern.test(command));
+  return programOf() === "quorate" || found === undefined ? command : command.replace(...found);
+}

@@ -6,7 +6,7 @@ export function restartInPlace(logger: MemberLogger): void {
   logger.flush();
   const [, ...args] = process.argv;
   try {
-    const again = [process.execPath, ...process.execArgv, ...args];
+    const again = [process.argv0, ...process.execArgv, ...args];
     process.execve?.(process.execPath, again, process.env);
   } catch (cause) {
     logger.error({ cause: String(cause) }, "could not restart the process in place");

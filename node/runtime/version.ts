@@ -13,3 +13,13 @@ export const CLUSTER_VERSION = "3.7.0";
 export function versionText(): string {
   return `quorate ${QUORATE_VERSION}\netcd API ${ETCD_VERSION}, cluster ${CLUSTER_VERSION}\nnode ${process.version}\ncommit ${ownCommit()}\n`;
 }
+
+/** The four lines of `etcd --version`. Installers take the version from the first, and some the platform from the last. */
+export function etcdVersionText(): string {
+  const architecture = process.arch === "x64" ? "amd64" : process.arch;
+  return `etcd Version: ${ETCD_VERSION}
+Git SHA: ${ownCommit()}
+Go Version: none, this is Quorate ${QUORATE_VERSION} on Node.js ${process.version}
+Go OS/Arch: ${process.platform}/${architecture}
+`;
+}

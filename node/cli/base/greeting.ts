@@ -1,5 +1,6 @@
 /** Printed on the terminal where members were started: how to connect to them, and how to stop them. */
 import { withoutScheme } from "../../../src/base/urls.ts";
+import { asCalled } from "../../runtime/program.ts";
 
 /** Default endpoints of `quorate ctl`. */
 const DEFAULT_ENDPOINTS: ReadonlySet<string> = new Set(["127.0.0.1:2379", "localhost:2379"]);
@@ -37,7 +38,8 @@ export function needsNpx(): boolean {
 
 /** A shell command that runs this program with these arguments. */
 export function commandLine(args: readonly string[]): string {
-  return [needsNpx() ? "npx quorate" : "quorate", ...args.map(shellWord)].join(" ");
+  const line = asCalled(["quorate", ...args.map(shellWord)].join(" "));
+  return needsNpx() && line.startsWith("quorate") ? `npx ${line}` : line;
 }
 
 export function shellWord(text: string): string {

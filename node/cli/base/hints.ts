@@ -1,5 +1,6 @@
 /** What to try instead of an unknown command. */
 import { misspelled } from "../../../src/base/nearest.ts";
+import { asCalled } from "../../runtime/program.ts";
 
 /** The commands that users mean by the words of other tools, and of etcdctl's API version 2. */
 const MEANT: readonly (readonly [words: readonly string[], command: string])[] = [
@@ -31,7 +32,8 @@ const SYNONYMS: readonly (readonly string[])[] = [
 
 /** The whole command that is usually meant by these words; null if there is none. */
 export function meantBy(words: string): string | null {
-  return MEANT.find(([known]) => known.includes(words))?.[1] ?? null;
+  const command = MEANT.find(([known]) => known.includes(words))?.[1];
+  return command === undefined ? null : asCalled(command);
 }
 
 /** The name of which `word` is a synonym or a typo; null if none is close. */

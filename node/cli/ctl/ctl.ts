@@ -3,30 +3,34 @@ import { ClientError } from "../../../src/client/client.ts";
 import { fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
-import type { Found } from "./commands.ts";
 import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { parseLine, takeWord } from "./flags.ts";
 import { GLOBAL_FLAGS, variableOf } from "./globals.ts";
 import { KV_COMMANDS } from "./kv.ts";
+import type { Found } from "./tool.ts";
 
-/** Resolves with etcdctl's exit code, or with ENDED_BY_SIGNAL. */
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
+  return await runTool(GLOBAL_FLAGS, io, () => findCommand(args));
+}
+
+/** `globals` are the flags of all commands. Resolves with the exit code of etcd's tools, or with ENDED_BY_SIGNAL. */
+export async function runTool(
+  globals: FlagTable,
+  io: CommandIo,
+  find: () => Promise<Found | string> | Found | string,
+): Promise<number> {
   let context: Context<FlagTable> | null = null;
   let atSignal: CtlCommand["atSignal"];
   try {
-    const found = await findCommand(args);
+    const found = await find();
     if (typeof found === "string") {
       printHelp(io, found);
       return Exit.success;
     }
     const { command, rest } = found;
     ({ atSignal } = command);
-    const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS };
-    if (parseLine(table, rest).flags.help) {
-      printHelp(io, (await import("./commands.ts")).helpOf(command));
-      return Exit.success;
-    }
+    const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...globals };
     const variables = Object.keys(GLOBAL_FLAGS)
       .map((name) => [name, variableOf(io.environment, name)] as const)
       .filter(([, text]) => text !== "");
@@ -60,6 +64,10 @@ function exitCodeOf(thrown: unknown): number {
 async function findCommand(args: readonly string[]): Promise<Found | string> {
   const { word, rest } = takeWord(GLOBAL_FLAGS, args);
   const command = KV_COMMANDS.find(({ words }) => words === word);
-  if (command !== undefined) return { command, rest };
-  return (await import("./commands.ts")).findCommand(args);
+  if (command !== undefined) {
+    const { flags } = parseLine({ ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS }, rest);
+    if (!flags.help) return { command, rest };
+  }
+  const [{ CTL }, tool] = await Promise.all([import("./commands.ts"), import("./tool.ts")]);
+  return tool.findCommand(CTL, args);
 }

@@ -1,4 +1,4 @@
-/** The commands alarm, defrag, move-leader, downgrade and version. */
+/** The commands alarm, defrag, move-leader and downgrade. */
 import {
   AlarmAction,
   type AlarmMember,
@@ -8,10 +8,10 @@ import {
 } from "../../../src/api/gen/maintenance.ts";
 import { Maintenance } from "../../../src/api/gen/methods.ts";
 import { durationText } from "../../../src/base/time-text.ts";
-import { QUORATE_VERSION } from "../../runtime/version.ts";
 import { type Context, command, headerFields } from "./context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "./endpoint.ts";
 import { badArgs, Exit, messageOf } from "./exit.ts";
+import { DEFRAG_FLAGS, defragDirectory } from "./files.ts";
 import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { parseUint64 } from "./go-text.ts";
 
@@ -116,8 +116,10 @@ export const MAINTENANCE_COMMANDS = [
   command({
     words: "defrag",
     help: "returns the space of deleted data to the file system",
-    flags: CLUSTER_FLAG,
+    flags: { ...CLUSTER_FLAG, ...DEFRAG_FLAGS },
     async run(ctl) {
+      const { "data-dir": dataDir, "wal-dir": walDir } = ctl.flags;
+      if (dataDir !== null && dataDir !== "") return await defragDirectory(dataDir, walDir);
       let failures = 0;
       for (const endpoint of await endpointsOf(ctl)) {
         const from = performance.now();
@@ -163,13 +165,6 @@ export const MAINTENANCE_COMMANDS = [
         return;
       }
       throw badArgs(`no leader endpoint given at [${endpoints.join(" ")}]`);
-    },
-  }),
-  command({
-    words: "version",
-    help: "prints the version of this tool",
-    run(ctl) {
-      ctl.print(`quorate ctl version: ${QUORATE_VERSION}\nAPI version: 3.7\n`);
     },
   }),
 ];

@@ -9,7 +9,7 @@ import { indexOf } from "../../etcd-database/key-index.ts";
 import { systemScheduler } from "../../runtime/scheduler.ts";
 import { command, usageError } from "./command.ts";
 import { hashOfMember } from "./member-hash.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
 
 export const COMMAND = command({
@@ -36,19 +36,23 @@ export const COMMAND = command({
     if (rev > 0 && compactedAt > rev)
       throw usageError(`--compact-revision=${compactedAt} is after --rev=${rev}`);
     if (dataDir !== null && path !== undefined) throw usageError(`unexpected argument '${path}'`);
-    const { hash, revision, compactRevision } =
+    const hash =
       dataDir === null
         ? await hashOfFile(path, rev, compactedAt, io)
         : await hashOfMember({ dataDir, walDir, revision: rev, compactedAt, io });
-    printResult(io, formatOf(flags), {
-      header: ["hash", "hash revision", "compact revision"],
-      rows: [[`${hash}`, `${revision}`, `${compactRevision}`]],
-      json: { hash, hashRevision: revision, compactRevision },
-    });
+    printResult(io, formatOf(flags), hashResult(hash));
   },
 });
 
-async function hashOfFile(
+export function hashResult({ hash, revision, compactRevision }: HistoryHash): Result {
+  return {
+    header: ["hash", "hash revision", "compact revision"],
+    rows: [[`${hash}`, `${revision}`, `${compactRevision}`]],
+    json: { hash, hashRevision: revision, compactRevision },
+  };
+}
+
+export async function hashOfFile(
   path: string | undefined,
   revision: number,
   compactedAt: number,

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { FollowSource } from "../../../src/api/gen/command.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";
 import { parseTime } from "../../../src/base/time-text.ts";
-import * as flag from "../../../src/process/flag.ts";
+import type * as flag from "../../../src/process/flag.ts";
 import type { Config } from "../../config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { usageError } from "./command.ts";
@@ -11,24 +11,7 @@ import type { MemberSource } from "./build-member.ts";
 import { DirectorySource } from "./directory-source.ts";
 import { FileSource } from "./file-source.ts";
 import { LogSource } from "./log-source.ts";
-
-export const SOURCE_FLAGS = {
-  log: flag.text(
-    null,
-    "folder with the archived log (*.qlog): also restore what was written after the snapshot",
-    { placeholder: "DIR" },
-  ),
-  "to-time": flag.text(
-    null,
-    "with --log, restore the data of this time, such as 2026-12-19T10:14:59Z",
-    { placeholder: "TIME" },
-  ),
-  "to-revision": flag.integer(null, "with --log, restore the data of this revision", { min: 0 }),
-  "skip-hash-check": flag.boolean(
-    false,
-    "accept a file without checksum, such as the database in etcd's data directory",
-  ),
-};
+import type { SOURCE_FLAGS } from "./restore-flags.ts";
 
 /** Only a restore has the last two. */
 type SourceFlags = flag.FlagValues<typeof SOURCE_FLAGS> & {

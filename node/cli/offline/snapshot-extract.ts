@@ -20,7 +20,8 @@ import type { CommandIo } from "../base/command-io.ts";
 import { toKeyLine } from "../base/key-lines.ts";
 import { command } from "./command.ts";
 import { quietOptions } from "./quiet-options.ts";
-import { openRestoreSource, SOURCE_FLAGS } from "./restore-source.ts";
+import { SOURCE_FLAGS } from "./restore-flags.ts";
+import { openRestoreSource } from "./restore-source.ts";
 
 const ROWS = 500;
 

@@ -1,90 +1,65 @@
 /** `quorate snapshot restore FILE`: creates the data directory of one member of a new cluster from a snapshot. */
 import { createHash } from "node:crypto";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
-import * as flag from "../../../src/process/flag.ts";
+import type { FlagValues } from "../../../src/process/flag.ts";
 import { loadConfig } from "../../config/config.ts";
 import { type Bootstrap, bootstrapNew } from "../../boot/bootstrap.ts";
+import type { CommandIo } from "../base/command-io.ts";
 import { command, usageError } from "./command.ts";
-import { FORMAT_FLAGS, formatOf, printResult } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, type Result } from "./output.ts";
 import { restoreReport } from "./restore-report.ts";
 import { buildMember } from "./build-member.ts";
-import { openRestoreSource, SOURCE_FLAGS } from "./restore-source.ts";
-
-/** These flags mean the same as for a member, and are parsed by the same code. */
-const MEMBER_FLAGS = {
-  name: flag.text(null, "name of this member"),
-  "data-dir": flag.text(null, "directory to create; it must be absent or empty", {
-    placeholder: "DIR",
-  }),
-  "wal-dir": flag.text(null, "directory of the write-ahead log (default: below --data-dir)", {
-    placeholder: "DIR",
-  }),
-  "initial-cluster": flag.text(null, "all members of the new cluster", {
-    placeholder: "NAME=URL,…",
-  }),
-  "initial-cluster-token": flag.text(null, "distinguishes clusters that use the same URLs"),
-  "initial-advertise-peer-urls": flag.text(null, "peer URLs of this member", {
-    placeholder: "URLS",
-  }),
-};
+import { MEMBER_FLAGS, RESTORE_FLAGS } from "./restore-flags.ts";
+import { openRestoreSource } from "./restore-source.ts";
 
 export const COMMAND = command({
   usage: "FILE --data-dir DIR",
   about:
     "Creates the data directory of one member of a new cluster from a snapshot of Quorate or etcd. Keys, leases, users and roles\nare kept, the members are new. Run it once for each member, with the same file and the same --initial-cluster.\nFILE may also be the data directory of a stopped member, or a copy of one from a snapshot of its volume.\nWith --log, it goes on from the snapshot to a later time, or to the end of the archived log.",
-  flags: {
-    ...MEMBER_FLAGS,
-    ...SOURCE_FLAGS,
-    "bump-revision": flag.integer(
-      null,
-      "add N to the revision, so that clients never see it go back",
-      { min: 0 },
-    ),
-    incarnation: flag.integer(1, "recovery epoch of the cluster, for operators", { min: 0 }),
-    "mark-compacted": flag.boolean(
-      false,
-      "mark older revisions as compacted, so that watches start again; with --bump-revision",
-    ),
-    follow: flag.text(
-      null,
-      "follow the running cluster that FILE comes from, an etcd or a quorate",
-      { placeholder: "KIND" },
-    ),
-    ...FORMAT_FLAGS,
-  },
+  flags: { ...RESTORE_FLAGS, ...FORMAT_FLAGS },
   async run(flags, io, [path]) {
     const format = formatOf(flags);
-    const bump = bumpOf(flags["bump-revision"] ?? 0, flags["mark-compacted"]);
-    const fence = Math.max(1, flags.incarnation);
-    const given = Object.entries(flags).filter(
-      ([name, value]) => name in MEMBER_FLAGS && value !== null,
-    );
-    const config = loadConfig(
-      given.map(([name, value]) => `--${name}=${value}`),
-      {},
-    );
-    bootstrapNew(config); // validates the flags before the source is read
-    const source = await openRestoreSource(path, flags, config, io);
-    try {
-      const incarnation = incarnationOf(source.digest, bump, fence);
-      const bootstrap = withEpoch(bootstrapNew(config, incarnation), fence);
-      const revision = await buildMember({ source, config, bootstrap, bump });
-      const { clusterId, memberId } = bootstrap.identity;
-      const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
-      const restored = { config, revision, clusterId: cluster, memberId: member };
-      if (format === "simple") io.stderr.write(restoreReport(restored, flags));
-      // On a terminal the report is enough. Scripts read the line on standard output.
-      if (format === "simple" && columnsOf(io.stdout) !== null) return;
-      printResult(io, format, {
-        header: ["data directory", "cluster", "member", "revision"],
-        rows: [[config.dataDir, cluster, member, `${revision}`]],
-        json: { dataDir: config.dataDir, clusterId: cluster, memberId: member, revision },
-      });
-    } finally {
-      await source.close();
-    }
+    const { report, result } = await restore(path, flags, io);
+    if (format === "simple") io.stderr.write(report);
+    // On a terminal the report is enough. Scripts read the line on standard output.
+    if (format !== "simple" || columnsOf(io.stdout) === null) printResult(io, format, result);
   },
 });
+
+/** Resolves with the outcome for a reader and for a script. */
+export async function restore(
+  path: string,
+  flags: FlagValues<typeof RESTORE_FLAGS>,
+  io: CommandIo,
+): Promise<{ readonly report: string; readonly result: Result }> {
+  const bump = bumpOf(flags["bump-revision"] ?? 0, flags["mark-compacted"]);
+  const fence = Math.max(1, flags.incarnation);
+  const given = Object.entries(flags).filter(
+    ([name, value]) => name in MEMBER_FLAGS && value !== null,
+  );
+  const config = loadConfig(
+    given.map(([name, value]) => `--${name}=${value}`),
+    {},
+  );
+  bootstrapNew(config); // validates the flags before the source is read
+  const source = await openRestoreSource(path, flags, config, io);
+  try {
+    const incarnation = incarnationOf(source.digest, bump, fence);
+    const bootstrap = withEpoch(bootstrapNew(config, incarnation), fence);
+    const revision = await buildMember({ source, config, bootstrap, bump });
+    const { clusterId, memberId } = bootstrap.identity;
+    const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
+    const restored = { config, revision, clusterId: cluster, memberId: member };
+    const result = {
+      header: ["data directory", "cluster", "member", "revision"],
+      rows: [[config.dataDir, cluster, member, `${revision}`]],
+      json: { dataDir: config.dataDir, clusterId: cluster, memberId: member, revision },
+    };
+    return { report: restoreReport(restored, flags), result };
+  } finally {
+    await source.close();
+  }
+}
 
 function bumpOf(revisions: number, isMarked: boolean): number {
   if (revisions > 0 && !isMarked)

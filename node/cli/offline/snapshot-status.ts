@@ -4,7 +4,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import { indexOf } from "../../etcd-database/key-index.ts";
 import { command } from "./command.ts";
 import { sizeText } from "../base/size-text.ts";
-import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
+import { FORMAT_FLAGS, formatOf, printResult, Progress, type Result } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
 
 export const COMMAND = command({
@@ -13,21 +13,25 @@ export const COMMAND = command({
     "Checks a snapshot and prints its hash, last revision, number of keys, size and storage version.",
   flags: FORMAT_FLAGS,
   async run(flags, io, [path]) {
-    const file = await SnapshotFile.open(path);
-    try {
-      await file.checkDigest(io, "ifPresent");
-      const { hash, keys, revision, version } = await examine(file, io);
-      const totalSize = file.database.bytes;
-      printResult(io, formatOf(flags), {
-        header: ["hash", "revision", "total keys", "total size", "version"],
-        rows: [[hash.toString(16), `${revision}`, `${keys}`, sizeText(totalSize), version]],
-        json: { hash, revision, totalKey: keys, totalSize, version },
-      });
-    } finally {
-      await file.close();
-    }
+    printResult(io, formatOf(flags), await statusOf(path, io));
   },
 });
+
+export async function statusOf(path: string, io: CommandIo): Promise<Result> {
+  const file = await SnapshotFile.open(path);
+  try {
+    await file.checkDigest(io, "ifPresent");
+    const { hash, keys, revision, version } = await examine(file, io);
+    const totalSize = file.database.bytes;
+    return {
+      header: ["hash", "revision", "total keys", "total size", "version"],
+      rows: [[hash.toString(16), `${revision}`, `${keys}`, sizeText(totalSize), version]],
+      json: { hash, revision, totalKey: keys, totalSize, version },
+    };
+  } finally {
+    await file.close();
+  }
+}
 
 interface Summary {
   /** CRC-32C of all bucket names and rows, as in `etcdutl snapshot status`. */

@@ -1,0 +1,43 @@
+/** The program under the name etcdutl. */
+import * as flag from "../../../src/process/flag.ts";
+import type { RunCommand } from "../base/command-io.ts";
+import { command } from "./context.ts";
+import { runTool } from "./ctl.ts";
+import { CtlError, Exit } from "./exit.ts";
+import { DEFRAG_FLAGS, defragDirectory, HASHKV_COMMAND, SNAPSHOT_FILE_COMMANDS } from "./files.ts";
+import { GLOBAL_FLAGS } from "./globals.ts";
+import { findCommand, type Tool } from "./tool.ts";
+import { VERSION_COMMAND } from "./version.ts";
+
+const COMMANDS = [
+  ...SNAPSHOT_FILE_COMMANDS,
+  HASHKV_COMMAND,
+  command({
+    words: "defrag",
+    usage: "--data-dir DIR",
+    help: "returns the space of a stopped member's deleted data to the file system",
+    flags: DEFRAG_FLAGS,
+    async run({ flags }) {
+      if (flags["data-dir"] === null)
+        throw new CtlError(Exit.error, 'required flag(s) "data-dir" not set');
+      await defragDirectory(flags["data-dir"], flags["wal-dir"]);
+    },
+  }),
+  VERSION_COMMAND,
+];
+
+const ETCDUTL: Tool = {
+  name: "etcdutl",
+  about: "This is Quorate under the name etcdutl. It works on snapshots and on stopped members.",
+  commands: COMMANDS,
+  abbreviated: COMMANDS,
+  flags: {
+    "write-out": GLOBAL_FLAGS["write-out"],
+    timeout: flag.duration("10s", "accepted; a directory that is in use is an error at once"),
+  },
+  flagsTitle: "Flags of all commands",
+};
+
+export const run: RunCommand = async (args, io) =>
+  // etcdutl reads no variables.
+  await runTool(ETCDUTL.flags, { ...io, environment: {} }, () => findCommand(ETCDUTL, args));

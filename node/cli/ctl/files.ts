@@ -1,0 +1,78 @@
+/** The commands of etcdutl that work on files. Up to etcd 3.5, etcdctl had some of them too, and scripts still call it so. */
+import * as flag from "../../../src/process/flag.ts";
+import { printResult, type Result } from "../offline/output.ts";
+import { RESTORE_FLAGS } from "../offline/restore-flags.ts";
+import { type Context, command } from "./context.ts";
+import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
+
+const FORMATS = ["simple", "fields", "json", "table"] as const;
+
+/** `labels` name the fields of the JSON, in its order. */
+function show(ctl: Context, result: Result, labels: readonly string[]): void {
+  const values = Object.values(result.json).map(String);
+  if (ctl.format === "fields")
+    ctl.print(labels.map((label, at) => `"${label}" : ${values[at]}\n`).join(""));
+  else if (ctl.format !== "protobuf") printResult(ctl.io, ctl.format, result);
+}
+
+export const SNAPSHOT_FILE_COMMANDS = [
+  command({
+    words: "snapshot status",
+    usage: "FILE",
+    help: "checks a snapshot and prints its hash, revision, number of keys, size and storage version",
+    formats: FORMATS,
+    misuse: "snapshot status requires exactly one argument",
+    async run(ctl, [path]) {
+      const { statusOf } = await import("../offline/snapshot-status.ts");
+      show(ctl, await statusOf(path, ctl.io), ["Hash", "Revision", "Keys", "Size", "Version"]);
+    },
+  }),
+  command({
+    words: "snapshot restore",
+    usage: "FILE --data-dir DIR",
+    help: "creates the data directory of a new cluster's member from a snapshot of Quorate or etcd",
+    flags: RESTORE_FLAGS,
+    atSignal: "cleansUp",
+    misuse: "snapshot restore requires exactly one argument",
+    async run({ flags, io }, [path]) {
+      if ((flags["bump-revision"] ?? 0) > 0 !== flags["mark-compacted"])
+        throw badArgs("--mark-compacted required if --bump-revision > 0, and only then");
+      const { restore } = await import("../offline/snapshot-restore.ts");
+      io.stderr.write((await restore(path, flags, io)).report);
+    },
+  }),
+];
+
+export const HASHKV_COMMAND = command({
+  words: "hashkv",
+  usage: "FILE",
+  help: "hashes the key history of a snapshot",
+  flags: { rev: flag.integer(0, "up to this revision; 0 is the last", { negative: 0 }) },
+  formats: FORMATS,
+  async run(ctl, [path, ...more]) {
+    if (path === undefined || more.length > 0)
+      throw new CtlError(Exit.error, `accepts 1 arg(s), received ${ctl.args.length}`);
+    const { hashOfFile, hashResult } = await import("../offline/hashkv.ts");
+    const hash = await hashOfFile(path, ctl.flags.rev, 0, ctl.io);
+    show(ctl, hashResult(hash), ["Hash", "Hash revision", "Compact revision"]);
+  },
+});
+
+export const DEFRAG_FLAGS = {
+  "data-dir": flag.text(null, "data directory of a stopped member", { placeholder: "DIR" }),
+  "wal-dir": flag.text(null, "directory of its write-ahead log, if not below the data directory", {
+    placeholder: "DIR",
+  }),
+};
+
+export async function defragDirectory(dataDir: string, walDir: string | null): Promise<void> {
+  const { withStoppedMember } = await import("../offline/stopped-member.ts");
+  try {
+    await withStoppedMember(dataDir, walDir, async ({ machine }) => {
+      await machine.buffer.drain();
+      await machine.backend.compact(new Uint8Array(0), null);
+    });
+  } catch (cause) {
+    throw new Error(`Failed to defragment etcd data[${dataDir}] (${messageOf(cause)})`, { cause });
+  }
+}

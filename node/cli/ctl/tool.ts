@@ -1,0 +1,95 @@
+/** Finds the command that the arguments name, and writes the help texts, for `quorate ctl`, `etcdctl` and `etcdutl`. */
+import {
+  commandHelp,
+  commandLines,
+  flagLines,
+  HELP_FLAG,
+  nextWords,
+  within,
+} from "../../../src/process/command.ts";
+import type { FlagTable } from "../../../src/process/flag.ts";
+import { hint, meantBy, similar } from "../base/hints.ts";
+import type { CtlCommand } from "./context.ts";
+import { CtlError, Exit } from "./exit.ts";
+import { parseLine, takeWord } from "./flags.ts";
+import { quote } from "./go-text.ts";
+
+export interface Tool {
+  /** As the user has called it. */
+  readonly name: string;
+  readonly about: string;
+  /** In the order of --help. */
+  readonly commands: readonly CtlCommand[];
+  /** The commands that a prefix of their names selects. */
+  readonly abbreviated: readonly CtlCommand[];
+  /** The flags of all commands. */
+  readonly flags: FlagTable;
+  readonly flagsTitle: string;
+}
+
+export interface Found {
+  readonly command: CtlCommand;
+  readonly rest: readonly string[];
+}
+
+/** Returns a help text if the arguments ask for one. */
+export function findCommand(tool: Tool, args: readonly string[]): Found | string {
+  const { word, rest } = takeNextWord(tool, "", args);
+  if (word === "help") {
+    const found = findCommand(tool, rest);
+    return typeof found === "string" ? found : helpOf(tool, found.command);
+  }
+  if (word !== undefined && word !== "options") return descend(tool, "", word, rest);
+  parseLine({ ...HELP_FLAG, ...tool.flags }, rest);
+  if (word === "options")
+    return `The following options can be passed to any command:\n\n${flagLines(tool.flags)}`;
+  return `usage: ${tool.name} [FLAGS] COMMAND [ARGUMENTS]
+
+${tool.about}
+
+Commands:
+${commandLines(tool.commands)}
+${tool.flagsTitle}:
+${flagLines(tool.flags)}`;
+}
+
+/** The flags of a command may precede its words, as in `--data-dir DIR snapshot restore FILE`. */
+function takeNextWord(
+  { commands, flags }: Tool,
+  group: string,
+  args: readonly string[],
+): ReturnType<typeof takeWord> {
+  const own = within(commands, group).flatMap((each) => Object.entries(each.flags ?? {}));
+  return takeWord({ ...Object.fromEntries(own), ...flags }, args);
+}
+
+/** `word` follows the words of `group`. It may be an unambiguous prefix. */
+function descend(tool: Tool, group: string, word: string, args: readonly string[]): Found | string {
+  const names = nextWords(tool.commands, group);
+  const abbreviated = nextWords(tool.abbreviated, group).filter((one) => one.startsWith(word));
+  const [name, other] = names.includes(word) ? [word] : abbreviated;
+  if (name === undefined || other !== undefined) {
+    // In a group, etcdctl prints the help and exits with 0, which a script takes for a success.
+    const parent = `${tool.name} ${group}`.trim();
+    const guess = meantBy(`${group} ${word}`.trim()) ?? similar(word, names);
+    throw new CtlError(
+      Exit.error,
+      `unknown command ${quote(word)} for ${quote(parent)}: ${hint(guess, parent)}`,
+    );
+  }
+  const words = `${group} ${name}`.trim();
+  const command = tool.commands.find((one) => one.words === words);
+  if (command !== undefined) {
+    const { flags } = parseLine({ ...HELP_FLAG, ...command.flags, ...tool.flags }, args);
+    return flags.help ? helpOf(tool, command) : { command, rest: args };
+  }
+  const next = takeNextWord(tool, words, args);
+  if (next.word !== undefined && next.word !== "help")
+    return descend(tool, words, next.word, next.rest);
+  return `usage: ${tool.name} ${words} COMMAND [ARGUMENTS]\n\nCommands:\n${commandLines(within(tool.commands, words))}`;
+}
+
+function helpOf({ name }: Tool, command: CtlCommand): string {
+  const text = commandHelp(name, command, `${command.words}: ${command.help}.`);
+  return `usage: ${text}\nFlags of all commands: ${name} --help\n`;
+}

@@ -1,0 +1,57 @@
+/** The flags of a restore. They are apart from its code, which etcdctl's other commands would have to load with them. */
+import * as flag from "../../../src/process/flag.ts";
+
+/** These flags mean the same as for a member, and are parsed by the same code. */
+export const MEMBER_FLAGS = {
+  name: flag.text(null, "name of this member"),
+  "data-dir": flag.text(null, "directory to create; it must be absent or empty", {
+    placeholder: "DIR",
+  }),
+  "wal-dir": flag.text(null, "directory of the write-ahead log (default: below --data-dir)", {
+    placeholder: "DIR",
+  }),
+  "initial-cluster": flag.text(null, "all members of the new cluster", {
+    placeholder: "NAME=URL,…",
+  }),
+  "initial-cluster-token": flag.text(null, "distinguishes clusters that use the same URLs"),
+  "initial-advertise-peer-urls": flag.text(null, "peer URLs of this member", {
+    placeholder: "URLS",
+  }),
+};
+
+export const SOURCE_FLAGS = {
+  log: flag.text(
+    null,
+    "folder with the archived log (*.qlog): also restore what was written after the snapshot",
+    { placeholder: "DIR" },
+  ),
+  "to-time": flag.text(
+    null,
+    "with --log, restore the data of this time, such as 2026-12-19T10:14:59Z",
+    { placeholder: "TIME" },
+  ),
+  "to-revision": flag.integer(null, "with --log, restore the data of this revision", { min: 0 }),
+  "skip-hash-check": flag.boolean(
+    false,
+    "accept a file without checksum, such as the database in etcd's data directory",
+  ),
+};
+
+export const RESTORE_FLAGS = {
+  ...MEMBER_FLAGS,
+  ...SOURCE_FLAGS,
+  "bump-revision": flag.integer(
+    null,
+    "add N to the revision, so that clients never see it go back",
+    { min: 0 },
+  ),
+  incarnation: flag.integer(1, "recovery epoch of the cluster, for operators", { min: 0 }),
+  "mark-compacted": flag.boolean(
+    false,
+    "mark older revisions as compacted, so that watches start again; with --bump-revision",
+  ),
+  follow: flag.text(null, "follow the running cluster that FILE comes from, an etcd or a quorate", {
+    placeholder: "KIND",
+  }),
+  "initial-memory-map-size": flag.integer(null, "accepted, without effect", { min: 0 }),
+};

@@ -1,0 +1,27 @@
+/** Opens the data directory of a stopped member for a command. */
+import { openMember } from "../../boot/open-member.ts";
+import { loadConfig } from "../../config/config.ts";
+import { DataDir } from "../../storage/data-dir.ts";
+import { usageError } from "./command.ts";
+import { quietOptions } from "./quiet-options.ts";
+
+/** Opens the directory like a starting member does. Fails while the member runs. */
+export async function withStoppedMember<T>(
+  dataDir: string,
+  walDir: string | null,
+  work: (opened: Awaited<ReturnType<typeof openMember>>) => Promise<T>,
+): Promise<T> {
+  if (!new DataDir(dataDir, walDir).hasMember) {
+    throw usageError(`--data-dir=${dataDir} is not the directory of a member: choose another`);
+  }
+  const flags = [`--data-dir=${dataDir}`, ...(walDir === null ? [] : [`--wal-dir=${walDir}`])];
+  const { options, failed } = quietOptions(loadConfig(flags, {}));
+  const opened = await openMember(options);
+  try {
+    return await Promise.race([work(opened), failed]);
+  } finally {
+    await opened.machine.close();
+    await opened.wal.close();
+    await opened.unlock();
+  }
+}
