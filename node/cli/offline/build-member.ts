@@ -9,7 +9,7 @@ import type { Config } from "../../config/config.ts";
 import { DataDir, type StoreFormat } from "../../storage/data-dir.ts";
 import { beginRestore, endRestore, unfinishedLog } from "../../storage/unfinished-restore.ts";
 import { createMember, takeLock } from "../../boot/open-member.ts";
-import { quietOptions } from "./quiet-options.ts";
+import { quietOptions } from "../../boot/quiet-options.ts";
 
 /** The data of a new member. */
 export interface MemberSource {

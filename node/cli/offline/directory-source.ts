@@ -18,7 +18,7 @@ import { replayWholeLog } from "../../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../../storage/unfinished-restore.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
-import { quietOptions } from "./quiet-options.ts";
+import { quietOptions } from "../../boot/quiet-options.ts";
 
 export class DirectorySource implements MemberSource {
   readonly digest: Buffer;

@@ -13,7 +13,7 @@ import type { CommandIo } from "../base/command-io.ts";
 import type { MemberSource } from "./build-member.ts";
 import { Progress } from "./output.ts";
 import { SnapshotFile } from "./snapshot-file.ts";
-import { StoreWriter } from "./store-writer.ts";
+import { StoreWriter } from "../../storage/store-writer.ts";
 
 /** A snapshot that was read to its end. */
 export interface CheckedFile {

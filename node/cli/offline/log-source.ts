@@ -24,8 +24,8 @@ import { usageError } from "./command.ts";
 import { ArchivedLog } from "./archived-log.ts";
 import type { MemberSource } from "./build-member.ts";
 import { type CheckedFile, copyRecords, openChecked } from "./file-source.ts";
-import { quietOptions } from "./quiet-options.ts";
-import { StoreWriter } from "./store-writer.ts";
+import { quietOptions } from "../../boot/quiet-options.ts";
+import { StoreWriter } from "../../storage/store-writer.ts";
 
 export interface LogSourceOptions {
   /** The folder with the archived log. */

@@ -19,7 +19,7 @@ import { loadConfig } from "../../config/config.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { toKeyLine } from "../base/key-lines.ts";
 import { command } from "./command.ts";
-import { quietOptions } from "./quiet-options.ts";
+import { quietOptions } from "../../boot/quiet-options.ts";
 import { SOURCE_FLAGS } from "./restore-flags.ts";
 import { openRestoreSource } from "./restore-source.ts";
 

@@ -3,7 +3,7 @@ import { openMember } from "../../boot/open-member.ts";
 import { loadConfig } from "../../config/config.ts";
 import { DataDir } from "../../storage/data-dir.ts";
 import { usageError } from "./command.ts";
-import { quietOptions } from "./quiet-options.ts";
+import { quietOptions } from "../../boot/quiet-options.ts";
 
 /** Opens the directory like a starting member does. Fails while the member runs. */
 export async function withStoppedMember<T>(

@@ -24,7 +24,7 @@ import { after, before, describe, it } from "node:test";
 import { replayLog } from "../../../../node/storage/replay-log.ts";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { explainDisk } from "../../../../node/storage/disk-error.ts";
-import { quietOptions } from "../../../../node/cli/offline/quiet-options.ts";
+import { quietOptions } from "../../../../node/boot/quiet-options.ts";
 import { type Opened, openMember } from "../../../../node/boot/open-member.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import { QuorateError } from "../../../../src/base/errors.ts";
@@ -246,7 +246,7 @@ describe("opening a member on a failing file system", () => {
 
   it("names the limit to raise if too many files are open", () => {
     const script = [
-      `import { quietOptions } from ${JSON.stringify(new URL("../../../../node/cli/offline/quiet-options.ts", import.meta.url))};`,
+      `import { quietOptions } from ${JSON.stringify(new URL("../../../../node/boot/quiet-options.ts", import.meta.url))};`,
       `import { loadConfig } from ${JSON.stringify(new URL("../../../../node/config/config.ts", import.meta.url))};`,
       `import { openMember } from ${JSON.stringify(new URL("../../../../node/boot/open-member.ts", import.meta.url))};`,
       `import { openSync } from "node:fs";`,

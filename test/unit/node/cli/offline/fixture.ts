@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { EtcdDatabase } from "../../../../../node/etcd-database/database.ts";
 import { EtcdExport } from "../../../../../node/etcd-database/export.ts";
 import { EtcdFile, type ImportedRecord } from "../../../../../node/etcd-database/import.ts";
-import { StoreWriter } from "../../../../../node/cli/offline/store-writer.ts";
+import { StoreWriter } from "../../../../../node/storage/store-writer.ts";
 import { leaseGrantRequest } from "../../../../../src/api/gen/lease.ts";
 import { MemoryBackend } from "../../../../support/memory-backend.ts";
 import { sourceOf } from "../../../src/bbolt/fixture.ts";

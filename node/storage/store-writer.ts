@@ -1,8 +1,8 @@
 /** Writes the initial data of a new member into an empty store. */
-import type { Backend, BackendOperation } from "../../../src/backend/backend.ts";
-import { Bucket } from "../../../src/backend/buckets.ts";
-import { crcOf, hashRecordKey, toRecordKey, toRecordValue } from "../../../src/backend/record.ts";
-import { emptyTotals, encodeState, STATE_KEY, totalsOf } from "../../../src/backend/state.ts";
+import type { Backend, BackendOperation } from "../../src/backend/backend.ts";
+import { Bucket } from "../../src/backend/buckets.ts";
+import { crcOf, hashRecordKey, toRecordKey, toRecordValue } from "../../src/backend/record.ts";
+import { emptyTotals, encodeState, STATE_KEY, totalsOf } from "../../src/backend/state.ts";
 
 /** Limits of one write. */
 const BATCH_BYTES = 1024 * 1024;

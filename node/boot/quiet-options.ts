@@ -1,9 +1,9 @@
 /** Options to open the data of a member in a command, without logging and without contact to other members. */
-import { QuorateError } from "../../../src/base/errors.ts";
-import { silentLogger } from "../../../src/base/ports.ts";
-import type { Config } from "../../config/config.ts";
-import { MemberStats } from "../../stats/stats.ts";
-import type { OpenOptions } from "../../boot/open-member.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import { silentLogger } from "../../src/base/ports.ts";
+import type { Config } from "../config/config.ts";
+import { MemberStats } from "../stats/stats.ts";
+import type { OpenOptions } from "./open-member.ts";
 
 /** `failed` rejects if reading or writing fails in the background. Use it with `Promise.race`. */
 export function quietOptions(config: Config): {
