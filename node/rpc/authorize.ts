@@ -117,15 +117,14 @@ export class Guard<Request> {
       if (error !== null) return { kind: "invalid", error };
     }
     const found = identify(this.#context, call);
-    if (found.kind === "denied") {
-      const isPublic =
-        this.#check === "token" || needsNoUser?.(request ?? this.#decode(message)) === true;
+    const isPublic =
+      this.#check === "token" || needsNoUser?.((request ??= this.#decode(message))) === true;
+    if (found.kind === "denied")
       return isPublic && found.error === API_ERRORS.userEmpty
         ? { kind: "allowed", principal: null }
         : found;
-    }
     if (typeof this.#check === "function") request ??= this.#decode(message);
-    const error = this.permissionError(found.principal, request);
+    const error = isPublic ? null : this.permissionError(found.principal, request);
     return error === null
       ? { kind: "allowed", principal: found.principal }
       : { kind: "denied", error };

@@ -44,6 +44,7 @@ import {
   lostIdentity,
   outdated,
   renewed,
+  vouchedFor,
   type Principal,
 } from "./principal.ts";
 import type { ResumableStream } from "./redirects.ts";
@@ -73,7 +74,7 @@ export const grant: Unary = (context, call, message, principal) => {
     CommandField.leaseGrant,
     encodeLeaseGrantRequest({ id, ttl }),
     answer,
-    principal,
+    vouchedFor(context, principal),
   );
 };
 
@@ -91,6 +92,10 @@ function answerGrant(context: LeaseContext, call: UnaryCall, reply: Reply): void
   call.reply(encodeLeaseGrantResponse({ header, id, ttl, error: "" }));
 }
 
+/**
+ * Unlike etcd, it needs a user even if the lease has no keys. An entry with `vouchedFor` would delete the keys that are attached
+ * after the check.
+ */
 export const revoke: Unary = (context, call, message, principal) => {
   const { id } = decodeLeaseRevokeRequest(message);
   context.holders.onRevokeRequested(id, context.holders.connectionOf(call), principal?.user ?? "");
@@ -169,8 +174,8 @@ class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
   }
 
   /**
-   * A renewal needs the same permission as a revocation. A stream may outlive its token: its user stays authenticated until the
-   * user is deleted or gets another password.
+   * A renewal needs the permission to write the lease's keys. A stream may outlive its token: its user stays authenticated until
+   * the user is deleted or gets another password.
    */
   #permissionError(id: bigint): ApiError | null {
     const context = this.#context;
@@ -182,7 +187,7 @@ class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
     const lost = lostIdentity(context, this.#principal);
     if (lost !== null) return lost;
     const current = renewed(context, this.#principal);
-    return context.machine.authorizer.checkKeys(current, { kind: "leaseWrite", id });
+    return context.machine.authorizer.checkLease(current, "leaseWrite", id);
   }
 
   /**
@@ -332,7 +337,7 @@ function leasesError(
 ): ApiError | null {
   if (principal === null) return null;
   for (const { id } of listed) {
-    const error = machine.authorizer.checkKeys(principal, { kind: "leaseRead", id });
+    const error = machine.authorizer.checkLease(principal, "leaseRead", id);
     if (error !== null) return error;
   }
   return null;

@@ -25,7 +25,7 @@ import { CLUSTER_VERSION, ETCD_VERSION } from "../runtime/version.ts";
 import { fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
 import type { MaintenanceContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
-import { outdated } from "./principal.ts";
+import { outdated, vouchedFor } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
 /** etcd's `dbSizeQuota` if there is no quota. */
@@ -88,7 +88,8 @@ export const alarm: Unary = (context, call, message, principal) => {
     failWith(call, new QuorateError("failedPrecondition", text));
     return;
   }
-  proposeCall(context, call, CommandField.alarm, message, answerAlarm, principal);
+  const origin = action === AlarmAction.get ? vouchedFor(context, principal) : principal;
+  proposeCall(context, call, CommandField.alarm, message, answerAlarm, origin);
 };
 
 function answerAlarm(context: MaintenanceContext, call: UnaryCall, reply: Reply): void {

@@ -3,10 +3,10 @@ import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { parseToken } from "../../src/auth/token.ts";
 import type { User } from "../../src/auth/users.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
-import type { Origin } from "../../src/state-machine/command.ts";
+import { INTERNAL_ORIGIN, type Origin } from "../../src/state-machine/command.ts";
 import type { CallContext } from "./context.ts";
 
-/** An authenticated user. */
+/** An authenticated caller. The name in a certificate may be empty, or that of no user. */
 export interface Principal extends Origin {
   readonly own: false;
   /** The hash of the user's password when the call was authenticated. Null for a user from a certificate. */
@@ -67,15 +67,15 @@ export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
 }
 
 /**
- * The error if an open stream lost its user: authentication was enabled, the user was deleted or has another password. Null if
- * the user is still valid; permissions are checked apart.
+ * The error if an open stream lost its identity: authentication was enabled, or the user of its token was deleted or has another
+ * password. A certificate stays valid without a user. Permissions are checked apart.
  */
 export function lostIdentity(context: CallContext, principal: Principal | null): ApiError | null {
   const { auth } = context.machine;
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
+  if (principal.credential === null) return null;
   const user = auth.users.get(principal.user);
-  if (principal.credential === null) return user === null ? API_ERRORS.permissionDenied : null;
   const same = user !== null && Buffer.compare(user.password, principal.credential) === 0;
   return same ? null : API_ERRORS.invalidAuthToken;
 }
@@ -86,6 +86,15 @@ export function outdated(context: CallContext, principal: Principal | null): Api
   if (!auth.enabled) return null;
   if (principal === null) return API_ERRORS.userEmpty;
   return principal.authRevision === auth.revision ? null : API_ERRORS.authOldRevision;
+}
+
+/**
+ * The origin of the entry for a request that any certificate may send. Every release rejects the entries of a name that is no
+ * user, so the member proposes such a request as its own.
+ */
+export function vouchedFor(context: CallContext, principal: Principal | null): Origin | null {
+  const isNoUser = principal !== null && context.machine.auth.users.get(principal.user) === null;
+  return isNoUser ? INTERNAL_ORIGIN : principal;
 }
 
 /** The same user at the current revision of users and roles. */
@@ -123,9 +132,9 @@ function tokenOf(call: Credentials): string | null {
 function identifyByCertificate(context: CallContext, call: Credentials): Identification {
   if (!context.config.clientCertAuth || call.header("grpcgateway-accept") !== undefined)
     return ANONYMOUS;
-  const name = call.certificate?.subject.CN;
-  if (typeof name !== "string" || name === "") return ANONYMOUS;
-  return known(context, name, null);
+  if (call.certificate === null) return ANONYMOUS;
+  const name = call.certificate.subject.CN;
+  return known(context, typeof name === "string" ? name : "", null);
 }
 
 function known(context: CallContext, user: string, record: User | null): Identification {

@@ -92,9 +92,13 @@ interface Proposing<Request> extends Admission<Request> {
   readonly proposes: unknown extends Request ? CommandName : CommandOf<Request>;
 }
 
+/** The call needs less than its entry does, so the handler proposes it with `vouchedFor`. */
+type Vouching<Request> = Proposing<Request> & Guarded<Request>;
+
 type UnaryRow<Request, Response> =
   | (Guarded<Request> & Handler)
   | (Proposing<Request> & Handler)
+  | (Vouching<Request> & Handler)
   // Without a handler, the request is proposed unchanged.
   | (keyof Response extends "header" ? Proposing<Request> : never)
   // Any member takes the call, and the leader answers it.

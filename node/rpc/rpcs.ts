@@ -4,6 +4,7 @@
  */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { type RangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
+import { AlarmAction } from "../../src/api/gen/maintenance.ts";
 import { SERVICES } from "../../src/api/gen/methods.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import {
@@ -15,7 +16,6 @@ import {
 } from "../../src/api/validate.ts";
 import { assertDefined } from "../../src/base/assert.ts";
 import {
-  ANY_USER,
   entryPermission,
   isEmptyTxn,
   type Permission,
@@ -45,6 +45,9 @@ import * as usage from "./usage.ts";
 import { openWatch } from "./watch.ts";
 
 const PUBLIC: Unchecked = { needs: "nothing", check: "none" };
+
+/** As in etcd, a certificate is enough, although its name is that of no user. Health checks often have such a one. */
+const IDENTIFIED: Permission<unknown> = { needs: "any user or certificate", check: () => null };
 
 /** The service checks each message, or each RPC that it calls. */
 function checkedLater(needs: string): Unchecked {
@@ -116,7 +119,7 @@ const RPCS: {
     },
     memberRemove: { access: ROOT_ONLY, handle: cluster.memberRemove },
     memberUpdate: { access: ROOT_ONLY, handle: cluster.memberUpdate },
-    memberList: { access: ANY_USER, diagnostic: true, handle: cluster.memberList },
+    memberList: { access: IDENTIFIED, diagnostic: true, handle: cluster.memberList },
     memberPromote: { access: ROOT_ONLY, onLeader: cluster.memberPromote },
   },
   Election: {
@@ -219,24 +222,32 @@ const RPCS: {
     },
   },
   Lease: {
-    leaseGrant: { proposes: "leaseGrant", redirected: true, handle: lease.grant },
+    leaseGrant: {
+      proposes: "leaseGrant",
+      access: IDENTIFIED,
+      redirected: true,
+      handle: lease.grant,
+    },
     leaseRevoke: { proposes: "leaseRevoke", redirected: true, handle: lease.revoke },
     leaseKeepAlive: {
-      access: checkedLater(entryPermission("leaseRevoke").needs),
+      access: checkedLater(`${IDENTIFIED.needs}, with \`write\` on all keys attached to the lease`),
       redirected: true,
       open: lease.openKeepAlive,
     },
     leaseTimeToLive: {
       access: {
-        needs: "any user; with `keys`, `read` on all keys attached to the lease",
+        needs: `${IDENTIFIED.needs}; with \`keys\`, \`read\` on all keys attached to the lease`,
         check: (authorizer, info, { id, keys }) =>
-          keys ? authorizer.checkKeys(info, { kind: "leaseRead", id }) : authorizer.checkUser(info),
+          keys ? authorizer.checkLease(info, "leaseRead", id) : null,
       },
       onLeader: lease.timeToLive,
     },
     leaseLeases: {
       // The keys are checked once the leader has listed the leases.
-      access: { needs: "`read` on all keys attached to any lease", check: "user" },
+      access: {
+        ...IDENTIFIED,
+        needs: `${IDENTIFIED.needs}, with \`read\` on all keys attached to any lease`,
+      },
       onLeader: lease.leases,
     },
   },
@@ -251,8 +262,16 @@ const RPCS: {
     read: { access: ROOT_ONLY, learner: "served", diagnostic: true, open: openLog },
   },
   Maintenance: {
-    alarm: { proposes: "alarm", handle: maintenance.alarm },
-    status: { access: ANY_USER, learner: "served", diagnostic: true, handle: maintenance.status },
+    alarm: {
+      proposes: "alarm",
+      access: {
+        needs: `${IDENTIFIED.needs} to list alarms, role \`root\` to raise or disarm them`,
+        check: (authorizer, info, { action }) =>
+          action === AlarmAction.get ? null : authorizer.checkRoot(info),
+      },
+      handle: maintenance.alarm,
+    },
+    status: { access: IDENTIFIED, learner: "served", diagnostic: true, handle: maintenance.status },
     defragment: { access: ROOT_ONLY, diagnostic: true, handle: maintenance.defragment },
     hash: { access: ROOT_ONLY, diagnostic: true, handle: hash },
     hashKv: {
@@ -312,6 +331,8 @@ export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(
 
 /** Not for methods that are always served. */
 export function accessOf({ row }: Rpc): Access<unknown> {
-  if (row.proposes !== undefined) return entryPermission(row.proposes);
-  return assertDefined(row.access, "a row names its command or its permission");
+  return (
+    row.access ??
+    entryPermission(assertDefined(row.proposes, "a row names its command or its permission"))
+  );
 }

@@ -23,9 +23,9 @@ import type { Rules } from "./versions.ts";
 
 /** The user that sends a request. */
 export interface AuthInfo {
-  /** Empty if the request names no user. */
+  /** Empty if the request names no user. The name in a certificate need not be that of a user. */
   readonly user: string;
-  /** The revision of the auth store when the user was identified. */
+  /** The revision of the auth store when the sender was identified; 0 if it was not. */
   readonly authRevision: number;
 }
 
@@ -53,7 +53,7 @@ export interface Permission<Request> {
     | ((authorizer: Authorizer, info: AuthInfo, request: Request) => ApiError | null);
 }
 
-export const ANY_USER = { needs: "any user", check: "user" } as const;
+const ANY_USER = { needs: "any user", check: "user" } as const;
 export const ROOT_ONLY = { needs: "role `root`", check: "root" } as const;
 
 export type CommandName = CommandKind["kind"];
@@ -77,7 +77,7 @@ const ENTRY_PERMISSIONS: { readonly [Name in CommandName]?: Permission<CommandVa
   },
   leaseGrant: ANY_USER,
   leaseRevoke: {
-    needs: "`write` on all keys attached to the lease",
+    needs: "any user, with `write` on all keys attached to the lease",
     check: (authorizer, info, { id }) => authorizer.checkKeys(info, { kind: "leaseWrite", id }),
   },
   alarm: {
@@ -114,6 +114,11 @@ export class Authorizer {
     return grants.root || this.#allows(grants, request) ? null : API_ERRORS.permissionDenied;
   }
 
+  /** For calls that propose nothing. A lease without keys needs no permission there, and so no user. */
+  checkLease(info: AuthInfo, kind: "leaseRead" | "leaseWrite", id: bigint): ApiError | null {
+    return (this.#lessor.find(id)?.keyCount ?? 0) === 0 ? null : this.checkKeys(info, { kind, id });
+  }
+
   /** For requests that need the role root. */
   checkRoot(info: AuthInfo): ApiError | null {
     return toApiError(this.#auth.rootError(info.user));
@@ -121,7 +126,9 @@ export class Authorizer {
 
   /** For requests that any user may send. */
   checkUser(info: AuthInfo): ApiError | null {
-    if (info.user === "") return API_ERRORS.userEmpty;
+    // As in etcd, a certificate without a name is denied like one with an unknown name. Health checks rely on that error.
+    if (info.user === "")
+      return info.authRevision === 0 ? API_ERRORS.userEmpty : API_ERRORS.permissionDenied;
     if (info.authRevision < this.#auth.revision) return API_ERRORS.authOldRevision;
     return this.#auth.users.get(info.user) === null ? API_ERRORS.permissionDenied : null;
   }

@@ -10,7 +10,7 @@ const HOUR_MS = 3_600_000;
 const HOSTS = ["127.0.0.1", "localhost"];
 
 export interface OrderedPair {
-  readonly commonName: string;
+  readonly commonName: string | null;
   readonly names?: readonly string[];
   readonly uses: readonly KeyUse[];
   readonly notAfter?: Date;

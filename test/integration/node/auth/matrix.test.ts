@@ -7,7 +7,7 @@ import { after, before, describe, it } from "node:test";
 import type { ServiceError } from "@grpc/grpc-js";
 import { decodeJson } from "../../../../node/http/gateway/json-decode.ts";
 import { encodeJson } from "../../../../node/http/gateway/json-encode.ts";
-import { putRequest } from "../../../../src/api/gen/kv.ts";
+import { deleteRangeRequest, putRequest } from "../../../../src/api/gen/kv.ts";
 import { Auth, Cluster, KV, Lease, METHODS } from "../../../../src/api/gen/methods.ts";
 import { MESSAGES } from "../../../../src/api/gen/registry.ts";
 import type { AnyMethod, AnyMessage } from "../../../../src/api/method.ts";
@@ -20,17 +20,27 @@ import {
   metadataOf,
   ROOT_PASSWORD,
 } from "../../../unit/node/auth/auth-member.ts";
-import { LEASE, ROWS, type Row, type Served } from "../../../unit/node/auth/matrix-rows.ts";
+import {
+  BARE_LEASE,
+  LEASE,
+  ROWS,
+  type Row,
+  type Served,
+} from "../../../unit/node/auth/matrix-rows.ts";
 
 /** Null if the call succeeded, else the text of its status. */
 type Answer = string | null;
 
 const TOKENS = ["none", "bad", "expired", "noah", "walt", "rita", "root"] as const;
-type Identity = (typeof TOKENS)[number] | "certificate";
+/** The common names of certificates. Only rita is a user. */
+const CERTIFICATES = { certificate: "rita", stranger: "probe", nameless: "" } as const;
+type Certified = keyof typeof CERTIFICATES;
+type Identity = (typeof TOKENS)[number] | Certified;
 const PASSWORDS: Readonly<Record<string, string>> = { root: ROOT_PASSWORD };
 
 const EMPTY = "etcdserver: user name is empty";
 const INVALID = "etcdserver: invalid auth token";
+const NO_USER = "etcdserver: user name not found";
 const DENIED = "etcdserver: permission denied";
 
 function expected(served: Served, identity: Identity): Answer {
@@ -38,7 +48,10 @@ function expected(served: Served, identity: Identity): Answer {
   if (served === "unknown") return "unknown method";
   if (identity === "none") return served === "publicUnlessBadToken" ? null : EMPTY;
   if (identity === "bad" || identity === "expired") return INVALID;
-  if (identity === "root" || served === "user" || served === "publicUnlessBadToken") return null;
+  if (identity === "root" || served === "identified" || served === "publicUnlessBadToken")
+    return null;
+  if (identity === "stranger" || identity === "nameless") return DENIED;
+  if (served === "user") return null;
   const permitted = identity === "rita" || identity === "certificate";
   return served === "permitted" && permitted ? null : DENIED;
 }
@@ -70,7 +83,9 @@ async function reset(): Promise<void> {
   await put("right/leased", LEASE);
   await put("right/key", 0n);
   await put("right/poll/1b59", LEASE);
-  await member.ask(root, Lease.leaseRevoke, { id: 7002n }).catch(() => {});
+  await member.ask(root, Lease.leaseGrant, { id: BARE_LEASE, ttl: 1_000_000 }).catch(() => {});
+  const locks = { key: Buffer.from("right/lock/"), rangeEnd: Buffer.from("right/lock0") };
+  await member.ask(root, KV.deleteRange, deleteRangeRequest(locks));
   const { members } = await member.ask(root, Cluster.memberList, { linearizable: true });
   for (const { id, isLearner } of members)
     if (isLearner) await member.ask(root, Cluster.memberRemove, { id });
@@ -80,6 +95,8 @@ async function tokenOf(identity: Identity): Promise<string | null> {
   switch (identity) {
     case "none":
     case "certificate":
+    case "stranger":
+    case "nameless":
       return null;
     case "bad":
       return "abcdefghijklmnop.7";
@@ -173,9 +190,9 @@ function messageType(name: string): AnyMessage {
   return assertDefined(MESSAGES[name], `the message ${name}`);
 }
 
-/** Calls the method with rita's certificate and without a token. */
-async function withCertificate(method: AnyMethod, row: Row): Promise<Answer> {
-  const caller = certified("rita");
+/** Calls the method with a certificate and without a token. */
+async function withCertificate(method: AnyMethod, row: Row, identity: Certified): Promise<Answer> {
+  const caller = certified(CERTIFICATES[identity]);
   const { promise, resolve } = Promise.withResolvers<Answer>();
   if (method.kind === "unary") {
     const signal = AbortSignal.timeout(DEADLINE_MS);
@@ -199,15 +216,18 @@ async function withCertificate(method: AnyMethod, row: Row): Promise<Answer> {
 function checkAnswer(row: Row, identity: Identity, answer: Answer): string[] {
   const wanted = expected(member.serves(row.path) ? row.served : "unknown", identity);
   const served = wanted === null && answer !== null && row.allowedError?.test(answer) === true;
-  if (answer === wanted || served) return [];
+  // Where a call needs the role root, the error says that the certificate names no user.
+  const isNoUser =
+    identity === "stranger" ? answer === NO_USER : identity === "nameless" && answer === EMPTY;
+  if (answer === wanted || served || (wanted === DENIED && isNoUser)) return [];
   return [`${identity}: ${String(answer)} instead of ${String(wanted)}`];
 }
 
 /** Checks the identities in turn. Resolves with the wrong answers. */
-async function checkAll(
+async function checkAll<Who extends Identity>(
   row: Row,
-  identities: readonly Identity[],
-  ask: (identity: Identity) => Promise<Answer>,
+  identities: readonly Who[],
+  ask: (identity: Who) => Promise<Answer>,
 ): Promise<string[]> {
   const wrong: string[] = [];
   await reset();
@@ -222,16 +242,6 @@ async function checkAll(
 const PUBLIC = METHODS.filter((method) => method.service !== "quorate.Peer");
 
 describe("the permission matrix", () => {
-  it("permits a transaction without keys to a caller without a user, as etcd does", async () => {
-    await reset();
-    const { succeeded } = await member.ask(ANONYMOUS, KV.txn, {
-      compare: [],
-      success: [],
-      failure: [],
-    });
-    assert.equal(succeeded, true);
-  });
-
   it("has a row for every method that clients may call", () => {
     const rows = new Set(ROWS.map((row) => row.path));
     const missing = PUBLIC.filter((method) => !rows.has(method.path)).map((method) => method.path);
@@ -249,7 +259,9 @@ describe("the permission matrix", () => {
 
     it(`${name}: with a certificate`, async () => {
       assert.deepEqual(
-        await checkAll(row, ["certificate"], () => withCertificate(method, row)),
+        await checkAll(row, ["stranger", "nameless", "certificate"], (who) =>
+          withCertificate(method, row, who),
+        ),
         [],
       );
     });

@@ -15,12 +15,21 @@ import * as log from "../../../../src/api/gen/log.ts";
 import * as maintenance from "../../../../src/api/gen/maintenance.ts";
 import * as usage from "../../../../src/api/gen/usage.ts";
 import * as watch from "../../../../src/api/gen/watch.ts";
+import { freePorts } from "../../../support/cluster.ts";
 
 /**
- * Callers that may make a request: `public`, all; `publicUnlessBadToken`, all except those with an invalid token; `user`, every
- * user; `permitted`, users with a role that has the keys; `root`, only root; `unknown`, none, since the method does not exist.
+ * Callers that may make a request: `public`, all; `publicUnlessBadToken`, all except those with an invalid token; `identified`,
+ * every user and every certificate; `user`, every user; `permitted`, users with a role that has the keys; `root`, only root;
+ * `unknown`, none, since the method does not exist.
  */
-export type Served = "public" | "publicUnlessBadToken" | "user" | "permitted" | "root" | "unknown";
+export type Served =
+  | "public"
+  | "publicUnlessBadToken"
+  | "identified"
+  | "user"
+  | "permitted"
+  | "root"
+  | "unknown";
 
 export interface Row {
   readonly path: string;
@@ -34,10 +43,13 @@ export interface Row {
   readonly destroys: boolean;
 }
 
-const DESTRUCTIVE = /Delete|Revoke$|MemberAdd|Disable|Lock$|Unlock|Election|deleting/;
+const DESTRUCTIVE = /Delete|Revoke( bare)?$|MemberAdd|Disable|\/Lock\b|Unlock|Election|deleting/;
 
 /** The user "rita" has all permissions on the keys of this lease. */
 export const LEASE = 7001n;
+/** No key is attached to this lease. */
+export const BARE_LEASE = 7002n;
+const MISSING_LEASE = 7003n;
 const KEY = Buffer.from("right/key");
 const END = Buffer.from("right/kez");
 const LEASED = Buffer.from("right/leased");
@@ -113,6 +125,7 @@ const KEY_ROWS: readonly Row[] = [
     "permitted",
     kv.encodeDeleteRangeRequest(kv.deleteRangeRequest({ key: KEY })),
   ),
+  row("KV/Txn empty", "publicUnlessBadToken", kv.encodeTxnRequest(kv.txnRequest({}))),
   row("KV/Txn compare", "permitted", kv.encodeTxnRequest(compared)),
   row("KV/Txn read-only", "permitted", kv.encodeTxnRequest(readOnly)),
   row("KV/Txn deleting", "permitted", kv.encodeTxnRequest(deleting)),
@@ -134,7 +147,7 @@ const KEY_ROWS: readonly Row[] = [
   ),
   row(
     "Lease/LeaseGrant",
-    "user",
+    "identified",
     lease.encodeLeaseGrantRequest(lease.leaseGrantRequest({ ttl: 60 })),
   ),
   row("Lease/LeaseRevoke", "permitted", lease.encodeLeaseRevokeRequest({ id: LEASE })),
@@ -146,18 +159,42 @@ const KEY_ROWS: readonly Row[] = [
   ),
   row(
     "Lease/LeaseTimeToLive",
-    "user",
+    "identified",
     lease.encodeLeaseTimeToLiveRequest({ id: LEASE, keys: false }),
+  ),
+  row("Lease/LeaseRevoke bare", "user", lease.encodeLeaseRevokeRequest({ id: BARE_LEASE })),
+  row(
+    "Lease/LeaseRevoke missing",
+    "user",
+    lease.encodeLeaseRevokeRequest({ id: MISSING_LEASE }),
+    /lease not found/,
+  ),
+  row(
+    "Lease/LeaseKeepAlive bare",
+    "identified",
+    lease.encodeLeaseKeepAliveRequest({ id: BARE_LEASE }),
+  ),
+  row(
+    "Lease/LeaseKeepAlive missing",
+    "identified",
+    lease.encodeLeaseKeepAliveRequest({ id: MISSING_LEASE }),
+  ),
+  row(
+    "Lease/LeaseTimeToLive bare",
+    "identified",
+    lease.encodeLeaseTimeToLiveRequest({ id: BARE_LEASE, keys: true }),
   ),
   row("Lease/LeaseLeases", "permitted", lease.encodeLeaseLeasesRequest({})),
 ];
 
+/** Adds a learner on a port where nothing listens. A URL that was removed in the same second cannot be added again. */
+export async function newLearner(): Promise<Uint8Array> {
+  const peerUrls = [`http://127.0.0.1:${(await freePorts(1))[0]}`];
+  return Buffer.from(cluster.encodeMemberAddRequest({ peerUrls, isLearner: true }));
+}
+
 const CLUSTER_ROWS: readonly Row[] = [
-  row(
-    "Cluster/MemberAdd",
-    "root",
-    cluster.encodeMemberAddRequest({ peerUrls: ["http://127.0.0.1:1"], isLearner: true }),
-  ),
+  row("Cluster/MemberAdd", "root", await newLearner()),
   row(
     "Cluster/MemberRemove",
     "root",
@@ -176,16 +213,21 @@ const CLUSTER_ROWS: readonly Row[] = [
     cluster.encodeMemberPromoteRequest({ id: 99n }),
     /not found/,
   ),
-  row("Cluster/MemberList", "user", cluster.encodeMemberListRequest({ linearizable: true })),
+  row("Cluster/MemberList", "identified", cluster.encodeMemberListRequest({ linearizable: true })),
 ];
 
 const alarm = (action: number): Uint8Array =>
   maintenance.encodeAlarmRequest(maintenance.alarmRequest({ action, alarm: 1, memberId: 99n }));
 
 const MAINTENANCE_ROWS: readonly Row[] = [
-  row("Maintenance/Alarm get", "user", alarm(0)),
+  row("Maintenance/Alarm get", "identified", alarm(0)),
+  row(
+    "Maintenance/Alarm activate",
+    "root",
+    maintenance.encodeAlarmRequest(maintenance.alarmRequest({ action: 1 })),
+  ),
   row("Maintenance/Alarm deactivate", "root", alarm(2)),
-  row("Maintenance/Status", "user", maintenance.encodeStatusRequest({})),
+  row("Maintenance/Status", "identified", maintenance.encodeStatusRequest({})),
   row("Maintenance/Defragment", "root", maintenance.encodeDefragmentRequest({})),
   row("Maintenance/Hash", "root", maintenance.encodeHashRequest({})),
   row("Maintenance/HashKV", "root", maintenance.encodeHashKVRequest({ revision: 0 })),
@@ -321,6 +363,11 @@ const leader: election.LeaderKey = {
 
 const COMPOSED_ROWS: readonly Row[] = [
   row("v3lockpb.Lock/Lock", "permitted", lock.encodeLockRequest({ name: LOCK, lease: LEASE })),
+  row(
+    "v3lockpb.Lock/Lock unleased",
+    "permitted",
+    lock.encodeLockRequest({ name: LOCK, lease: 0n }),
+  ),
   row("v3lockpb.Lock/Unlock", "permitted", lock.encodeUnlockRequest({ key: LOCK })),
   row(
     "v3electionpb.Election/Campaign",
