@@ -1,5 +1,6 @@
 /** The files of the console's page. A build has them beside this module; a checkout bundles them when the console starts. */
 import { readFile } from "node:fs/promises";
+import { getAsset, isSea } from "node:sea";
 
 export interface Asset {
   readonly type: string;
@@ -20,13 +21,17 @@ const SHELL = `<!doctype html>
 </html>
 `;
 
+async function readBuilt(name: string): Promise<string> {
+  return isSea() ? getAsset(name, "utf8") : await readFile(new URL(name, import.meta.url), "utf8");
+}
+
 /** By their path in a URL. */
 export async function loadAssets(): Promise<ReadonlyMap<string, Asset>> {
   const files = import.meta.url.endsWith(".ts")
     ? (await (await import("./bundle-page.ts")).bundlePage(import.meta.dirname)).files
     : null;
   const asset = async (name: string, type: string): Promise<[string, Asset]> => {
-    const body = files?.get(name) ?? (await readFile(new URL(name, import.meta.url), "utf8"));
+    const body = files?.get(name) ?? (await readBuilt(name));
     return [`/${name}`, { type, body }];
   };
   return new Map([

@@ -1,5 +1,6 @@
 /** `process.exit` and an uncaught error wait for the threads of V8 and libuv. Either wait can last forever. */
 import { existsSync } from "node:fs";
+import { isSea } from "node:sea";
 import { inspect } from "node:util";
 import { postponeCollections } from "./collect-garbage.ts";
 
@@ -25,9 +26,12 @@ export function ensurePromptExit(): void {
  */
 function abandonThreads(code: number, unprinted: string): void {
   const { execPath, env, platform } = process;
+  // The standalone program evaluates no script.
+  const [program, ...args] = isSea()
+    ? (["/bin/sh", "-c", `exit ${code}`] as const)
+    : ([execPath, "--eval", `process.exitCode = ${code}`] as const);
   // An upgrade may have removed the program, and a failed `execve` aborts the process.
-  if (platform === "win32" || !existsSync(execPath)) return;
+  if (platform === "win32" || !existsSync(program)) return;
   if (unprinted !== "") process.stderr.write(unprinted);
-  const args = [execPath, "--eval", `process.exitCode = ${code}`];
-  process.execve?.(execPath, args, { ...env, NODE_OPTIONS: "" });
+  process.execve?.(program, [program, ...args], { ...env, NODE_OPTIONS: "" });
 }
