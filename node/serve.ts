@@ -8,9 +8,8 @@ import { dropFreeSegments } from "../src/grpc/send/output.ts";
 import type { HttpHandler, Limits } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import { AssertionError } from "../src/base/assert.ts";
-import { QuorateError } from "../src/base/errors.ts";
 import { Boot, type BootOptions, type BootStart } from "./boot/boot.ts";
-import { findEtcdData } from "./boot/etcd-data.ts";
+import { checkOtherDirectories, fenceMigrated, needsAdoption } from "./boot/etcd-data.ts";
 import { FirstStart } from "./boot/first-start.ts";
 import { BootStatus } from "./http/boot-status.ts";
 import { ProbeServer } from "./http/probe-server.ts";
@@ -30,6 +29,7 @@ import { Stalls } from "./member/stalls.ts";
 import { connectionsFor, descriptorsFor, limitOf } from "./runtime/process-limits.ts";
 import { RECLAIMER_TICK_MS, MemoryReclaimer, processMemory } from "./runtime/memory-reclaimer.ts";
 import { MemberStats } from "./stats/stats.ts";
+import { DataDir } from "./storage/data-dir.ts";
 import { deleteCanceledRestores } from "./storage/canceled-restores.ts";
 import { notifyReady } from "./runtime/systemd-notify.ts";
 import { openMember } from "./boot/open-member.ts";
@@ -75,29 +75,27 @@ export interface ServeOptions {
 export async function serve(options: ServeOptions): Promise<Running> {
   const { config, logger } = options;
   for (const warning of config.warnings) logger.warn({}, warning);
-  if (config.bootDir === null) await refuseBesideEtcd(options);
+  const dataDir = new DataDir(config.dataDir, config.walDir);
+  const isAdopted = config.bootDir === null && needsAdoption(dataDir);
   const first = FirstStart.of(config);
-  try {
+  if (first !== null && !isAdopted)
+    checkOtherDirectories(config, process.env["ETCD_DATA_DIR"] ?? "", logger);
+  const prepare = async (): Promise<MemberTls> => {
     const tls = await openTls(config, logger);
     await first?.checkAddresses(tls);
-    return await start(options, tls);
+    return tls;
+  };
+  try {
+    const tls = await (isAdopted
+      ? (await import("./boot/adopt.ts")).adopt(config, logger, prepare)
+      : prepare());
+    const running = await start(options, tls);
+    fenceMigrated(config, logger);
+    return running;
   } catch (error) {
     await first?.undo();
     throw error;
   }
-}
-
-/** Rejects with "configuration" if clients would find an empty store where etcd had their data. */
-async function refuseBesideEtcd({ config, logger }: ServeOptions): Promise<void> {
-  const found = findEtcdData(config, process.env["ETCD_DATA_DIR"]);
-  if (found === null) return;
-  if (found.isPassedOver) {
-    const fields = { dataDir: config.dataDir, etcdDataDir: found.directory };
-    logger.warn(fields, "starting without etcd's data, since --data-dir names another directory");
-    return;
-  }
-  const { migrationHint } = await import("./cli/migration-hint.ts");
-  throw new QuorateError("configuration", await migrationHint(config, found));
 }
 
 async function start(options: ServeOptions, tls: MemberTls): Promise<Running> {

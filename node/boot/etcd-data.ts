@@ -1,43 +1,148 @@
-/** Finds the data that an etcd with the same settings has left, so that a new member does not hide them with an empty store. */
-import { existsSync, statSync } from "node:fs";
-import { join } from "node:path";
+/**
+ * Finds the data that an etcd with the same settings has left, and keeps etcd away from data that Quorate has taken over.
+ *
+ * ```
+ * <data-dir>/member/snap/    etcd's database `db`, and its snapshots. After an adoption a file, on which etcd fails
+ * <data-dir>/member/wal/     etcd's WAL, unless --wal-dir puts it elsewhere. Quorate's files there have other names
+ * ```
+ */
+import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { codeOf, QuorateError } from "../../src/base/errors.ts";
+import type { Logger } from "../../src/base/ports.ts";
+import { syncDirectoryNow } from "../../src/process/sync-directory.ts";
 import type { Config } from "../config/config.ts";
 import { walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
 
-export interface EtcdData {
-  /** etcd's data directory; null if only its WAL was found. */
-  readonly directory: string | null;
-  /** Whether --wal-dir holds etcd's WAL. */
-  readonly hasWalDir: boolean;
-  /** Whether the user has chosen directories without etcd's data, and so has asked for an empty store. */
-  readonly isPassedOver: boolean;
+/** The first releases told users to restore etcd's data into a directory of this name, inside etcd's. */
+const MIGRATED = "quorate";
+/** etcd opens every WAL file up to the last one, and fails if that is a directory. Quorate passes over directories there. */
+const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
+
+export function snapOf({ member }: DataDir): string {
+  return join(member, "snap");
 }
 
-/** Null if there are none, or if the member has data of its own. `variable` is the value of ETCD_DATA_DIR. */
-export function findEtcdData(config: Config, variable: string | undefined): EtcdData | null {
-  const { dataDir, walDir, name, isDataDirGiven } = config;
-  if (new DataDir(dataDir, walDir).hasMember) return null;
-  const others = [variable ?? "", `${name}.etcd`].filter((each) => each !== "");
-  const directory = existsSync(databaseOf(dataDir))
-    ? dataDir
-    : (others.find(mayHaveDatabase) ?? null);
-  const hasWalDir = walDir !== null && hasEtcdWal(walDir);
-  if (directory === null && !hasWalDir) return null;
-  const isPassedOver = isDataDirGiven && directory !== dataDir && !hasWalDir;
-  return { directory, hasWalDir, isPassedOver };
+export function databaseOf(dataDir: DataDir): string {
+  return join(snapOf(dataDir), "db");
 }
 
-export function databaseOf(directory: string): string {
-  return join(directory, "member", "snap", "db");
+/**
+ * Whether the directory is etcd's, or its adoption was begun. Throws "configuration" if a start would hide data: etcd's behind an
+ * empty store or behind Quorate's, or Quorate's behind etcd's.
+ */
+export function needsAdoption(dataDir: DataDir): boolean {
+  if (dataDir.readText("ADOPTING") !== null) return true;
+  if (dataDir.readText("REVERTING") !== null) return false; // opening the member says what to do
+  const { root, member, wal } = dataDir;
+  const [hasDatabase, hasWal] = [existsSync(databaseOf(dataDir)), hasEtcdWal(wal)];
+  if (dataDir.hasMember || dataDir.readText("RUNS") !== null || dataDir.hasLog) {
+    refuseTwoStores(dataDir);
+    return false;
+  }
+  if (!hasDatabase && !hasWal) return false;
+  if (existsSync(join(root, MIGRATED, "member")) || existsSync(join(wal, FENCE))) {
+    const walDir = hasWal && wal !== join(member, "wal") ? ` --wal-dir=${join(wal, MIGRATED)}` : "";
+    throw refusal(
+      `${root} holds etcd's data, which were migrated earlier: start this member with --data-dir=${join(root, MIGRATED)}${walDir}. To serve etcd's data instead, move ${join(root, MIGRATED)} elsewhere, and delete ${join(wal, FENCE)} if it exists`,
+    );
+  }
+  if (hasDatabase && hasWal) return true;
+  throw refusal(
+    hasWal
+      ? `${wal} holds etcd's WAL, but ${databaseOf(dataDir)} is missing: set --data-dir as it was for etcd. To start with an empty store, name new directories`
+      : `${root} holds etcd's database, but ${wal} has no WAL: set --wal-dir as it was for etcd. If there is no WAL, run "quorate snapshot restore ${databaseOf(dataDir)} --skip-hash-check" with a new --data-dir`,
+  );
 }
 
-/** Only its owner can look into etcd's data directory. For other users, the directory itself has to count. */
-function mayHaveDatabase(directory: string): boolean {
+/** For a directory with Quorate's data. Throws "configuration" if etcd's were copied into it, or if an etcd has served there. */
+export function refuseTwoStores(dataDir: DataDir): void {
+  const { root, member, wal } = dataDir;
+  // An etcd that fails on Quorate's directory leaves an empty database, but no WAL.
+  if (!existsSync(databaseOf(dataDir)) || ![wal, join(member, "wal")].some(hasEtcdWal)) return;
+  throw refusal(
+    `${root} holds data of both etcd and Quorate, which may differ. To serve Quorate's, move ${snapOf(dataDir)} elsewhere. To serve etcd's, move only that directory and etcd's WAL files (*-*.wal) into a new data directory`,
+  );
+}
+
+/**
+ * For a new member. `variable` is the value of ETCD_DATA_DIR, which a flag or a configuration file may have overridden. Throws
+ * "configuration" if clients would find an empty store although the user has not asked for another directory.
+ */
+export function checkOtherDirectories(config: Config, variable: string, logger: Logger): void {
+  const { dataDir, name, isDataDirGiven } = config;
+  const etcdDataDir = [variable, `${name}.etcd`].find(
+    (each) => each !== "" && resolve(each) !== resolve(dataDir) && mayHaveMember(each),
+  );
+  if (etcdDataDir === undefined) return;
+  if (!isDataDirGiven)
+    throw refusal(
+      `${etcdDataDir} holds a member's data, but no setting names it: set --data-dir=${etcdDataDir} to serve them, or name a new directory for an empty store`,
+    );
+  const fields = { dataDir, etcdDataDir };
+  logger.warn(fields, "starting without etcd's data, since --data-dir names another directory");
+}
+
+/** Makes etcd fail to start on this WAL, in one step, without a change to its files. */
+export function raiseFence(wal: string): void {
+  mkdirSync(join(wal, FENCE), { recursive: true, mode: 0o700 });
+  syncDirectoryNow(wal);
+}
+
+export function removeFence(wal: string): void {
+  rmSync(join(wal, FENCE), { recursive: true, force: true });
+  syncDirectoryNow(wal);
+}
+
+/** For a member that serves from DIR/quorate: keeps etcd from serving the older data in DIR. Never throws. */
+export function fenceMigrated({ dataDir, walDir }: Config, logger: Logger): void {
+  const outer = (path: string | null): string | null =>
+    path !== null && basename(resolve(path)) === MIGRATED ? dirname(resolve(path)) : null;
+  const root = outer(dataDir);
+  if (root === null) return;
+  const etcd = new DataDir(root, outer(walDir));
+  if (!existsSync(databaseOf(etcd)) || !hasEtcdWal(etcd.wal)) return;
+  const fence = join(etcd.wal, FENCE);
   try {
-    return statSync(databaseOf(directory)).isFile();
+    const changedMs = (path: string): number => statSync(path).mtimeMs;
+    const migratedMs = changedMs(new DataDir(dataDir, walDir).identityPath);
+    if (walFilesOf(etcd.wal).some((name) => changedMs(join(etcd.wal, name)) > migratedMs))
+      logger.warn(
+        { etcdDataDir: root },
+        "etcd's files have changed since its data were migrated, so it may have accepted writes that this member lacks: save what you need, then delete its directory 'member'",
+      );
+    if (existsSync(fence)) return;
+    raiseFence(etcd.wal);
+    logger.warn(
+      { fence },
+      "etcd can no longer start on its outdated data: delete the fence to allow that",
+    );
+    const note = `Quorate serves newer data from ${MIGRATED}/. While this directory exists, etcd does not start.\n`;
+    writeFileSync(join(fence, "README"), note);
   } catch (error) {
-    const code = error instanceof Error && "code" in error ? error.code : null;
+    const reason = QuorateError.from(error).message;
+    logger.warn(
+      { etcdDataDir: root, reason },
+      "could not keep etcd from serving its outdated data",
+    );
+  }
+}
+
+/** A name that neither the member's directory nor that of the WAL has yet. */
+export function freeName({ member, wal }: DataDir, prefix: string): string {
+  for (let number = 1; ; number++) {
+    const name = `${prefix}.${number}`;
+    if (![member, wal].some((directory) => existsSync(join(directory, name)))) return name;
+  }
+}
+
+/** Only its owner can look into a data directory. For other users, the directory itself has to count. */
+function mayHaveMember(directory: string): boolean {
+  try {
+    return statSync(join(directory, "member")).isDirectory();
+  } catch (error) {
+    const code = codeOf(error);
     return code !== "ENOENT" && code !== "ENOTDIR" && existsSync(directory);
   }
 }
@@ -49,4 +154,8 @@ function hasEtcdWal(directory: string): boolean {
     // Opening the log reports what is wrong with the directory.
     return false;
   }
+}
+
+function refusal(text: string): QuorateError {
+  return new QuorateError("configuration", text);
 }

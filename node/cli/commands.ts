@@ -62,6 +62,11 @@ export const COMMANDS: readonly Listed[] = [
     load: () => import("./offline/wal.ts"),
   },
   {
+    words: "revert",
+    help: "turns the data directory of a stopped cluster of one into etcd's",
+    load: () => import("./offline/revert.ts"),
+  },
+  {
     words: "archive",
     help: "archives a cluster continuously, so that it can be restored to any second",
     load: () => import("../../src/backup/archiver/commands.ts"),

@@ -40,14 +40,15 @@ export type EtcdRows = AsyncGenerator<readonly BoltRow[]>;
 
 export class EtcdExport {
   readonly #sealed: SealedView;
-  readonly #storageVersion: string;
+  readonly #storageVersion: string | null;
   readonly #members: readonly Member[];
 
   /**
    * The caller closes `sealed` after the last row. `storageVersion` is `major.minor.patch`, or empty for a database of
-   * etcd before 3.6, which has no such entry.
+   * etcd before 3.6, which has no such entry. With null, the database names no cluster version either, so that any etcd
+   * starts on it.
    */
-  static async open(sealed: SealedView, storageVersion: string): Promise<EtcdExport> {
+  static async open(sealed: SealedView, storageVersion: string | null): Promise<EtcdExport> {
     const members: Member[] = [];
     for await (const rows of records(sealed, Bucket.members)) {
       for (const [, payload] of rows) members.push(decodeStoredMember(payload));
@@ -55,7 +56,11 @@ export class EtcdExport {
     return new EtcdExport(sealed, storageVersion, members);
   }
 
-  private constructor(sealed: SealedView, storageVersion: string, members: readonly Member[]) {
+  private constructor(
+    sealed: SealedView,
+    storageVersion: string | null,
+    members: readonly Member[],
+  ) {
     this.#sealed = sealed;
     this.#storageVersion = storageVersion;
     this.#members = members;
@@ -162,7 +167,7 @@ export class EtcdExport {
       [Buffer.from(MetaKey.term), u64(term)],
       [Buffer.from(MetaKey.confState), Buffer.from(confState(members))],
     ];
-    if (this.#storageVersion !== "") {
+    if (this.#storageVersion !== null && this.#storageVersion !== "") {
       rows.push([Buffer.from(MetaKey.storageVersion), Buffer.from(this.#storageVersion)]);
     }
     const marks = new Set<string>([MetaKey.scheduled, MetaKey.finished]);
@@ -176,6 +181,7 @@ export class EtcdExport {
   }
 
   async #cluster(): Promise<BoltRow[]> {
+    if (this.#storageVersion === null) return [];
     let version: Buffer = Buffer.from(this.#storageVersion); // used if the cluster version was never set
     const rows: BoltRow[] = [];
     for await (const own of records(this.#sealed, Bucket.meta)) {

@@ -1,33 +1,80 @@
-/** Reads from etcd's database who its members are, and how far it has got. */
-import { open } from "node:fs/promises";
-import { BoltFile } from "../../src/bbolt/reader.ts";
-import { sourceOf } from "./file-bytes.ts";
-import { EtcdBucket, MetaKey } from "./layout.ts";
+/** Finds out from etcd's database and WAL who its members are. */
+import { MembershipChangeKind, storedMember } from "../../src/api/gen/command.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import type { BoltRow } from "../../src/bbolt/reader.ts";
+import { type Member, Members } from "../../src/state-machine/members.ts";
+import { Fields } from "./fields.ts";
+import { EntryType, type EtcdEntry, type EtcdLog } from "./wal.ts";
 
-export interface EtcdCluster {
-  /** Peer URLs by name, without members that have never started. */
-  readonly members: ReadonlyMap<string, readonly string[]>;
-  /** The last entry of the WAL that the database includes. */
+/** Field numbers of `raftpb.ConfChange`. */
+const CONF_CHANGE = { type: 2, id: 3, context: 4 } as const;
+const { addVoter, addLearner, promote, remove, update } = MembershipChangeKind;
+/** In the order of `raftpb.ConfChangeType`. */
+const KINDS = [addVoter, remove, update, addLearner] as const;
+/** No leader has this term. Its entries add the first members. */
+const FIRST_TERM = 1;
+
+/** The buckets `members` and `members_removed`, as of the entry `appliedIndex`. */
+export interface StoredMembers {
+  readonly present: readonly BoltRow[];
+  readonly removed: readonly BoltRow[];
   readonly appliedIndex: number;
 }
 
-/** Rejects if the file cannot be read, or is damaged. */
-export async function readEtcdCluster(path: string): Promise<EtcdCluster> {
-  await using handle = await open(path);
-  const file = await BoltFile.open(sourceOf(handle, (await handle.stat()).size));
-  const scan = await file.scan();
-  const members = new Map<string, readonly string[]>();
-  for await (const rows of scan.rows(EtcdBucket.members)) {
-    for (const [, value] of rows) {
-      const { name, peerURLs } = JSON.parse(value.toString()) as Record<string, unknown>;
-      if (typeof name === "string" && name !== "" && Array.isArray(peerURLs))
-        members.set(name, peerURLs.map(String));
-    }
-  }
-  let appliedIndex = 0;
-  for await (const rows of scan.rows(EtcdBucket.meta)) {
-    const row = rows.find(([key]) => key.toString() === MetaKey.consistentIndex);
-    if (row !== undefined) appliedIndex = Number(row[1].readBigUInt64BE());
-  }
-  return { members, appliedIndex };
+/** Whether the WAL is as `etcdutl snapshot restore` writes it: entries that add the members, a snapshot, and nothing else. */
+export function isFreshlyRestored({ entries, lastIndex, snapshot }: EtcdLog): boolean {
+  const first = entries.filter(({ term }) => term === FIRST_TERM);
+  return lastIndex > 0 && first.length === lastIndex && snapshot?.index === lastIndex;
+}
+
+/** The members after the entry `index`, which is not before `appliedIndex`. Throws if a record is invalid. */
+export function membersAt(stored: StoredMembers, log: EtcdLog, index: number): Members {
+  const changes = log.entries.filter(({ type }) => type === EntryType.confChange).map(changeOf);
+  const applied = changes.filter((change) => change.index <= stored.appliedIndex);
+  const gone = new Set(applied.flatMap(({ kind, member }) => (kind === remove ? [member.id] : [])));
+  // Up to 3.5, etcd does not rely on the members in its database. That may lack the first ones, and have some that are long gone.
+  const first = applied
+    .filter(({ term, member }) => term === FIRST_TERM && !gone.has(member.id))
+    .map(({ member }) => member);
+  const ids = log.snapshot?.ids ?? [];
+  const known = new Set([...ids, ...applied.map(({ member }) => member.id)]);
+  const isComplete = ids.length > 0 || log.entries[0]?.index === 1;
+  const present = stored.present
+    .map(([key, value]) => memberOf(idOf(key), value.toString()))
+    .filter(({ id }) => !isComplete || known.has(id));
+  const removed = stored.removed.map(([key]) => storedMember({ id: idOf(key), removed: true }));
+  const members = new Members({ put() {}, delete() {} });
+  const current = new Map([...first, ...present].map((member) => [member.id, member]));
+  members.bootstrap([...removed.filter(({ id }) => !current.has(id)), ...current.values()]);
+  for (const change of changes)
+    if (change.index > stored.appliedIndex && change.index <= index) members.change(change);
+  return members;
+}
+
+function changeOf(entry: EtcdEntry): EtcdEntry & { kind: number; member: Member } {
+  const fields = new Fields(entry.data);
+  const json = fields.text(CONF_CHANGE.context) || "{}";
+  const kind = KINDS[fields.number(CONF_CHANGE.type)];
+  if (kind === undefined)
+    throw new QuorateError("corruption", `entry ${entry.index} is an unknown change of members`);
+  const { isPromote } = JSON.parse(json) as Record<string, unknown>;
+  const member = memberOf(fields.id(CONF_CHANGE.id), json);
+  return { ...entry, kind: isPromote === true ? promote : kind, member };
+}
+
+/** The id is given, since `JSON.parse` would round it. */
+function memberOf(id: bigint, json: string): Member {
+  const { name, peerURLs, clientURLs, isLearner } = JSON.parse(json) as Record<string, unknown>;
+  const urlsOf = (urls: unknown): string[] => (Array.isArray(urls) ? urls.map(String) : []);
+  return storedMember({
+    id,
+    name: typeof name === "string" ? name : "",
+    peerUrls: urlsOf(peerURLs),
+    clientUrls: urlsOf(clientURLs),
+    isLearner: isLearner === true,
+  });
+}
+
+function idOf(key: Buffer): bigint {
+  return BigInt(`0x${key.toString()}`);
 }

@@ -1,62 +1,212 @@
 /**
- * Tells how far etcd's WAL has got. A file is a series of frames: 8 bytes little-endian, of which the lower 7 are the length of a
- * `walpb.Record`, then the record, padded to a multiple of 8 bytes. Zeros follow the last frame.
+ * etcd's WAL. A file is a series of frames: 8 bytes little-endian, of which the lower 7 are the length of a `walpb.Record`, then the
+ * record, padded to a multiple of 8 bytes. Zeros follow the last frame. The CRC of a record covers its data and those of all records
+ * before it, across files.
  */
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { Reader } from "../../src/api/reader.ts";
+import { existsSync, readdirSync } from "node:fs";
+import type { FileHandle } from "node:fs/promises";
+import { EMPTY } from "../../src/base/bytes.ts";
+import { crc32c } from "../../src/base/checksum.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import { encodeFields, Fields } from "./fields.ts";
+import { readAt } from "./file-bytes.ts";
 
 const WAL_FILE = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
+/** etcd's WAL files, its copies of repaired ones, and those that it has prepared. */
+export const ETCD_WAL_ENTRY: RegExp = /^(?:[0-9a-f]{16}-[0-9a-f]{16}\.wal(?:\.broken)?|\d\.tmp)$/;
+export const FIRST_WAL_FILE = "0000000000000000-0000000000000000.wal";
 const HEADER_BYTES = 8;
-const ENTRY_RECORD = 2;
-const VARINT = 0;
-/** Field numbers of `walpb.Record` and `raftpb.Entry`. */
-const FIELD = { recordType: 1, recordData: 3, entryIndex: 3, entryData: 4 } as const;
+const SECTOR_BYTES = 512;
+/** In the last byte of the header: there is padding, whose length is in the lower bits. */
+const PADDED = 0x80;
 
-/** Oldest first. Throws if the directory cannot be read. */
+const RecordType = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
+export const EntryType = { normal: 0, confChange: 1 } as const;
+/** Field numbers of the messages in etcd's packages `walpb`, `raftpb` and `etcdserverpb`. */
+const RECORD = { type: 1, crc: 2, data: 3 } as const;
+const METADATA = { memberId: 1, clusterId: 2 } as const;
+const ENTRY = { type: 1, term: 2, index: 3, data: 4 } as const;
+const STATE = { term: 1, commit: 3 } as const;
+const SNAPSHOT = { index: 1, term: 2, confState: 3 } as const;
+const CONF_STATE = { voters: 1, learners: 2 } as const;
+
+export interface EtcdEntry {
+  readonly type: number;
+  readonly term: number;
+  readonly index: number;
+  readonly data: Uint8Array;
+}
+
+/** Where etcd's member stands in the log of its cluster. */
+export interface EtcdPosition {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly index: number;
+  readonly term: number;
+}
+
+/** Oldest first; none if the directory does not exist. */
 export function walFilesOf(directory: string): string[] {
-  return readdirSync(directory)
-    .filter((name) => WAL_FILE.test(name))
+  if (!existsSync(directory)) return [];
+  return readdirSync(directory, { withFileTypes: true })
+    .filter((entry) => !entry.isDirectory() && WAL_FILE.test(entry.name))
+    .map(({ name }) => name)
     .toSorted();
 }
 
-/** The index of the last entry that has a request, committed or not. Null if there is none, or the WAL cannot be read. */
-export function lastRequestIndex(directory: string): number | null {
-  try {
-    for (const name of walFilesOf(directory).toReversed()) {
-      const last = [...requestIndexes(readFileSync(join(directory, name)))].at(-1);
-      if (last !== undefined) return last;
+/** What a WAL says once it was read to its end. */
+export class EtcdLog {
+  clusterId = 0n;
+  memberId = 0n;
+  /** The highest term. */
+  term = 0;
+  /** May lag behind acknowledged entries: etcd does not sync when only this changes. */
+  commit = 0;
+  lastIndex = 0;
+  /** The entries that the database lacks, and all changes of the membership, in order. */
+  readonly entries: EtcdEntry[] = [];
+  readonly #snapshots: { readonly index: number; readonly ids: readonly bigint[] }[] = [];
+  readonly #appliedIndex: number;
+  #crc = 0;
+
+  /** `appliedIndex` is that of the database. Rejects with "corruption" where etcd would not start either. */
+  static async read(
+    files: ReadonlyMap<string, FileHandle>,
+    appliedIndex: number,
+  ): Promise<EtcdLog> {
+    const log = new EtcdLog(appliedIndex);
+    for (const [at, [path, handle]] of [...files].entries()) {
+      const bytes = await readAt(handle, 0, (await handle.stat()).size);
+      log.#readFile(path, bytes, at === files.size - 1);
     }
-  } catch {
-    // A crash can tear the last record, which etcd repairs at its next start.
+    return log;
   }
-  return null;
+
+  private constructor(appliedIndex: number) {
+    this.#appliedIndex = appliedIndex;
+  }
+
+  /** The last snapshot that counts, with the members at that entry. etcd 3.4 records none of them. */
+  get snapshot(): { readonly index: number; readonly ids: readonly bigint[] } | null {
+    return this.#snapshots.findLast(({ index }) => index <= this.commit) ?? null;
+  }
+
+  #readFile(path: string, file: Buffer, isLast: boolean): void {
+    for (let at = 0; at + HEADER_BYTES <= file.length && file.readBigUInt64LE(at) !== 0n;) {
+      const start = at + HEADER_BYTES;
+      const length = Number(BigInt.asUintN(56, file.readBigUInt64LE(at)));
+      const mark = file.readUInt8(start - 1);
+      const end = start + length + (mark >= PADDED ? mark & 7 : 0);
+      const record = end > file.length ? null : this.#checked(file.subarray(start, start + length));
+      if (record === null && isLast && isTorn(file, start, end)) return;
+      try {
+        if (record === null) throw new Error("its checksum is wrong");
+        this.#add(record.number(RECORD.type), record.bytes(RECORD.data));
+      } catch (error) {
+        const { message } = QuorateError.from(error);
+        throw new QuorateError("corruption", `${path} has a damaged record at ${at}: ${message}`);
+      }
+      at = end;
+    }
+  }
+
+  /** Null if the record is not the one that was written here. */
+  #checked(bytes: Uint8Array): Fields | null {
+    try {
+      const record = new Fields(bytes);
+      const stored = record.number(RECORD.crc);
+      // etcd deletes old files, so the first one that is left says where the checksum stands.
+      const isFirst = record.number(RECORD.type) === RecordType.crc && this.#crc === 0;
+      if (!isFirst && stored !== crc32c(record.bytes(RECORD.data), this.#crc)) return null;
+      this.#crc = stored;
+      return record;
+    } catch {
+      return null;
+    }
+  }
+
+  #add(type: number, data: Uint8Array): void {
+    const fields = new Fields(data);
+    switch (type) {
+      case RecordType.metadata:
+        this.clusterId = fields.id(METADATA.clusterId);
+        this.memberId = fields.id(METADATA.memberId);
+        return;
+      case RecordType.entry:
+        return this.#addEntry(fields);
+      case RecordType.state:
+        this.term = Math.max(this.term, fields.number(STATE.term));
+        this.commit = fields.number(STATE.commit);
+        return;
+      case RecordType.snapshot: {
+        const members = new Fields(fields.bytes(SNAPSHOT.confState));
+        const ids = [...members.ids(CONF_STATE.voters), ...members.ids(CONF_STATE.learners)];
+        this.#snapshots.push({ index: fields.number(SNAPSHOT.index), ids });
+        return;
+      }
+      case RecordType.crc:
+        return;
+      default:
+        throw new Error(`its type ${type} is unknown`);
+    }
+  }
+
+  #addEntry(fields: Fields): void {
+    const type = fields.number(ENTRY.type);
+    const term = fields.number(ENTRY.term);
+    const index = fields.number(ENTRY.index);
+    // A new leader has replaced these.
+    while ((this.entries.at(-1)?.index ?? -1) >= index) this.entries.pop();
+    this.lastIndex = index;
+    this.term = Math.max(this.term, term);
+    // Copied, since a view would keep the whole file in memory.
+    if (index > this.#appliedIndex || type !== EntryType.normal)
+      this.entries.push({ type, term, index, data: Buffer.from(fields.bytes(ENTRY.data)) });
+  }
 }
 
-function* requestIndexes(file: Buffer): Iterable<number> {
-  for (let at = 0; at + HEADER_BYTES <= file.length;) {
-    const length = file.readUInt32LE(at);
-    if (length === 0) return;
-    at += HEADER_BYTES;
-    const record = fieldsOf(file.subarray(at, at + length));
-    at += Math.ceil(length / 8) * 8;
-    const data = record.get(FIELD.recordData);
-    if (record.get(FIELD.recordType) !== ENTRY_RECORD || typeof data !== "object") continue;
-    const entry = fieldsOf(data);
-    const request = entry.get(FIELD.entryData);
-    if (typeof request === "object" && request.length > 0)
-      yield Number(entry.get(FIELD.entryIndex));
+/** etcd's rule for a write that a crash has interrupted: the file ends within it, or one of its sectors is still empty. */
+function isTorn(file: Buffer, start: number, end: number): boolean {
+  if (end > file.length) return true;
+  for (let at = start; at < end;) {
+    const next = Math.min(end, at - (at % SECTOR_BYTES) + SECTOR_BYTES);
+    if (file.subarray(at, next).every((byte) => byte === 0)) return true;
+    at = next;
   }
+  return false;
 }
 
-/** Both messages have only numbers and bytes. */
-function fieldsOf(message: Uint8Array): Map<number, number | Uint8Array> {
-  const reader = new Reader();
-  reader.open(message, 0, message.length);
-  const fields = new Map<number, number | Uint8Array>();
-  while (reader.at < reader.end) {
-    const tag = reader.tag();
-    fields.set(tag >>> 3, (tag & 7) === VARINT ? reader.uint64() : reader.bytes());
-  }
-  return fields;
+/** A `raftpb.ConfState` of one voter. */
+export function encodeConfState(memberId: bigint): Buffer {
+  return encodeFields({ [CONF_STATE.voters]: memberId });
+}
+
+/** The first WAL file of a cluster's only member, whose database and snapshot hold everything up to `index`. */
+export function buildWalFile({ clusterId, memberId, index, term }: EtcdPosition): Buffer {
+  const snapshot = { [SNAPSHOT.index]: index, [SNAPSHOT.term]: term };
+  const records = [
+    [RecordType.crc, EMPTY],
+    [
+      RecordType.metadata,
+      encodeFields({ [METADATA.memberId]: memberId, [METADATA.clusterId]: clusterId }),
+    ],
+    [RecordType.snapshot, encodeFields({ [SNAPSHOT.index]: 0, [SNAPSHOT.term]: 0 })],
+    [
+      RecordType.snapshot,
+      encodeFields({ ...snapshot, [SNAPSHOT.confState]: encodeConfState(memberId) }),
+    ],
+    [RecordType.state, encodeFields({ [STATE.term]: term, [STATE.commit]: index })],
+  ] as const;
+  let crc = 0;
+  const frames = records.map(([type, data]) => {
+    crc = crc32c(data, crc);
+    const record = encodeFields({ [RECORD.type]: type, [RECORD.crc]: crc, [RECORD.data]: data });
+    const padding = -record.length & 7;
+    const frame = Buffer.alloc(HEADER_BYTES + record.length + padding);
+    frame.writeUInt32LE(record.length);
+    if (padding > 0) frame[HEADER_BYTES - 1] = PADDED | padding;
+    frame.set(record, HEADER_BYTES);
+    return frame;
+  });
+  return Buffer.concat(frames);
 }

@@ -20,6 +20,9 @@
  *   FORCE                   only while the member is being turned into a new cluster of one: the new identity
  *   FORCED                  only if the last start had --force-new-cluster, which the next one then ignores
  *   RESTORING               only while `quorate snapshot restore` writes the directory
+ *   ADOPTING, REVERTING     only while etcd's directory becomes this one, or the reverse (node/boot/adopt.ts, revert.ts)
+ *   snap                    only after an adoption: a note, on which etcd fails
+ *   kept-etcd.<n>/          etcd's files from before an adoption, as in wal/; kept-quorate.<n>/ has those from before a revert
  *   RESERVE                 only while the disk has little space: holds some back for the store (disk-space.ts)
  *   damaged/                the store that was replaced last, kept for analysis; a replaced log is in wal/damaged
  * ```
@@ -57,10 +60,10 @@ const FORMATS = { log: 1, store: 2, snapshot: 1 } as const;
 /** In format 1, LevelDB has all records. In format 2, any store of the directory may have value files. */
 export type StoreFormat = 1 | 2;
 
-const MEMBER_ENTRY =
+export const MEMBER_ENTRY: RegExp =
   /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|usage|times)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
 const STORE = /^store\.\d+$/;
-const LOG_FILE = /^(?:[0-9a-f]{16}\.wal|vote)(?:\.tmp)?$/;
+export const LOG_FILE: RegExp = /^(?:[0-9a-f]{16}\.wal|vote)(?:\.tmp)?$/;
 
 export interface Identity {
   readonly clusterId: bigint;
@@ -81,7 +84,15 @@ export const NO_FENCE: Pick<Identity, "fenceIncarnation" | "usedNonce"> = {
   usedNonce: null,
 };
 
-type SmallFile = "PEERS" | "RUNS" | "SEEN" | "REPAIR" | "FORCE" | "FORCED";
+type SmallFile =
+  | "PEERS"
+  | "RUNS"
+  | "SEEN"
+  | "REPAIR"
+  | "FORCE"
+  | "FORCED"
+  | "ADOPTING"
+  | "REVERTING";
 
 /** Paths below one data directory. */
 export class DataDir {

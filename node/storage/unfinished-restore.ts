@@ -35,13 +35,19 @@ function isOnlyPrepared({ root, member, wal, lockPath }: DataDir): boolean {
     .every((path) => prepared.has(path) || basename(path) === "lost+found");
 }
 
-/** Throws "configuration" if a restore into this directory did not finish. */
-export function refuseUnfinishedRestore(dataDir: DataDir): void {
-  if (!isRestoreUnfinished(dataDir)) return;
-  throw new QuorateError(
-    "configuration",
-    `${dataDir.root} is incomplete, because a restore was interrupted: run the same "quorate snapshot restore" again`,
-  );
+/** What has left each mark, and how to go on. */
+const INTERRUPTED = {
+  RESTORING: 'a restore was interrupted: run the same "quorate snapshot restore" again',
+  ADOPTING: "the adoption of etcd's data was interrupted: start the member as before",
+  REVERTING: 'the return to etcd was interrupted: run the same "quorate revert" again',
+} as const;
+
+/** Throws "configuration" if a restore into this directory did not finish, or a change from or to etcd's files. */
+export function refuseUnfinishedRestore({ root, member }: DataDir): void {
+  for (const [mark, text] of Object.entries(INTERRUPTED)) {
+    if (existsSync(join(member, mark)))
+      throw new QuorateError("configuration", `${root} is incomplete, because ${text}`);
+  }
 }
 
 export function beginRestore(dataDir: DataDir): void {

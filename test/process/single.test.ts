@@ -223,7 +223,7 @@ describe("the program", () => {
     writeFileSync(log, "precious");
     const { code, stderr } = runMain([`--data-dir=${directory.path}`]);
     assert.equal(code, 2, stderr);
-    assert.match(stderr, /holds etcd's data.*\n\n.* snapshot restore /);
+    assert.match(stderr, /cannot adopt etcd's data in .*, and nothing was changed/);
     assert.equal(readFileSync(join(snap, "db"), "utf8"), "precious");
     assert.equal(readFileSync(log, "utf8"), "precious");
   });

@@ -1,0 +1,277 @@
+/**
+ * Turns etcd's data directory into that of a member, in place. Everything happens below `member` and in the directory of the WAL:
+ * the data directory may be a mount point, and kubeadm rolls an upgrade back by replacing `member`.
+ *
+ * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that it lacks, then a log and the identity. etcd passes
+ * over these files. It may serve again after an interruption, so each attempt begins anew.
+ *
+ * 2. Raise the fence, and rename `snap` to the name in `ADOPTING`. From then on, each start completes step 3.
+ *
+ * 3. Put a file in the place of `snap`, exchange the files of the two logs, and delete the fence and `ADOPTING`. Each part can be
+ * repeated, and etcd fails to start after each.
+ */
+import { createHash } from "node:crypto";
+import { existsSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { encodeStoredMember, storedMember } from "../../src/api/gen/command.ts";
+import { Bucket } from "../../src/backend/buckets.ts";
+import { openStore } from "../../src/backend/open-store.ts";
+import { toRecordKey } from "../../src/backend/record.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import type { Logger } from "../../src/base/ports.ts";
+import { replaceFileNow } from "../../src/process/replace-file.ts";
+import { makeDirectoryNow, syncDirectoryNow } from "../../src/process/sync-directory.ts";
+import type { MemberId } from "../../src/raft/types.ts";
+import type { Member } from "../../src/state-machine/members.ts";
+import type { Config } from "../config/config.ts";
+import { isFreshlyRestored } from "../etcd-database/members.ts";
+import { translate } from "../etcd-database/requests.ts";
+import { openStoppedEtcd, type StoppedEtcd } from "../etcd-database/stopped-etcd.ts";
+import { ETCD_WAL_ENTRY } from "../etcd-database/wal.ts";
+import { DataDir, type Identity, NO_FENCE } from "../storage/data-dir.ts";
+import { DiskError, explainDisk } from "../storage/disk-error.ts";
+import { savePeers } from "../storage/peers-file.ts";
+import { applyEntry } from "../storage/replay-log.ts";
+import { StoreWriter } from "../storage/store-writer.ts";
+import {
+  databaseOf,
+  freeName,
+  needsAdoption,
+  raiseFence,
+  removeFence,
+  snapOf,
+} from "./etcd-data.ts";
+import { moveFiles } from "./move-files.ts";
+import {
+  BOOTSTRAP_TERM,
+  createMember,
+  type OpenOptions,
+  openStateMachine,
+  takeLock,
+} from "./open-member.ts";
+import { quietOptions } from "./quiet-options.ts";
+
+/** Below the directory of the WAL. Opening a log deletes files that end like some of etcd's, so it is created apart from them. */
+const NEW_LOG = "adopting";
+/** Entries are applied by its rules, which are etcd's own. Earlier cluster versions select those of Quorate's first releases. */
+const RULES_VERSION = "3.7.0";
+const NOTE = `Quorate has adopted this data directory. This file keeps etcd from starting on it.
+To go back to etcd with today's data, stop Quorate and run: quorate revert --data-dir=DIR [--wal-dir=DIR]
+`;
+
+/**
+ * Resolves with the result of `check`, which is called before anything changes, and rejects if the member could not start anyway.
+ * After a rejection in step 1 or 2, the directory is as it was.
+ */
+export async function adopt<T>(
+  config: Config,
+  logger: Logger,
+  check: () => Promise<T>,
+): Promise<T> {
+  const dataDir = new DataDir(config.dataDir, config.walDir);
+  await using held = new AsyncDisposableStack();
+  held.adopt(await takeLock(dataDir), (lock) => lock.close());
+  if (!needsAdoption(dataDir)) return await check(); // another process was faster
+  let kept = dataDir.readText("ADOPTING")?.trim() ?? null;
+  let checked: T;
+  if (kept !== null && existsSync(join(dataDir.member, kept))) checked = await check();
+  else {
+    kept = freeName(dataDir, "kept-etcd");
+    try {
+      checked = await takeOver({ config, logger, dataDir }, kept, check);
+    } catch (error) {
+      if (existsSync(join(dataDir.member, kept))) throw error;
+      dropAttempt(dataDir);
+      rmSync(dataDir.lockPath, { recursive: true, force: true });
+      throw error;
+    }
+  }
+  finish(dataDir, kept);
+  logger.warn(
+    { kept: [dataDir.member, dataDir.wal].map((directory) => join(directory, kept)) },
+    "adopted etcd's data directory; its files are kept, and 'quorate revert' goes back with today's data",
+  );
+  return checked;
+}
+
+interface Adoption {
+  readonly config: Config;
+  readonly logger: Logger;
+  readonly dataDir: DataDir;
+}
+
+/** Steps 1 and 2. */
+async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promise<T>): Promise<T> {
+  const { config, logger, dataDir } = adoption;
+  const { root, member, wal } = dataDir;
+  const explain = (error: unknown): never => {
+    throw explained(error, root);
+  };
+  await using held = new AsyncDisposableStack();
+  const paths = { database: databaseOf(dataDir), wal, lock: join(member, "ETCD-LOCK") };
+  const etcd = await openStoppedEtcd(paths, held).catch(explain);
+  if (!etcd.isComplete && !config.forceNewCluster) throw oneOfSeveral(root, etcd);
+  const checked = await check();
+  const found = { dataDir: root, bytes: etcd.database.bytes, entries: etcd.pending.length };
+  logger.info(found, "adopting etcd's data directory");
+  const { options, failed } = quietOptions(config);
+  dropAttempt(dataDir);
+  await Promise.race([build(options, dataDir, etcd, kept), failed]).catch(explain);
+  raiseFence(wal);
+  renameSync(snapOf(dataDir), join(member, kept));
+  return checked;
+}
+
+/** Step 1. */
+async function build(
+  options: OpenOptions,
+  dataDir: DataDir,
+  etcd: StoppedEtcd,
+  kept: string,
+): Promise<void> {
+  dataDir.writeText("ADOPTING", kept);
+  const { incarnation, clusterVersion } = await copyDatabase(etcd, dataDir.storePath());
+  const { clusterId, memberId } = etcd.log;
+  const identity: Identity = {
+    clusterId,
+    memberId: memberId as MemberId,
+    incarnation,
+    ...NO_FENCE,
+  };
+  if (etcd.pending.length > 0)
+    await applyPending(options, dataDir.storePath(), etcd, clusterVersion);
+  savePeers(dataDir, etcd.members.list(), memberId);
+  const apart = new DataDir(dataDir.root, join(dataDir.wal, NEW_LOG));
+  makeDirectoryNow(apart.wal);
+  await createMember(options, apart, identity);
+}
+
+/**
+ * The incarnation is the same for all members that were restored from one snapshot. Members with other data have another one, and
+ * never connect to these, although etcd gives them the same ids if their URLs are the same.
+ */
+async function copyDatabase(
+  etcd: StoppedEtcd,
+  path: string,
+): Promise<{ readonly incarnation: bigint; readonly clusterVersion: string }> {
+  const { database, members, appliedIndex, pending } = etcd;
+  const backend = await openStore(path);
+  try {
+    const store = new StoreWriter(backend);
+    const hash = createHash("sha256").update(`${appliedIndex + pending.length}`);
+    const reading = await database.read();
+    for await (const records of reading.records()) {
+      for (const { recordKey, payload } of records) {
+        store.add(recordKey, payload);
+        hash.update(recordKey).update(payload);
+      }
+      await store.drain();
+    }
+    const removed = Array.from(members.removed, (id) => storedMember({ id, removed: true }));
+    for (const member of [...members.list(), ...removed]) {
+      const key = Buffer.alloc(8);
+      key.writeBigUInt64BE(member.id);
+      store.add(toRecordKey(Bucket.members, key), encodeStoredMember(member));
+    }
+    await store.finish(appliedIndex, termOf(etcd));
+    const { clusterVersion } = reading.facts();
+    return { incarnation: hash.digest().readBigUInt64BE() | 2n, clusterVersion };
+  } finally {
+    await backend.close();
+  }
+}
+
+/** Clients have seen etcd's last term. Restored members have the same, whether or not an etcd has sought votes there. */
+function termOf({ log }: StoppedEtcd): number {
+  return isFreshlyRestored(log) ? BOOTSTRAP_TERM : Math.max(log.term, BOOTSTRAP_TERM);
+}
+
+async function applyPending(
+  options: OpenOptions,
+  path: string,
+  etcd: StoppedEtcd,
+  clusterVersion: string,
+): Promise<void> {
+  const machine = await openStateMachine(options, path, {
+    memberId: etcd.log.memberId as MemberId,
+  });
+  try {
+    machine.versions.setCluster(RULES_VERSION);
+    const replay = { machine, clusterVersion, electionMs: options.config.electionMs };
+    const term = termOf(etcd);
+    for (const entry of etcd.pending) {
+      let data: Uint8Array;
+      try {
+        data = translate(entry, replay);
+      } catch (error) {
+        throw new QuorateError(
+          "configuration",
+          `entry ${entry.index} is only in the WAL, and cannot be applied: ${QuorateError.from(error).message}. Start etcd once more, write a key, and stop it with SIGTERM`,
+        );
+      }
+      await applyEntry(machine, { index: entry.index, term, data });
+    }
+  } finally {
+    await machine.close();
+  }
+}
+
+/** Step 3. */
+function finish(dataDir: DataDir, kept: string): void {
+  const { member, wal } = dataDir;
+  syncDirectoryNow(member);
+  // An etcd that has failed at the fence has left an empty database.
+  if (existsSync(join(snapOf(dataDir), "/")))
+    rmSync(snapOf(dataDir), { recursive: true, force: true });
+  replaceFileNow(snapOf(dataDir), NOTE);
+  moveFiles(wal, join(wal, kept), (name) => ETCD_WAL_ENTRY.test(name));
+  moveFiles(join(wal, NEW_LOG), wal, () => true);
+  rmSync(join(wal, NEW_LOG), { recursive: true, force: true });
+  removeFence(wal);
+  dataDir.writeText("ADOPTING", null);
+}
+
+/** Undoes steps 1 and 2, as long as `snap` is in its place. */
+function dropAttempt(dataDir: DataDir): void {
+  dataDir.dropUnfinished();
+  rmSync(join(dataDir.wal, NEW_LOG), { recursive: true, force: true });
+  removeFence(dataDir.wal);
+  syncDirectoryNow(dataDir.member);
+  dataDir.writeText("ADOPTING", null);
+}
+
+function explained(thrown: unknown, root: string): QuorateError {
+  const error = QuorateError.from(explainDisk(thrown, root));
+  const head = `cannot adopt etcd's data in ${root}, and nothing was changed`;
+  if (error instanceof DiskError)
+    return new DiskError(error.code, `${head}: ${error.message}`, thrown);
+  // Not "corruption", for which the member would ask to be replaced.
+  const remedy = error.code === "configuration" ? "" : `. If etcd still starts, ${BY_SNAPSHOT}`;
+  return new QuorateError("configuration", `${head}: ${error.message}${remedy}`);
+}
+
+const BY_SNAPSHOT = 'save a snapshot and run "quorate snapshot restore". If not, restore a backup';
+
+function oneOfSeveral(root: string, { members, log }: StoppedEtcd): QuorateError {
+  const nameOf = ({ name, peerUrls }: Member): string => name || peerUrls.join(",");
+  const others = members.list().filter(({ id }) => id !== log.memberId);
+  const names = others.length === 0 ? "" : ` (with ${others.map(nameOf).join(", ")})`;
+  return new QuorateError(
+    "configuration",
+    `${root} holds etcd's data of one member of a larger cluster${names}. Quorate cannot join etcd's members, so nothing was changed. Start etcd here again, then choose:
+
+With a pause of seconds (docs/live-migration.md):
+  1. etcdctl snapshot save backup.db
+  2. For each new member, with a new --data-dir and its own URLs: quorate snapshot restore backup.db --follow=etcd
+  3. Start these members with --follow-endpoints set to etcd's client URLs.
+  4. Run "quorate ctl follow switch" against them, and move the clients.
+
+With downtime (docs/backup-and-migration.md):
+  1. Stop the clients that write, and run: etcdctl snapshot save backup.db
+  2. Stop etcd on all members, and move their data directories aside.
+  3. For each member, with its --name, --data-dir, --initial-cluster and --initial-advertise-peer-urls: quorate snapshot restore backup.db
+  4. Start the members with etcd's flags.
+
+If the other members are lost for good, start this one once with --force-new-cluster.`,
+  );
+}

@@ -1,0 +1,13 @@
+/** Moves files within a file system, so that a crash leaves each of them in one of the two places. */
+import { existsSync, readdirSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { makeDirectoryNow, syncDirectoryNow } from "../../src/process/sync-directory.ts";
+
+/** Moves the entries of `from` that `isMoved` selects into `to`, which is created if there are any. Can be repeated. */
+export function moveFiles(from: string, to: string, isMoved: (name: string) => boolean): void {
+  const names = existsSync(from) ? readdirSync(from).filter(isMoved) : [];
+  if (names.length > 0) makeDirectoryNow(to);
+  for (const name of names) renameSync(join(from, name), join(to, name));
+  // Also if nothing was left to move: the attempt before may have ended here.
+  for (const directory of [to, from]) if (existsSync(directory)) syncDirectoryNow(directory);
+}

@@ -1,0 +1,139 @@
+/**
+ * Turns the data directory of a cluster's only member into etcd's, in place, with the same ids.
+ *
+ * 1. Write etcd's files under other names. The member may serve again after an interruption, so each attempt begins anew.
+ *
+ * 2. Write `REVERTING`. From then on no member starts here, and each attempt completes step 3.
+ *
+ * 3. Behind the fence, put etcd's files in place, and move Quorate's to the name in `REVERTING`. Delete the fence, then `REVERTING`.
+ * Each part can be repeated, even after etcd has started.
+ */
+import { existsSync, lchownSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { QuorateError } from "../../src/base/errors.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
+import { makeDirectoryNow, syncDirectoryNow } from "../../src/process/sync-directory.ts";
+import type { Member } from "../../src/state-machine/members.ts";
+import type { Config } from "../config/config.ts";
+import { EtcdDatabase } from "../etcd-database/database.ts";
+import { EtcdExport } from "../etcd-database/export.ts";
+import { buildSnapFile } from "../etcd-database/snap-file.ts";
+import { buildWalFile, ETCD_WAL_ENTRY, FIRST_WAL_FILE } from "../etcd-database/wal.ts";
+import { DataDir, LOG_FILE, MEMBER_ENTRY } from "../storage/data-dir.ts";
+import { replayLog } from "../storage/replay-log.ts";
+import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
+import { freeName, raiseFence, refuseTwoStores, removeFence, snapOf } from "./etcd-data.ts";
+import { moveFiles } from "./move-files.ts";
+import { type Opened, openMember, takeLock } from "./open-member.ts";
+import { quietOptions } from "./quiet-options.ts";
+
+/** The directory for etcd's new files, below both the member's directory and that of the WAL. */
+const NEW_FILES = "reverting";
+
+/** Resolves with the name under which Quorate's files are kept. Rejects with "configuration" if the member runs, or has peers. */
+export async function revert(config: Config, signal: AbortSignal): Promise<string> {
+  const dataDir = new DataDir(config.dataDir, config.walDir);
+  await using held = new AsyncDisposableStack();
+  let kept = dataDir.readText("REVERTING")?.trim() ?? null;
+  if (kept !== null) held.adopt(await takeLock(dataDir), (lock) => lock.close());
+  else {
+    refuseUnfinishedRestore(dataDir);
+    if (!dataDir.hasMember)
+      throw new QuorateError("configuration", `${dataDir.root} holds no member of Quorate`);
+    refuseTwoStores(dataDir);
+    const { options, failed } = quietOptions(config);
+    const opened = held.adopt(await openMember(options), ({ unlock }) => unlock());
+    try {
+      await Promise.race([writeEtcdFiles(opened, signal), failed]);
+    } catch (error) {
+      dropNewFiles(dataDir);
+      throw error;
+    } finally {
+      await opened.machine.close();
+      await opened.wal.close();
+    }
+    kept = freeName(dataDir, "kept-quorate");
+    dataDir.writeText("REVERTING", kept);
+  }
+  finish(dataDir, kept);
+  return kept;
+}
+
+/** Step 1. */
+async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void> {
+  const { dataDir, identity, machine, wal, hardState } = opened;
+  // Entries after the commit index count only if no other member has a say in them.
+  await replayLog(machine, wal, hardState.commit, signal);
+  soleMember(opened);
+  await replayLog(machine, wal, wal.lastIndex(), signal);
+  const self = soleMember(opened);
+  dropNewFiles(dataDir);
+  const [snap, log] = [join(dataDir.member, NEW_FILES), join(dataDir.wal, NEW_FILES)];
+  for (const directory of [snap, log]) makeDirectoryNow(directory);
+  const sealed = await machine.buffer.sealedView();
+  try {
+    const database = await EtcdDatabase.open(await EtcdExport.open(sealed, null));
+    await replaceFile(join(snap, "db"), async (file) => {
+      for await (const piece of database.pieces()) {
+        signal.throwIfAborted();
+        await file.writeFile(piece);
+      }
+    });
+  } finally {
+    await sealed.view.close();
+  }
+  const position = { ...identity, index: sealed.appliedIndex, term: sealed.term };
+  const [name, bytes] = buildSnapFile(position, self);
+  await replaceFile(join(snap, name), (file) => file.writeFile(bytes));
+  await replaceFile(join(log, FIRST_WAL_FILE), (file) => file.writeFile(buildWalFile(position)));
+  for (const directory of [snap, log]) giveToOwner(directory, dataDir.member);
+}
+
+/** Step 3. */
+function finish(dataDir: DataDir, kept: string): void {
+  const { member, wal } = dataDir;
+  const [snap, log] = [join(member, NEW_FILES), join(wal, NEW_FILES)];
+  if (existsSync(snap)) {
+    if (!existsSync(join(log, FIRST_WAL_FILE)))
+      throw new QuorateError(
+        "configuration",
+        `${log} is missing: use the same --wal-dir as before`,
+      );
+    raiseFence(wal);
+    // The note of an adoption, or what an etcd has left that failed to start.
+    rmSync(snapOf(dataDir), { recursive: true, force: true });
+    moveFiles(wal, join(wal, kept), (name) => ETCD_WAL_ENTRY.test(name));
+    renameSync(snap, snapOf(dataDir));
+    syncDirectoryNow(member);
+  }
+  moveFiles(log, wal, () => true);
+  moveFiles(wal, join(wal, kept), (name) => LOG_FILE.test(name));
+  const isMoved = (name: string): boolean =>
+    MEMBER_ENTRY.test(name) && !["wal", "LOCK"].includes(name);
+  moveFiles(member, join(member, kept), isMoved);
+  dropNewFiles(dataDir);
+  removeFence(wal);
+  dataDir.writeText("REVERTING", null);
+  rmSync(dataDir.lockPath, { recursive: true, force: true });
+}
+
+function dropNewFiles({ member, wal }: DataDir): void {
+  for (const directory of [member, wal])
+    rmSync(join(directory, NEW_FILES), { recursive: true, force: true });
+}
+
+/** An administrator runs the command as root, but etcd usually runs as the user that owns `like`. */
+function giveToOwner(directory: string, like: string): void {
+  if (process.getuid?.() !== 0) return;
+  const { uid, gid } = statSync(like);
+  for (const name of ["", ...readdirSync(directory)]) lchownSync(join(directory, name), uid, gid);
+}
+
+function soleMember({ dataDir, identity, machine }: Opened): Member {
+  const [self, other] = machine.members.list();
+  if (self?.id === identity.memberId && other === undefined) return self;
+  throw new QuorateError(
+    "configuration",
+    `${dataDir.root} belongs to one member of a larger cluster: run "quorate snapshot save", and restore that file for each member with etcd's own etcdutl`,
+  );
+}

@@ -1,0 +1,31 @@
+/** `quorate revert --data-dir DIR`: makes the data directory of a stopped member etcd's. */
+import { join } from "node:path";
+import * as flag from "../../../src/process/flag.ts";
+import { revert } from "../../boot/revert.ts";
+import { loadConfig } from "../../config/config.ts";
+import { DataDir } from "../../storage/data-dir.ts";
+import { command, usageError } from "./command.ts";
+
+export const COMMAND = command({
+  usage: "--data-dir DIR",
+  about:
+    "Turns the data directory of a stopped cluster of one into that of etcd, with today's data and the same IDs. Quorate's files are kept\nin it. If the command is interrupted, run it again.",
+  flags: {
+    "data-dir": flag.text(null, "data directory of the member", { placeholder: "DIR" }),
+    "wal-dir": flag.text(
+      null,
+      "directory of its write-ahead log, if not below the data directory",
+      { placeholder: "DIR" },
+    ),
+  },
+  async run({ "data-dir": root, "wal-dir": walDir }, io) {
+    if (!root) throw usageError("missing flag: --data-dir");
+    const flags = [`--data-dir=${root}`, ...(walDir === null ? [] : [`--wal-dir=${walDir}`])];
+    const config = loadConfig(flags, {});
+    const kept = await revert(config, io.signal);
+    const { member, wal } = new DataDir(config.dataDir, config.walDir);
+    io.stdout.write(
+      `${root} now holds etcd's data: start etcd with the same flags.\nQuorate's files are kept in ${join(member, kept)} and ${join(wal, kept)}.\n`,
+    );
+  },
+});

@@ -1,0 +1,69 @@
+/** Reads and writes, by field number, the few protobuf messages that only etcd's files contain. They have only numbers and bytes. */
+import { Reader } from "../../src/api/reader.ts";
+import { openWriter } from "../../src/api/writer.ts";
+import { EMPTY } from "../../src/base/bytes.ts";
+
+const VARINT = 0;
+const LENGTH_DELIMITED = 2;
+
+export class Fields {
+  readonly #values: (readonly [field: number, value: bigint | Uint8Array])[] = [];
+
+  /** Throws if the message is invalid. The values are views of it. */
+  constructor(message: Uint8Array) {
+    const reader = new Reader();
+    reader.open(message, 0, message.length);
+    while (reader.at < reader.end) {
+      const tag = reader.tag();
+      const type = tag & 7;
+      if (type !== VARINT && type !== LENGTH_DELIMITED) throw new Error(`wire type ${type}`);
+      this.#values.push([tag >>> 3, type === VARINT ? reader.uint64Id() : reader.bytes()]);
+    }
+  }
+
+  /** The numbers of the fields that are present. */
+  get present(): number[] {
+    return this.#values.map(([field]) => field);
+  }
+
+  /** The values of a repeated field that is not packed. */
+  ids(field: number): bigint[] {
+    return this.#values.flatMap(([at, value]) =>
+      at === field && typeof value === "bigint" ? [value] : [],
+    );
+  }
+
+  id(field: number): bigint {
+    const value = this.#last(field);
+    return typeof value === "bigint" ? value : 0n;
+  }
+
+  number(field: number): number {
+    return Number(this.id(field));
+  }
+
+  bytes(field: number): Uint8Array {
+    const value = this.#last(field);
+    return typeof value === "object" ? value : EMPTY;
+  }
+
+  text(field: number): string {
+    return Buffer.from(this.bytes(field)).toString();
+  }
+
+  #last(field: number): bigint | Uint8Array | undefined {
+    return this.#values.findLast(([at]) => at === field)?.[1];
+  }
+}
+
+export function encodeFields(
+  fields: Readonly<Record<number, number | bigint | Uint8Array>>,
+): Buffer {
+  const writer = openWriter();
+  // The writer fills its buffer from the end.
+  for (const [field, value] of Object.entries(fields).toReversed()) {
+    if (typeof value === "object") writer.bytes(Number(field) * 8 + LENGTH_DELIMITED, value);
+    else writer.id(Number(field) * 8 + VARINT, BigInt(value));
+  }
+  return Buffer.from(writer.finish());
+}

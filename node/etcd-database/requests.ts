@@ -1,0 +1,135 @@
+/** Translates the requests in etcd's log into commands that have the same effect here, whether they succeeded there or not. */
+import {
+  type Command,
+  type CommandKind,
+  decodeCommand,
+  encodeCommand,
+} from "../../src/api/gen/command.ts";
+import type { RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
+import { AlarmType } from "../../src/api/gen/maintenance.ts";
+import { EMPTY } from "../../src/base/bytes.ts";
+import { grantedTtl, NO_LEASE } from "../../src/lease/lessor.ts";
+import { CommandField } from "../../src/state-machine/command.ts";
+import type { StateMachine } from "../../src/state-machine/state-machine.ts";
+import { isSince37 } from "../../src/state-machine/versions.ts";
+import { encodeFields, Fields } from "./fields.ts";
+import { EntryType, type EtcdEntry } from "./wal.ts";
+
+/** Field numbers of `etcdserverpb.InternalRaftRequest`, of its header, and of a request of the v2 API. */
+const REQUEST = { id: 1, v2: 2, header: 100 } as const;
+const HEADER = { user: 2, authRevision: 3 } as const;
+const V2_REQUEST = { method: 2, path: 3 } as const;
+
+/** The commands by their fields in etcd's request. Their messages are the same. */
+const COMMANDS: Readonly<Record<number, CommandField>> = {
+  4: CommandField.put,
+  5: CommandField.deleteRange,
+  6: CommandField.txn,
+  7: CommandField.compaction,
+  8: CommandField.leaseGrant,
+  9: CommandField.leaseRevoke,
+  10: CommandField.alarm,
+  11: CommandField.leaseCheckpoint,
+  1000: CommandField.authEnable,
+  1011: CommandField.authDisable,
+  1100: CommandField.authUserAdd,
+  1101: CommandField.authUserDelete,
+  1103: CommandField.authUserChangePassword,
+  1104: CommandField.authUserGrantRole,
+  1105: CommandField.authUserRevokeRole,
+  1200: CommandField.authRoleAdd,
+  1201: CommandField.authRoleDelete,
+  1203: CommandField.authRoleGrantPermission,
+  1204: CommandField.authRoleRevokePermission,
+};
+const WITHOUT_EFFECT: ReadonlySet<number> = new Set([
+  // Reads of keys, of the state of authentication, of users and of roles.
+  3, 1013, 1102, 1106, 1107, 1202,
+  // A login. Clients log in again when their token is unknown.
+  1012,
+  // The cluster's version, a member's name and client URLs, and downgrades. The members set these anew.
+  1300,
+  1301, 1302,
+]);
+
+export interface Replay {
+  /** At the entry before, and with the rules of etcd 3.7. */
+  readonly machine: StateMachine;
+  readonly electionMs: number;
+  /** Of etcd; empty if it is unknown. */
+  readonly clusterVersion: string;
+}
+
+/** The data of the entry to apply; empty if it changes nothing in the store. Throws with the reason if its effect is unknown. */
+export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array {
+  if (type === EntryType.confChange || data.length === 0) return EMPTY;
+  if (type !== EntryType.normal) throw new Error(`its type ${type} is unknown`);
+  const request = new Fields(data);
+  if (request.present.includes(REQUEST.v2)) return skipV2(request);
+  const [field = 0] = request.present.filter((at) => at !== REQUEST.id && at !== REQUEST.header);
+  if (WITHOUT_EFFECT.has(field)) return EMPTY;
+  const own = COMMANDS[field];
+  const { kind } = decodeCommand(encodeFields(own ? { [own]: request.bytes(field) } : {}));
+  if (kind === null) throw new Error(`its kind of request (${field}) is unknown`);
+  const header = new Fields(request.bytes(REQUEST.header));
+  const user = header.text(HEADER.user);
+  const command: Command = {
+    requestId: 0n,
+    user,
+    authRevision: header.number(HEADER.authRevision),
+    own: !isChecked(kind, user, replay.machine),
+    kind,
+  };
+  const doubt = doubtOf(command, kind, replay);
+  if (doubt !== null) throw new Error(doubt);
+  // etcd raises a short time to live when it applies the entry, and Quorate before it proposes one.
+  if (kind.kind === "leaseGrant") kind.value.ttl = grantedTtl(kind.value.ttl, replay.electionMs);
+  return Buffer.from(encodeCommand(command));
+}
+
+/** Up to 3.5, etcd keeps facts about its members below /0 of the v2 store. Users' keys are below /1. */
+function skipV2(request: Fields): Uint8Array {
+  const isRead = ["QGET", "SYNC"].includes(request.text(V2_REQUEST.method));
+  if (isRead || request.text(V2_REQUEST.path).startsWith("/0/")) return EMPTY;
+  throw new Error("it is a write of the v2 API, which Quorate does not have");
+}
+
+/** Whether etcd checks permissions when it applies the entry. For other requests, it has done so before. */
+function isChecked(kind: CommandKind, user: string, { auth, lessor }: StateMachine): boolean {
+  if (kind.kind === "leaseRevoke")
+    return auth.rootError(user) !== null && (lessor.keysOf(kind.value.id)?.length ?? 0) > 0;
+  return ["put", "deleteRange", "txn"].includes(kind.kind) || kind.kind.startsWith("auth");
+}
+
+/** Why etcd may have acknowledged what would not be applied here; null if it has not. Its files do not name its patch release. */
+function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | null {
+  const { alarms, auth, authorizer } = replay.machine;
+  if (kind.kind === "authUserAdd" || kind.kind === "authUserChangePassword") {
+    const { password, hashedPassword } = kind.value;
+    if (password !== "" && hashedPassword === "") return "it has a password that is not hashed";
+  }
+  if (kind.kind.startsWith("auth") && alarms.isFrozen)
+    return "it changes users or roles of a frozen cluster";
+  if (kind.kind !== "txn") return null;
+  const errorOf = (value: TxnRequest): unknown => alarms.errorFor({ kind: "txn", value });
+  const shallow = asOlderReleasesCheck(kind.value);
+  if (alarms.isRaised(AlarmType.nospace) && errorOf(kind.value) !== errorOf(shallow))
+    return "only some releases of etcd accept this nested transaction during a NOSPACE alarm";
+  const isDenied = (value: TxnRequest): boolean =>
+    auth.enabled && authorizer.checkEntry(command, { kind: "txn", value }) !== null;
+  return !isSince37(replay.clusterVersion) && isDenied(kind.value) && !isDenied(shallow)
+    ? "only some releases of etcd permit this transaction to its user"
+    : null;
+}
+
+/** They look neither into nested transactions, nor at the lease and the previous value of a put. */
+function asOlderReleasesCheck(txn: TxnRequest): TxnRequest {
+  const reduce = (ops: readonly RequestOp[]): RequestOp[] =>
+    ops.flatMap(({ request }): RequestOp[] => {
+      if (request?.kind === "requestTxn") return [];
+      if (request?.kind !== "requestPut") return [{ request }];
+      const value = { ...request.value, lease: NO_LEASE, prevKv: false };
+      return [{ request: { kind: "requestPut", value } }];
+    });
+  return { ...txn, success: reduce(txn.success), failure: reduce(txn.failure) };
+}
