@@ -36,8 +36,12 @@ export async function launch(name, folder, { mayFetch = true } = {}) {
   // The new Node runs this launcher again, by the same path: the name of a link to it selects the program.
   const args = process.argv.slice(1);
   const descriptors = descriptorsFor(args);
-  // systemd accepts the message that a service is ready only from the process that it has started.
-  if (process.env.NOTIFY_SOCKET) replaceProcess(node, args, descriptors);
+  replaceProcess(node, args, descriptors);
+  runAsChild(name, node, args, descriptors);
+}
+
+/** Only where the process cannot be replaced. It then stands in for the program, as far as a parent can. */
+function runAsChild(name, node, args, descriptors) {
   const stdio = Array.from({ length: Math.max(...descriptors) + 1 }, (_, at) =>
     descriptors.includes(at) ? at : "ignore",
   );
@@ -50,7 +54,19 @@ export async function launch(name, folder, { mayFetch = true } = {}) {
     );
     process.exit(2);
   });
-  child.on("exit", endAs);
+  if (child.pid === undefined) return;
+  const guard = guardAgainstKill(child.pid);
+  child.on("exit", (code, signal) => {
+    guard.kill("SIGKILL");
+    endAs(code, signal);
+  });
+}
+
+/** SIGKILL cannot be forwarded, but it closes the input of this shell, which then kills the program. */
+function guardAgainstKill(pid) {
+  const options = { detached: true, stdio: ["pipe", "ignore", "ignore"] };
+  const script = 'read -r _; kill -KILL "$0"';
+  return spawn("/bin/sh", ["-c", script, String(pid)], options).on("error", () => {});
 }
 
 /** The standard streams, and open files that `args` name, as for a shell's `<(…)`. Node marks them to be closed by exec. */
@@ -60,7 +76,10 @@ function descriptorsFor(args) {
   return [0, 1, 2, ...open.map(([, number]) => Number(number))];
 }
 
-/** Returns only if it fails. `process.execve` is missing in Node 20, and aborts the process if the program cannot run. */
+/**
+ * Supervisors signal the process that they have started, and systemd accepts only its message that a service is ready. Returns
+ * only if it fails. `process.execve` is missing in Node 20, and aborts the process if the program cannot run.
+ */
 function replaceProcess(program, args, descriptors) {
   try {
     const libc = createRequire(import.meta.url)("koffi").load(null);
@@ -68,7 +87,7 @@ function replaceProcess(program, args, descriptors) {
     for (const descriptor of descriptors) control(descriptor, F_SETFD, 0);
     libc.func("int execv(const char *, const char **)")(program, [program, ...args, null]);
   } catch {
-    // koffi is optional. Without it, the member logs what the unit needs.
+    // koffi is optional.
   }
 }
 

@@ -15,7 +15,7 @@ const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {
 
 const EXIT_FAILURE = 1;
 /**
- * One Ctrl-C can arrive several times: npm and the launcher forward a signal that the terminal has also sent to this process. A
+ * One Ctrl-C can arrive several times: npm forwards a signal that the terminal has also sent to this process. A
  * later signal is a second Ctrl-C: the user does not want to wait until the command has cleaned up.
  */
 const SAME_SIGNAL_MS = 1_000;

@@ -15,7 +15,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { UNUSED_SIGNALS } from "../../node/runtime/end-signals.ts";
-import { run } from "../support/tools.ts";
+import { run, Running, until } from "../support/tools.ts";
 
 const BIN = fileURLToPath(new URL("../../node/bin", import.meta.url));
 
@@ -115,11 +115,35 @@ test("the launcher does not use an old Node that the application has installed",
   match(stderr, /needs Node 24 or newer, .*access to npm's registry.*\n.*npm ENOENT/);
 });
 
-for (const NOTIFY_SOCKET of ["", "unused"])
-  test(`the program can read a descriptor that an argument names, with NOTIFY_SOCKET="${NOTIFY_SOCKET}"`, (context) => {
-    const root = folder(context);
-    symlinkSync(process.execPath, join(bundledBin(root), "node"));
+/** Without koffi, the launcher cannot replace its process. */
+function withBundledNode(context: TestContext, koffi: "with" | "without"): string {
+  const root = folder(context);
+  symlinkSync(process.execPath, join(bundledBin(root), "node"));
+  if (koffi === "with")
     symlinkSync(join(BIN, "../../node_modules/koffi"), join(root, "node_modules/koffi"));
+  return root;
+}
+
+for (const koffi of ["with", "without"] as const)
+  test(`the program has the name of a link to the launcher, and SIGKILL ends it, ${koffi} koffi`, async (context) => {
+    const root = withBundledNode(context, koffi);
+    const program =
+      "console.log(process.pid, process.argv[1]); setTimeout(() => console.log('alive'), 10_000);";
+    writeFileSync(join(root, "node/main.ts"), program);
+    const link = join(root, "etcd");
+    symlinkSync(join(root, "node/bin/quorate.js"), link);
+    const launcher = new Running([process.execPath, OLD_NODE, link]);
+    await until("the program runs", 20_000, () => launcher.stdout.endsWith("\n"));
+    launcher.child.kill("SIGKILL");
+    // The output ends with the last process that has it.
+    const [pid, ...rest] = (await launcher.finished).stdout.trim().split(" ");
+    equal(rest.join(" "), link);
+    equal(Number(pid) === launcher.child.pid, koffi === "with");
+  });
+
+for (const koffi of ["with", "without"] as const)
+  test(`the program can read a descriptor that an argument names, ${koffi} koffi`, (context) => {
+    const root = withBundledNode(context, koffi);
     const code =
       'process.getBuiltinModule("fs").readFileSync(process.argv[2].split("=")[1], "utf8")';
     writeFileSync(join(root, "node/main.ts"), `console.log(${code});\n`);
@@ -130,7 +154,6 @@ for (const NOTIFY_SOCKET of ["", "unused"])
       "bash",
       ["-c", script, "-", process.execPath, OLD_NODE, launcher],
       {
-        env: { ...process.env, NOTIFY_SOCKET },
         timeout: 20_000,
         encoding: "utf8",
       },
