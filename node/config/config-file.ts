@@ -17,6 +17,8 @@ export interface FileSettings {
   /** File and line of each value, by flag name, for error messages. */
   readonly places: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
+  /** The keys by which an older etcd named a trusted CA, with their places, and the flags of today. */
+  readonly outdated: readonly { readonly key: string; readonly flag: string }[];
 }
 
 /** Limit for nested sections. etcd has four levels, and a section that contains itself has no end. */
@@ -78,7 +80,19 @@ export function readYaml(file: string, text: string): FileSettings {
   }
   for (const entry of unread) warnings.push(explainUnread(file, entry, values));
   if (values.size === 0) warnings.push(`${file} sets no flags: all flags have their defaults`);
-  return { values, places, warnings };
+  const outdated = unread
+    .filter(
+      ({ path, value }) =>
+        /ca-file$/i.test(path) &&
+        OLDER_KEYS.has(path.toLowerCase()) &&
+        !isEmpty(value) &&
+        String(value) !== "",
+    )
+    .map(({ path, line }) => ({
+      key: `line ${line} of ${file}: ${path}`,
+      flag: /^peer/i.test(path) ? "peer-trusted-ca-file" : "trusted-ca-file",
+    }));
+  return { values, places, warnings, outdated };
 }
 
 /**

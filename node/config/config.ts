@@ -4,6 +4,7 @@ import { decodeText } from "../../src/base/text.ts";
 import { readUserBytes } from "../../src/base/user-file.ts";
 import { readFlags } from "../../src/process/flag-parser.ts";
 import { readAuth, type AuthConfig } from "./auth-token.ts";
+import { defaultDataDir } from "./default-data-dir.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
 import { parseDuration } from "../../src/process/duration.ts";
 import { UNUSED_FLAGS } from "./etcd-flags.ts";
@@ -96,7 +97,7 @@ export function buildConfig(settings: Settings, memoryLimitBytes: number | null 
   const members = initialClusterText(flags);
   return {
     ...fieldsOf(flags),
-    dataDir: flags["data-dir"] || `${flags.name}.quorate`,
+    dataDir: flags["data-dir"] || defaultDataDir(flags.name),
     isDataDirGiven: flags["data-dir"] !== "",
     initialCluster:
       members === ""

@@ -8,8 +8,10 @@ import {
   scanFlags,
 } from "../../src/process/flag-parser.ts";
 import { parseBoolean, parseInteger } from "../../src/process/go-values.ts";
+import { type Program, programOf } from "../runtime/program.ts";
 import { readYaml } from "./config-file.ts";
 import { ACCEPTED_FLAGS, DEFAULT_CLIENT_URL, FLAG_NAMES, nearestFlag } from "./flags.ts";
+import { flagOfVariable, unreadSetting, unreadVariable } from "./unread-security.ts";
 
 /** That of Go's flag package, which etcd uses. */
 export const DIALECT: Dialect = {
@@ -39,6 +41,7 @@ export interface SettingsSource {
   readonly args: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly readFile: (path: string) => string;
+  readonly program?: Program;
 }
 
 /** Set by the process itself when it restarts with options of the runtime. */
@@ -53,18 +56,36 @@ export function readSettings(source: SettingsSource): Settings {
     ...scanEnvironment(ACCEPTED_FLAGS, source.environment, "QUORATE_"),
   ]);
   const file = args.get("config-file") ?? environment.get("config-file") ?? "";
-  if (file !== "") return fromFile(file, source.readFile(file), args);
-  return {
-    values: new Map([...environment, ...args]),
-    warnings: unknownVariables(source.environment),
-  };
+  const { unread, ...settings } =
+    file === ""
+      ? {
+          values: new Map([...environment, ...args]),
+          warnings: unknownVariables(source.environment),
+          unread: [],
+        }
+      : fromFile(file, source.readFile(file), args);
+  const problems = [
+    ...unread,
+    ...Object.entries(source.environment).map(([name, text = ""]) =>
+      unreadVariable(name, text, settings.values, file === "" ? null : file),
+    ),
+  ].filter((problem) => problem !== null);
+  // Under its own name a member has always started with them. Under etcd's, it may replace an image that honored them.
+  if (problems.length > 0 && (source.program ?? programOf()) === "etcd")
+    throw new QuorateError("configuration", problems.join("; "));
+  return { ...settings, warnings: [...settings.warnings, ...problems] };
 }
 
-function fromFile(path: string, text: string, args: ReadonlyMap<string, string>): Settings {
-  const { values: given, places, warnings } = readYaml(path, text);
+/** `unread` has what `unreadSetting` says about the settings that the file hides, or has under an outdated key. */
+function fromFile(
+  path: string,
+  text: string,
+  args: ReadonlyMap<string, string>,
+): Settings & { readonly unread: readonly (string | null)[] } {
+  const { values: given, places, warnings, outdated } = readYaml(path, text);
   const values = byCurrentName(ACCEPTED_FLAGS, given);
-  const unread = [...args.keys()].filter((name) => name !== "config-file");
-  const notes = unread.map((name) => `--${name} is ignored: ${path} is the only source of flags`);
+  const hidden = [...args.keys()].filter((name) => name !== "config-file");
+  const notes = hidden.map((name) => `--${name} is ignored: ${path} is the only source of flags`);
   if (values.has("listen-client-urls") && !values.has("advertise-client-urls")) {
     // An error on the command line, but not in a file, as in etcd.
     values.set("advertise-client-urls", DEFAULT_CLIENT_URL);
@@ -72,13 +93,17 @@ function fromFile(path: string, text: string, args: ReadonlyMap<string, string>)
   }
   // In a file, but not on the command line, etcd takes 0 for the default.
   if (values.get("self-signed-cert-validity") === "0") values.delete("self-signed-cert-validity");
-  return { values, places, warnings: [...warnings, ...notes] };
+  const unread = [
+    ...[...args].map(([flag, value]) => unreadSetting(`--${flag}`, flag, value, values, path)),
+    ...outdated.map(({ key, flag }) => unreadSetting(key, flag, null, values, null)),
+  ];
+  return { values, places, warnings: [...warnings, ...notes], unread };
 }
 
 function unknownVariables(environment: SettingsSource["environment"]): string[] {
   return Object.keys(environment).flatMap((name) => {
-    const flag = /^(?:ETCD|QUORATE)_(.+)$/.exec(name)?.[1]?.toLowerCase().replaceAll("_", "-");
-    if (flag === undefined || name === RUNTIME_VARIABLE || FLAG_NAMES.has(flag)) return [];
+    const flag = flagOfVariable(name);
+    if (flag === null || name === RUNTIME_VARIABLE || FLAG_NAMES.has(flag)) return [];
     return [`environment variable ${name} is ignored: there is no such flag`];
   });
 }

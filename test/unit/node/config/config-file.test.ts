@@ -169,7 +169,7 @@ describe("a configuration file", () => {
     ["log-output: default", /write log-outputs$/],
     ["experimental-max-learners: 1", /write max-learners$/],
     ["experimental-corrupt-check-time: 1h", /older etcd: write corrupt-check-time$/],
-    ["client-transport-security: {ca-file: ca.pem}", /write trusted-ca-file/],
+    ["client-transport-security: {ca-file: a, trusted-ca-file: a}", /write trusted-ca-file/],
     ["peer-transport-security: {peer-client-cert-auth: false}", /did you mean client-cert-auth/],
     ["peer-transport-security: {peer-client-cert-auth: true, trusted-ca-file: a}", /unknown key/],
     ["client-transport-security: {cert-fiel: ''}", /did you mean cert-file\?$/],

@@ -1,0 +1,18 @@
+import { existsSync } from "node:fs";
+import { type Program, programOf } from "../runtime/program.ts";
+
+/** Compose files for Bitnami's image mount a volume here, and leave the data directory to that image's scripts. */
+const BITNAMI_VOLUME = "/bitnami/etcd";
+
+/** Under etcd's names it is where etcd would look, unless an earlier release has made Quorate's own under such a name. */
+export function defaultDataDir(
+  name: string,
+  program: Program = programOf(),
+  exists: (path: string) => boolean = existsSync,
+): string {
+  const [own, etcds] = [`${name}.quorate`, `${name}.etcd`];
+  if (program === "quorate") return own;
+  if (exists(own)) return own;
+  const isBitnami = program === "etcd" && !exists(etcds) && exists(BITNAMI_VOLUME);
+  return isBitnami ? `${BITNAMI_VOLUME}/data` : etcds;
+}

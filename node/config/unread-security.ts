@@ -1,0 +1,97 @@
+/**
+ * Finds settings that ask for protection which the member will not have, because it does not read them. Bitnami's image has
+ * scripts that read several such variables, so they are left over where that image is replaced.
+ */
+import { editDistance } from "../../src/base/nearest.ts";
+import { currentName } from "../../src/process/flag-parser.ts";
+import { ACCEPTED_FLAGS, FLAG_NAMES, nearestFlag } from "./flags.ts";
+
+type Values = ReadonlyMap<string, string>;
+
+const PROTECTING =
+  /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist|cors)$/;
+/** Kubernetes sets these for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
+const OF_SERVICE = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_.+)?)?)$/;
+const ON = /^(1|t|true|y|yes|on)$/i;
+const OFF = /^(0|f|false|n|no|off|)$/i;
+/** With more, ETCD_CONF_FILE would be a misspelling of ETCD_CERT_FILE. */
+const TYPOS_MAX = 2;
+const ENABLE_AUTH =
+  "remove it, and run 'etcdctl user add root' and 'etcdctl auth enable' once before others can reach the member, unless authentication is already on";
+
+/** The flag that a variable's name stands for, whether or not it exists; null for a variable of another program. */
+export function flagOfVariable(name: string): string | null {
+  return /^(?:ETCD|QUORATE)_(.+)$/.exec(name)?.[1]?.toLowerCase().replaceAll("_", "-") ?? null;
+}
+
+/**
+ * Says what is wrong and what to do, without the value, which may be a password. Null if the variable is harmless. `values` are
+ * the flags in effect, and `file` is the configuration file that they come from.
+ */
+export function unreadVariable(
+  name: string,
+  text: string,
+  values: Values,
+  file: string | null,
+): string | null {
+  if (text === "" || OF_SERVICE.test(name)) return null;
+  const asksForAuth = `${name} asks for authentication, but does not turn it on: ${ENABLE_AUTH}`;
+  if (name === "ALLOW_NONE_AUTHENTICATION") return ON.test(text) ? null : asksForAuth;
+  const written = flagOfVariable(name)?.replace(/^cfg-/, "");
+  if (written === undefined) return null;
+  if (/^root-(pass|pwd)/.test(written)) return asksForAuth;
+  const isRead = file === null && FLAG_NAMES.has(flagOfVariable(name) ?? "");
+  if (isRead) return null;
+  const flag = meantBy(written);
+  if (flag !== null) {
+    // In Bitnami's image, NAME_FILE names a file with the value of NAME.
+    const wanted = written === `${flag}-file` ? null : text;
+    return unreadSetting(name, flag, wanted, values, file);
+  }
+  const feature = /^(?:(?:enable|use|require)-)?(auth|authentication|rbac|tls|ssl)(?:-enabled?)?$/;
+  const [, switched] = (ON.test(text) ? feature.exec(written) : null) ?? [];
+  if (switched === undefined) return null;
+  if (!["tls", "ssl"].includes(switched)) return asksForAuth;
+  return isOn(values, "auto-tls") ? null : unreadSetting(name, "cert-file", null, values, file);
+}
+
+/** The same for a setting that stands for `flag`. `wanted` is null if its value is not known. */
+export function unreadSetting(
+  setting: string,
+  flag: string,
+  wanted: string | null,
+  values: Values,
+  file: string | null,
+): string | null {
+  if (!PROTECTING.test(flag) || isInEffect(flag, wanted, values)) return null;
+  const remedy =
+    file === null
+      ? `set --${flag} in its place, or remove it`
+      : `${file} is the only source of flags, so set it there, or remove it`;
+  return `${setting} asks for security, but is not read: ${remedy}`;
+}
+
+function meantBy(written: string): string | null {
+  // Before etcd 3.4, the trusted CA was named so.
+  const current = written.replace(/^(peer-)?ca-file$/, "$1trusted-ca-file");
+  const names = [current, current.replace(/-file$/, ""), `${current}-file`];
+  const exact = names.find((name) => FLAG_NAMES.has(name));
+  if (exact !== undefined) return currentName(ACCEPTED_FLAGS, exact);
+  const nearest = nearestFlag(written);
+  return editDistance(written, nearest) <= Math.min(TYPOS_MAX, nearest.length / 4) ? nearest : null;
+}
+
+function isInEffect(flag: string, wanted: string | null, values: Values): boolean {
+  const { kind, default: initial } = FLAG_NAMES.get(flag) ?? {};
+  if (wanted !== null && (OFF.test(wanted) || wanted === initial)) return true;
+  // A trusted CA requires certificates all by itself.
+  if (isOn(values, flag.replace(/client-cert-auth$/, "trusted-ca-file")) && kind === "boolean")
+    return true;
+  // Another file protects as well, but another list or version may allow more.
+  const isAnyEnough = wanted === null || kind === "boolean" || flag.endsWith("-file");
+  return isAnyEnough ? isOn(values, flag) : values.get(flag) === wanted;
+}
+
+function isOn(values: Values, flag: string): boolean {
+  return !OFF.test(values.get(flag) ?? "");
+}
