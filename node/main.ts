@@ -1,40 +1,21 @@
 /**
  * The entry point: `node node/main.ts FLAGS` runs a member, `node node/main.ts COMMAND ARGUMENTS` a command. A member
  * first restarts itself in place, with runtime options and an environment that can only be set before the process
- * starts. The process id stays the same.
+ * starts. The process id stays the same. Through a link named etcdctl or etcdutl, it is that program.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { enableCompileCache } from "node:module";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isCommand } from "./cli/is-command.ts";
+import { commandFirst } from "./cli/is-command.ts";
 import { ignoreUnusedSignals } from "./runtime/end-signals.ts";
+import { NO_WARNINGS, V8_FLAGS } from "./runtime/node-flags.ts";
 import { programOf } from "./runtime/program.ts";
+import { ownArguments } from "./runtime/restart-process.ts";
 
 const TUNED = "QUORATE_RUNTIME";
-/**
- * The young generation would grow to 134 MB by default, most of it unused. More than 8 MiB for a semispace does not
- * increase throughput. Few objects survive in it, so one thread collects it faster than four that wait for a processor.
- *
- * V8 counts new buffers toward the limit of the old generation, even those that the next minor collection frees. With a limit
- * close to a small heap, every few megabytes of values would start a full collection, which took a third of the processor time.
- * Its own attempt to shrink a small heap, eight seconds after the start, would discard the code that was just optimized.
- * By default the heap may also grow to four times its live size, and its garbage holds as much again in buffers.
- *
- * If the first objects of a literal all survive one minor collection, as a batch does that waits for the disk, V8 would allocate
- * all later ones in the old generation. There they keep their buffers until a full collection, which then runs every second.
- */
-const V8_FLAGS = [
-  "--max-semi-space-size=8",
-  "--initial-old-space-size=64",
-  "--heap-growing-percent=110",
-  "--no-memory-reducer-for-small-heaps",
-  "--no-parallel-scavenge",
-  "--no-allocation-site-pretenuring",
-];
 /** The V8 of Node 24, which has all these flags. */
 const KNOWN_V8 = "13.6.";
-const NO_WARNINGS = "--disable-warning=ExperimentalWarning";
 /**
  * By default, glibc would keep the peak memory of each LevelDB thread and of each large buffer. Allocations above the
  * mmap threshold are returned to the system when they are freed, but cost a page fault for every 4 KiB, so frequent
@@ -94,18 +75,13 @@ function restartTuned(): void {
   };
   const cache = compileCache();
   if (cache !== null) environment["NODE_COMPILE_CACHE"] ??= cache;
-  const [, script = "", ...args] = process.argv;
   const flags = process.execArgv.filter((flag) => flag !== NO_WARNINGS);
   process.execve(
     process.execPath,
     // Without /proc, Node finds its own path only in this argument.
     [
       isNamed ? program : process.execPath,
-      ...supportedV8Flags(),
-      NO_WARNINGS,
-      ...flags,
-      script,
-      ...args,
+      ...ownArguments([...supportedV8Flags(), NO_WARNINGS, ...flags]),
     ],
     environment,
   );
@@ -130,12 +106,13 @@ ignoreUnusedSignals();
 const program = programOf();
 const isNamed = nameProcess();
 const args = process.argv.slice(2);
-if (program === "etcdctl" || program === "etcdutl" || isCommand(args)) {
+const command = program === "etcdctl" || program === "etcdutl" ? args : await commandFirst(args);
+if (command !== null) {
   // Most of a command's time is spent on compiling its modules.
   const cache = compileCache();
   if (cache !== null) enableCompileCache(cache);
   const { main } = await import("./cli/run-command.ts");
-  await main(args);
+  await main(command);
 } else {
   restartTuned();
   const { main } = await import("./member-process.ts");

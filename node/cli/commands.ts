@@ -10,6 +10,7 @@ import {
   printHelp,
   type RunCommand,
 } from "./base/command-io.ts";
+import { asCalled, programOf } from "../runtime/program.ts";
 import { isCommand } from "./is-command.ts";
 import type { OfflineCommand } from "./offline/command.ts";
 
@@ -115,7 +116,7 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
   const [name = "", ...rest] = args;
   if (name === "help") return await runHelp(rest, io);
   if (!nextWords(COMMANDS, "").includes(name)) {
-    io.stderr.write(`quorate: unknown command '${name}': ${await hintFor(name)}\n`);
+    io.stderr.write(`${programOf()}: unknown command '${name}': ${await hintFor(name)}\n`);
     return EXIT_USAGE;
   }
   try {
@@ -126,7 +127,7 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
     const { explainDisk } = await import("../storage/disk-error.ts");
     const error = explainDisk(thrown, process.cwd());
     if (!(error instanceof QuorateError)) throw error;
-    io.stderr.write(`quorate ${name}: ${error.message}\n`);
+    io.stderr.write(`${programOf()} ${name}: ${error.message}\n`);
     return error.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE;
   }
 }
@@ -147,13 +148,13 @@ async function runNamed(words: string, args: readonly string[], io: CommandIo): 
     const lines = commandLines(within(COMMANDS, words));
     printHelp(
       io,
-      `Usage: quorate ${words} ${names.join("|")} [arguments]\n\n${lines}\nEach has a --help of its own.\n`,
+      `Usage: ${programOf()} ${words} ${names.join("|")} [arguments]\n\n${lines}\nEach has a --help of its own.\n`,
     );
     return 0;
   }
   const { hint, similar } = await import("./base/hints.ts");
   throw usageError(
-    `unknown command '${first}': ${hint(similar(first, names), `quorate ${words}`)}`,
+    `unknown command '${first}': ${hint(similar(first, names), `${programOf()} ${words}`)}`,
   );
 }
 
@@ -165,10 +166,10 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
 }
 
 async function hintFor(name: string): Promise<string> {
-  const { hint, meantBy, similar } = await import("./base/hints.ts");
+  const { absence, hint, meantBy, similar } = await import("./base/hints.ts");
   const own = nextWords(COMMANDS, "");
   const ofCtl = nextWords((await import("./ctl/commands.ts")).CTL_COMMANDS, "");
   const guess = ofCtl.includes(name) ? name : (meantBy(name) ?? similar(name, [...own, ...ofCtl]));
   const isOfCtl = guess !== null && ofCtl.includes(guess) && !own.includes(guess);
-  return hint(isOfCtl ? `quorate ctl ${guess}` : guess, "quorate");
+  return absence(name) ?? hint(isOfCtl ? asCalled(`quorate ctl ${guess}`) : guess, programOf());
 }

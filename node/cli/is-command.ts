@@ -1,7 +1,33 @@
 /** In a file of its own, because a member reads the arguments twice while it starts, and needs no command. */
 
-/** Whether the process runs a command, known or not, instead of a member. */
+/** Whether the arguments begin with a command, known or not. */
 export function isCommand(args: readonly string[]): boolean {
-  const [first] = args;
-  return first !== undefined && first !== "" && !first.startsWith("-");
+  return isWord(args[0]);
+}
+
+function isWord(arg: string | undefined): boolean {
+  return arg !== undefined && arg !== "" && !arg.startsWith("-");
+}
+
+/**
+ * The arguments with the command first; null if they start a member. Flags may precede a command, as for etcd's tools. A member
+ * takes no operands, so no command line that could start one is read as a command.
+ */
+export async function commandFirst(args: readonly string[]): Promise<readonly string[] | null> {
+  if (isCommand(args)) return args;
+  if (!args.some(isWord)) return null;
+  const { COMMANDS } = await import("./commands.ts");
+  const names = new Set(COMMANDS.map(({ words }) => words.split(" ")[0]));
+  if (!args.some((arg) => names.has(arg))) return null;
+  const { FLAG_NAMES } = await import("../config/flags.ts");
+  for (let at = 0; at < args.length && args[at] !== "--"; at++) {
+    const arg = args[at] ?? "";
+    if (names.has(arg)) {
+      const end = at + (isWord(args[at + 1]) ? 2 : 1);
+      return [...args.slice(at, end), ...args.slice(0, at), ...args.slice(end)];
+    }
+    const flag = arg.startsWith("-") ? FLAG_NAMES.get(arg.replace(/^--?/, "")) : undefined;
+    if (flag !== undefined && flag.kind !== "boolean") at++;
+  }
+  return null;
 }

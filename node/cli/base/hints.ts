@@ -11,15 +11,27 @@ const MEANT: readonly (readonly [words: readonly string[], command: string])[] =
   [["status", "info"], "quorate ctl endpoint status"],
   [["health", "cluster-health", "ping"], "quorate ctl endpoint health"],
   [["members"], "quorate ctl member list"],
-  [["backup", "save"], "quorate snapshot save"],
-  [["restore", "snapshot restore"], "quorate snapshot restore"],
-  [["snapshot status"], "quorate snapshot status"],
+  [["backup", "save", "snapshot save"], "quorate snapshot save"],
+  [["restore"], "quorate snapshot restore"],
   [["snapshot extract"], "quorate snapshot extract"],
   [["hashkv"], "quorate ctl endpoint hashkv"],
   [["start", "run", "serve", "server"], "quorate"],
-  [["check"], "etcdctl check"],
-  [["make-mirror"], "etcdctl make-mirror"],
 ];
+
+/** Commands of etcd's programs that Quorate does not have, with what to do instead. */
+const ABSENT: ReadonlyMap<string, string> = new Map([
+  ["check", "etcd's own etcdctl can run it against Quorate"],
+  ["make-mirror", "etcd's own etcdctl can run it against Quorate"],
+  ["gateway", "etcd's own program can run it in front of Quorate"],
+  ["grpc-proxy", "etcd's own program can run it in front of Quorate"],
+  ["migrate", "it converts etcd's files, which only etcd's own etcdutl can do"],
+]);
+
+/** The end of an error message; null if `word` is not such a command. */
+export function absence(word: string): string | null {
+  const advice = ABSENT.get(word);
+  return advice === undefined ? null : `Quorate does not have it; ${advice}`;
+}
 
 /** Each group of commands has its own verb for the same thing. */
 const SYNONYMS: readonly (readonly string[])[] = [

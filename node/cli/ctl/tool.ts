@@ -8,7 +8,7 @@ import {
   within,
 } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
-import { hint, meantBy, similar } from "../base/hints.ts";
+import { absence, hint, meantBy, similar } from "../base/hints.ts";
 import type { CtlCommand } from "./context.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { parseLine, takeWord } from "./flags.ts";
@@ -74,7 +74,7 @@ function descend(tool: Tool, group: string, word: string, args: readonly string[
     const guess = meantBy(`${group} ${word}`.trim()) ?? similar(word, names);
     throw new CtlError(
       Exit.error,
-      `unknown command ${quote(word)} for ${quote(parent)}: ${hint(guess, parent)}`,
+      `unknown command ${quote(word)} for ${quote(parent)}: ${absence(word) ?? hint(guess, parent)}`,
     );
   }
   const words = `${group} ${name}`.trim();

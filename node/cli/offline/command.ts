@@ -10,6 +10,7 @@ import {
 } from "../../../src/process/command.ts";
 import { type Dialect, PLAIN, readFlags, scanFlags } from "../../../src/process/flag-parser.ts";
 import type { FlagTable, FlagValues } from "../../../src/process/flag.ts";
+import { programOf } from "../../runtime/program.ts";
 import { type CommandIo, printHelp } from "../base/command-io.ts";
 
 /** Its words and its line in `quorate --help` are in the list of commands, which must know them without loading it. */
@@ -45,7 +46,7 @@ export async function runOffline(
   const table = { ...declared.flags, help: { ...HELP_FLAG.help, isFinal: true } };
   const { given, operands } = scanFlags(table, args, DIALECT);
   if (given.has("help")) {
-    printHelp(io, `Usage: ${commandHelp("quorate", { ...declared, words }, declared.about)}`);
+    printHelp(io, `Usage: ${commandHelp(programOf(), { ...declared, words }, declared.about)}`);
     return 0;
   }
   const { values } = readFlags(table, given, DIALECT);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { COMMANDS, loadCommands } from "../../../../node/cli/commands.ts";
 import { CTL_COMMANDS } from "../../../../node/cli/ctl/commands.ts";
-import { isCommand } from "../../../../node/cli/is-command.ts";
+import { commandFirst } from "../../../../node/cli/is-command.ts";
 import { helpText } from "../../../../node/cli/help.ts";
 import { QUORATE_VERSION } from "../../../../node/runtime/version.ts";
 import * as plugin from "../../../../operator/plugin/arguments.ts";
@@ -10,12 +10,24 @@ import { GLOBAL_FLAGS } from "../../../../operator/plugin/command.ts";
 import { command } from "./command-io.ts";
 
 describe("commands", () => {
-  it("a first argument without a dash is a command, and flags start a member", () => {
-    assert.equal(isCommand(["version"]), true);
-    assert.equal(isCommand(["nonsense", "--name=a"]), true);
-    assert.equal(isCommand([]), false);
-    assert.equal(isCommand(["--name=a", "version"]), false);
-    assert.equal(isCommand(["--version"]), false);
+  it("a command may follow its flags, and the value of a member's flag is no command", async () => {
+    for (const [line, expected] of [
+      ["version", "version"],
+      ["nonsense --name=a", "nonsense --name=a"],
+      ["-w json version", "version -w json"],
+      ["--data-dir wal snapshot restore f", "snapshot restore --data-dir wal f"],
+      [
+        "--skip-hash-check --name status snapshot restore f",
+        "snapshot restore --skip-hash-check --name status f",
+      ],
+      ["--endpoints e ctl lock a -- ls -l", "ctl lock --endpoints e a -- ls -l"],
+      ["--version", undefined],
+      ["--name a nonsense", undefined],
+      ["--name snapshot -wal-dir wal --pre-vote --data-dir archive", undefined],
+      ["--name --data-dir --wal-dir wal", undefined],
+    ] as const)
+      assert.equal((await commandFirst(line.split(" ")))?.join(" "), expected, line);
+    assert.equal(await commandFirst([]), null);
   });
 
   it("an unknown command exits with 2 and suggests the nearest name", async () => {
