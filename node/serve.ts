@@ -34,6 +34,7 @@ import { deleteCanceledRestores } from "./storage/canceled-restores.ts";
 import { notifyReady } from "./runtime/systemd-notify.ts";
 import { openMember } from "./boot/open-member.ts";
 import { type PeerConnector, peerConnector, type PeerDialer, peerDialer } from "./peer/dialer.ts";
+import { peerLocator } from "./peer/local-address.ts";
 import { grpcJs } from "./peer/grpc-js.ts";
 import { buildPeerRouter } from "./rpc/peer-service.ts";
 import { HealthService } from "./rpc/health.ts";
@@ -106,8 +107,9 @@ async function start(options: ServeOptions, tls: MemberTls): Promise<Running> {
   await probes.listen(config, tls.client);
   // The clients of a followed cluster share their lookups too, even in a member without peers.
   if (config.follow.endpoints.length > 0) grpcJs();
-  const dial = peerDialer(tls.peer);
-  const connect = peerConnector(tls.peer);
+  const locate = peerLocator(config, options.logger);
+  const dial = peerDialer(tls.peer, locate);
+  const connect = peerConnector(tls.peer, locate);
   const boot = openBoot(options, { dial, status, probes });
   const open = (how: BootStart): Promise<Member> =>
     buildMember(options, { ...how, dial, connect, status }, boot);
@@ -218,11 +220,17 @@ async function startServing(
     stuck: () => stalls.reason,
   });
   requirePeerCertificates(tls.peer, config, member.identity.memberId, () => member.machine.members);
-  await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer);
+  await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer, config);
   await member.integrity.checkAtStart();
   member.start(clients);
-  await listenAll(clients, "listen-client-urls", config.listenClientUrls, tls.client);
-  await listenAll(plain, "listen-client-http-urls", config.listenClientHttpUrls, tls.client);
+  await listenAll(clients, "listen-client-urls", config.listenClientUrls, tls.client, config);
+  await listenAll(
+    plain,
+    "listen-client-http-urls",
+    config.listenClientHttpUrls,
+    tls.client,
+    config,
+  );
   probes.use(http);
   const poll = setInterval(() => {
     watchdog.poll(member.leader() !== NO_MEMBER);

@@ -6,7 +6,7 @@ import { storedMember } from "../../src/api/gen/command.ts";
 import type { DescribeResponse } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { withoutScheme } from "../../src/base/urls.ts";
+import { isSameUrl, withoutScheme } from "../../src/base/urls.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Config } from "../config/config.ts";
@@ -16,6 +16,7 @@ import { clusterId, memberId } from "../storage/member-ids.ts";
 import { forgotten } from "../integrity/forgotten.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
+import { compareLists, comparePlaces } from "../discovery/same-place.ts";
 
 export interface Bootstrap {
   readonly identity: Identity;
@@ -27,7 +28,9 @@ export interface Bootstrap {
 
 const ASK_DEADLINE_MS = 2_000;
 const JOIN_ATTEMPTS = 30;
-const JOIN_RETRY_MS = 1_000;
+const RETRY_MS = 1_000;
+/** As in etcd. The name of a container or a pod may appear in DNS only after its start. */
+const RESOLVE_MS_MAX = 30_000;
 /** The incarnation of a cluster that was never restored from a backup. */
 const FIRST_INCARNATION = 1n;
 
@@ -38,9 +41,9 @@ export async function bootstrap(
 ): Promise<Bootstrap> {
   const config =
     given.discovery === null ? given : await discovered(given, given.discovery, logger);
-  return config.initialClusterState === "new"
-    ? bootstrapNew(config)
-    : await bootstrapExisting(config, dial, logger);
+  if (config.initialClusterState !== "new") return await bootstrapExisting(config, dial, logger);
+  await checkAdvertised(config, logger);
+  return bootstrapNew(config);
 }
 
 /** Loaded only if needed, since discovery brings a client of its own. */
@@ -51,17 +54,10 @@ async function discovered(config: Config, discovery: Discovery, logger: Logger):
 
 /**
  * All members of a new cluster compute the same result from the same flags. A cluster with restored data has another
- * incarnation, so that its ids differ from those that the flags alone would give.
+ * incarnation, so that its ids differ from those that the flags alone would give. `checkAdvertised` comes first.
  */
 export function bootstrapNew(config: Config, incarnation: bigint = FIRST_INCARNATION): Bootstrap {
-  const own = config.initialCluster.get(config.name);
-  if (own === undefined) {
-    throw new QuorateError(
-      "configuration",
-      `--initial-cluster does not name this member: add ${config.name}=${config.advertisePeerUrls[0] ?? "http://…"} or change --name`,
-    );
-  }
-  checkAdvertised(config, own);
+  const own = initialUrls(config);
   const token =
     incarnation === FIRST_INCARNATION
       ? config.initialClusterToken
@@ -84,13 +80,35 @@ export function bootstrapNew(config: Config, incarnation: bigint = FIRST_INCARNA
   };
 }
 
-function checkAdvertised(config: Config, own: readonly string[]): void {
-  const wanted = own.toSorted().join(",");
-  const advertised = config.advertisePeerUrls.toSorted().join(",");
-  if (wanted === advertised) return;
+function initialUrls(config: Config): readonly string[] {
+  const own = config.initialCluster.get(config.name);
+  if (own !== undefined) return own;
   throw new QuorateError(
     "configuration",
-    `--initial-cluster has ${config.name}=${wanted}, but --initial-advertise-peer-urls is ${advertised}: make them equal`,
+    `--initial-cluster does not name this member: add ${config.name}=${config.advertisePeerUrls[0] ?? "http://…"} or change --name`,
+  );
+}
+
+/**
+ * Rejects with "configuration" unless --initial-cluster has this member where it advertises itself. With a logger, it waits for
+ * names that do not resolve yet.
+ */
+export async function checkAdvertised(config: Config, logger: Logger | null): Promise<void> {
+  const [own, advertised] = [initialUrls(config), config.advertisePeerUrls];
+  const endMs = performance.now() + RESOLVE_MS_MAX;
+  let found = await compareLists(own, advertised);
+  if (found === "unresolved" && logger !== null) {
+    logger.warn({ own, advertised }, "cannot resolve the peer URLs of this member, will retry");
+    while (found === "unresolved" && performance.now() < endMs) {
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      found = await compareLists(own, advertised);
+    }
+  }
+  if (found === "same") return;
+  const unresolved = found === "unresolved" ? ", and one of their names does not resolve" : "";
+  throw new QuorateError(
+    "configuration",
+    `--initial-cluster has ${config.name}=${own.toSorted().join(",")}, but --initial-advertise-peer-urls is ${advertised.toSorted().join(",")}${unresolved}: make them equal`,
   );
 }
 
@@ -167,7 +185,7 @@ async function awaitMembership(
     if (lookup.reason !== lastReason)
       logger.warn({ reason: lookup.reason }, "not a member of the cluster yet, will retry");
     lastReason = lookup.reason;
-    await new Promise((resolve) => setTimeout(resolve, JOIN_RETRY_MS));
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
   throw new QuorateError(
     "configuration",
@@ -184,8 +202,6 @@ export async function findMembership(
   dial: PeerDialer,
 ): Promise<MembershipLookup> {
   const reasons: string[] = [];
-  // Ignores the scheme, because the cluster may be moving to TLS or back.
-  const here = new Set(Array.from(own, withoutScheme));
   let answered = false;
   const started = new Map<bigint, Bootstrap>();
   for (const url of urls) {
@@ -201,9 +217,7 @@ export async function findMembership(
       reasons.push(`${url} belongs to cluster ${described.clusterId.toString(16)}`);
       continue;
     }
-    const self = described.members.find((each) =>
-      each.peerUrls.some((one) => here.has(withoutScheme(one))),
-    );
+    const self = await findSelf(described.members, [...own], urls);
     if (self === undefined) {
       reasons.push(`${url} does not name the peer URLs of this member`);
       continue;
@@ -216,6 +230,37 @@ export async function findMembership(
   const [first] = started.values();
   if (first !== undefined) return { kind: "found", bootstrap: first, started: true };
   return { kind: "missing", answered, reason: reasons.join("; ") };
+}
+
+/**
+ * The member with one of the URLs `own`, or else the only one whose name or address leads there. Members at the URLs `others` are
+ * not looked up: DNS may still give them the address that this member has taken over.
+ */
+async function findSelf(
+  members: DescribeResponse["members"],
+  own: readonly string[],
+  others: readonly string[],
+): Promise<DescribeResponse["members"][number] | undefined> {
+  const named = members.find(({ peerUrls }) => pairsOf(peerUrls, own).some(isSamePair));
+  if (named !== undefined) return named;
+  const unknown = members.filter(({ peerUrls }) => !pairsOf(peerUrls, others).some(isSamePair));
+  const places = await Promise.all(
+    unknown.map(({ peerUrls }) =>
+      Promise.all(pairsOf(peerUrls, own).map((pair) => comparePlaces(...pair))),
+    ),
+  );
+  const found = unknown.filter((_member, at) => places[at]?.includes("same"));
+  return found.length === 1 ? found[0] : undefined;
+}
+
+/** Each URL with each of the others. All get one scheme, because the cluster may be moving to TLS or back. */
+function pairsOf(urls: readonly string[], others: readonly string[]): [string, string][] {
+  const plain = (url: string): string => `http://${withoutScheme(url)}`;
+  return urls.flatMap((url) => others.map((other): [string, string] => [plain(url), plain(other)]));
+}
+
+function isSamePair(pair: [string, string]): boolean {
+  return isSameUrl(...pair);
 }
 
 function joinAs(id: bigint, described: DescribeResponse): Bootstrap {

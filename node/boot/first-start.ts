@@ -56,6 +56,7 @@ export class FirstStart {
           flag,
           urls.filter((url) => !isUnix(url)),
           side,
+          this.#config,
         );
       await check("listen-peer-urls", listenPeerUrls, tls.peer);
       await check("listen-client-urls", listenClientUrls, tls.client);

@@ -1,7 +1,7 @@
 /** Creates a member on an empty disk, as its boot ticket says. */
 import type { BootTicket } from "../../src/api/boot.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import { type Bootstrap, bootstrapNew, findMembership } from "./bootstrap.ts";
+import { type Bootstrap, bootstrapNew, checkAdvertised, findMembership } from "./bootstrap.ts";
 import type { Config } from "../config/config.ts";
 import { parseInitialCluster } from "../config/initial-cluster.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
@@ -50,12 +50,13 @@ async function createCluster(
     );
   }
   try {
-    const bootstrap = bootstrapNew({
+    const alone = {
       ...config,
       initialCluster: new Map([[config.name, urls.own]]),
       initialClusterToken: `${config.initialClusterToken}#${ticket.nonce}`,
-    });
-    return created(ticket, bootstrap);
+    };
+    await checkAdvertised(alone, null);
+    return created(ticket, bootstrapNew(alone));
   } catch (error) {
     return refused(QuorateError.from(error).message);
   }

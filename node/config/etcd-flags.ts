@@ -25,7 +25,7 @@ export const UNUSED_FLAGS = {
   ...graduated(DURATION, "downgrade-check-time"),
   ...graduated(BOOLEAN, "memory-mlock"),
   ...ignored(BOOLEAN, "enable-log-rotation"),
-  ...ignored(BOOLEAN, "socket-reuse-address", "socket-reuse-port"),
+  ...ignored(BOOLEAN, "socket-reuse-address"),
   // The v2 API and its proxy, which etcd 3.6 has removed.
   ...ignored(BOOLEAN, "enable-v2"),
   ...ignored(TEXT, "experimental-enable-v2v3", "v2-deprecation", "proxy"),

@@ -21,7 +21,7 @@ import { UNUSED_FLAGS } from "./etcd-flags.ts";
 import { free, type MemberFlag, owned } from "./flag.ts";
 import { logLevel, logOutputs, networkThreads } from "./flag-values.ts";
 import { GATE_FLAGS } from "./gate-flags.ts";
-import { peerUrls, plain, urls } from "./urls.ts";
+import { peerUrls, plain, urls, written } from "./urls.ts";
 
 export const DEFAULT_PEER_URL = "http://localhost:2380";
 export const DEFAULT_CLIENT_URL = "http://localhost:2379";
@@ -43,6 +43,10 @@ const MEMBER = {
     "listenClientHttpUrls",
   ),
   "listen-metrics-urls": owned(urls("", "additional URLs for /metrics and the health checks"), "listenMetricsUrls"),
+  "socket-reuse-port": free(
+    boolean(false, "let listeners share a port (SO_REUSEPORT), also with other programs of the same user"),
+    "reusePort",
+  ),
   "heartbeat-interval": owned(integer(100, "milliseconds between a leader's heartbeats", { min: 1 }), "heartbeatMs"),
   "election-timeout": owned(
     integer(1000, "milliseconds without a leader before an election", { min: 1, max: 50_000 }),
@@ -77,7 +81,7 @@ const CLUSTER = {
     "initialClusterState",
   ),
   "initial-cluster-token": owned(text("etcd-cluster", "distinguishes clusters that use the same URLs"), "initialClusterToken"),
-  "advertise-client-urls": owned(plain(urls(DEFAULT_CLIENT_URL, "client URLs advertised to clients")), "advertiseClientUrls"),
+  "advertise-client-urls": owned(written(urls(DEFAULT_CLIENT_URL, "client URLs advertised to clients")), "advertiseClientUrls"),
   "boot-dir": owned(directory("directory in which an operator puts <name>.json, which replaces --initial-cluster"), "bootDir"),
   "force-new-cluster": owned(
     boolean(false, "make this member, with its data, the only member of a new cluster; for one start"),

@@ -71,8 +71,8 @@ export const GATES: ReadonlyMap<string, Gate> = new Map<string, Gate>([
     {
       stage: "alpha",
       flag: "",
-      always: false,
-      help: "always off: the operating system chooses the address that a member connects from",
+      always: null,
+      help: "connects to peers from the first advertised peer address that is an IP address and not loopback",
     },
   ],
   [

@@ -1,7 +1,9 @@
 /** URLs that a member listens on or advertises, and the flags that list them. */
-import { type HostUrl, parseHostUrl } from "../../src/base/urls.ts";
+import { type HostUrl, isHttp, parseHostUrl, portOf } from "../../src/base/urls.ts";
 import { type Flag, map, splitList, text } from "../../src/process/flag.ts";
 import { throwConfigError } from "./flag.ts";
+
+const PORT_MAX = 65_535;
 
 /** As in etcd, an empty value leaves the default in place. */
 export function urls(initial: string, help: string, parse = parseUrl): Flag<readonly HostUrl[]> {
@@ -18,6 +20,11 @@ export function plain(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
   return map(flag, (all) => all.map(toPlainUrl));
 }
 
+/** For URLs that only clients read, and that no ID depends on. */
+export function written(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
+  return map(flag, (all) => [...new Set(all.map(toWrittenUrl))]);
+}
+
 /** Parses a URL to listen on or to advertise: http and https need a port, unix and unixs (with TLS) a path. */
 export function parseUrl(where: string, text: string): HostUrl {
   const url = parseHostUrl(text);
@@ -28,12 +35,19 @@ export function parseUrl(where: string, text: string): HostUrl {
       throwConfigError(`${where}: '${text}' must name the path of a socket`);
     return url;
   }
-  if (url.protocol !== "http:" && url.protocol !== "https:")
+  if (!isHttp(url.protocol))
     throwConfigError(`${where}: '${text}' must start with http://, https://, unix:// or unixs://`);
-  if (url.pathname !== "/" || url.search !== "")
-    throwConfigError(`${where}: '${text}' must not have a path`);
-  if (!/:\d+\/?$/.test(text)) throwConfigError(`${where}: '${text}' must name a port`);
+  const flaw = flawOf(url);
+  if (flaw !== null) throwConfigError(`${where}: '${text}' ${flaw}`);
   return url;
+}
+
+/** Why no member can be at this http or https URL; null if one can. */
+export function flawOf(url: HostUrl): string | null {
+  if (url.path !== "" && url.path !== "/") return "must not have a path";
+  if (url.hostname === "") return "must name a host, such as 0.0.0.0 to listen on all addresses";
+  if (url.port === "") return "must name a port";
+  return portOf(url) > PORT_MAX ? `must name a port up to ${PORT_MAX}` : null;
 }
 
 /** Peers connect over TCP only, since members on the same machine would fail together. */
@@ -53,16 +67,22 @@ export function isSecure(url: HostUrl): boolean {
 
 /** `unix:///run/q.sock` is absolute, `unix://q.sock` relative to the working directory, as in etcd. */
 export function socketPath(url: HostUrl): string {
-  return `${url.host}${url.pathname}`;
+  const path = `${url.host}${url.path}`;
+  try {
+    return decodeURIComponent(path);
+  } catch {
+    // Bytes that are not UTF-8 stay escaped.
+    return path;
+  }
 }
 
-/** `URL` drops the default port of a scheme. */
-export function portOf(url: HostUrl): number {
-  if (url.port !== "") return Number(url.port);
-  return url.protocol === "https:" ? 443 : 80;
-}
-
-/** Without a slash at the end, as users and etcd write URLs. */
+/** In one spelling, and without a slash at the end. The first members of a cluster compute their IDs from this text. */
 export function toPlainUrl(url: HostUrl): string {
-  return isUnix(url) ? url.href : `${url.protocol}//${url.hostname}:${portOf(url)}`;
+  return isUnix(url) ? toWrittenUrl(url) : `${url.protocol}//${url.hostname}:${portOf(url)}`;
+}
+
+/** With the capitals of its host, as etcd lists it. */
+export function toWrittenUrl(url: HostUrl): string {
+  const rest = `${url.host}${isUnix(url) ? url.path : ""}`.toWellFormed();
+  return `${url.protocol}//${rest.replaceAll(/[^!-~]+/g, encodeURIComponent)}`;
 }

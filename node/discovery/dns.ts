@@ -1,28 +1,16 @@
 /** Discovery by SRV records: `_etcd-server._tcp.DOMAIN` and, for members with TLS, `_etcd-server-ssl._tcp.DOMAIN`. */
 import { QuorateError } from "../../src/base/errors.ts";
-import { dialHost, hostUrl } from "../../src/base/urls.ts";
 import type { Config } from "../config/config.ts";
-import { portOf } from "../config/urls.ts";
 import type { Discovery } from "../config/discovery.ts";
-import { addressesOf } from "../../src/client/lookups.ts";
+import { comparePlaces, type Resolve, resolveHost } from "./same-place.ts";
 import { type ResolveSrv, searchSrv, urlsByDns } from "./srv.ts";
 
 export interface Dns {
   readonly resolveSrv: ResolveSrv;
-  /** Addresses of a host; empty if it has none. */
-  addressesOf(host: string): Promise<readonly string[]>;
+  readonly addressesOf: Resolve;
 }
 
-export const systemDns: Dns = {
-  resolveSrv: searchSrv,
-  addressesOf: async (host) => {
-    try {
-      return (await addressesOf(host)).map(({ address }) => address);
-    } catch {
-      return [];
-    }
-  },
-};
+export const systemDns: Dns = { resolveSrv: searchSrv, addressesOf: resolveHost };
 
 export interface FoundMembers {
   /**
@@ -40,14 +28,11 @@ export async function findByDns(
   dns: Dns,
 ): Promise<FoundMembers> {
   const urls = await urlsByDns({ service: "etcd-server", suffix: service, domain }, dns.resolveSrv);
-  const here = new Set(
-    (await Promise.all(advertisePeerUrls.map((url) => endpointsOf(url, dns)))).flat(),
-  );
   const own: string[] = [];
   const members = new Map<string, readonly string[]>();
   for (const url of urls) {
-    const endpoints = await endpointsOf(url, dns);
-    if (endpoints.some((endpoint) => here.has(endpoint))) own.push(url);
+    const found = advertisePeerUrls.map((here) => comparePlaces(url, here, dns.addressesOf));
+    if ((await Promise.all(found)).includes("same")) own.push(url);
     else members.set(url, [url]);
   }
   if (own.length === 0) {
@@ -57,11 +42,4 @@ export async function findByDns(
     );
   }
   return { members: new Map([[name, own], ...members]), own };
-}
-
-/** Scheme, address and port, for each address of the URL's host. */
-async function endpointsOf(text: string, dns: Dns): Promise<string[]> {
-  const url = hostUrl(text);
-  const addresses = await dns.addressesOf(dialHost(url.hostname));
-  return [url.hostname, ...addresses].map((host) => `${url.protocol}//${host}:${portOf(url)}`);
 }

@@ -2,10 +2,11 @@
 import { lookup } from "node:dns/promises";
 import { rmSync, statSync } from "node:fs";
 import { QuorateError } from "../../src/base/errors.ts";
-import { dialHost, type HostUrl } from "../../src/base/urls.ts";
+import { dialHost, type HostUrl, portOf } from "../../src/base/urls.ts";
 import type { ListenAddress } from "../../src/grpc/accept.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
-import { isSecure, isUnix, portOf, socketPath } from "../config/urls.ts";
+import type { Config } from "../config/config.ts";
+import { isSecure, isUnix, socketPath } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
 
 interface Listener {
@@ -23,6 +24,8 @@ type Listen = (at: ListenAddress) => Promise<unknown>;
 const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 /** The machine does not have this address, or no IPv6. */
 const ABSENT: ReadonlySet<string> = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT", "EINVAL"]);
+/** The system, or a sandbox, has no SO_REUSEPORT that Node can use. */
+const UNSUPPORTED: ReadonlySet<string> = new Set(["ENOTSUP", "ENOPROTOOPT"]);
 
 /**
  * Listens on all URLs. An address with both an http and an https URL accepts both, so that clients can be moved to TLS one by
@@ -33,11 +36,13 @@ export async function listenAll(
   flag: string,
   urls: readonly HostUrl[],
   credentials: Credentials,
+  { reusePort }: Pick<Config, "reusePort">,
 ): Promise<void> {
   for (const { url, label, isGeneral, secure, plain } of listenersOf(urls)) {
     const allowPlaintext = plain || credentials.settings.allowPlaintext;
-    const listen: Listen = async (at) =>
+    const alone: Listen = async (at) =>
       await server.listen(at, secure ? credentials.listenerOptions(server, allowPlaintext) : null);
+    const listen = reusePort && !isUnix(url) ? sharing(alone) : alone;
     try {
       if (isUnix(url)) {
         removeSocket(label);
@@ -53,6 +58,17 @@ export async function listenAll(
       );
     }
   }
+}
+
+function sharing(listen: Listen): Listen {
+  return async (at) => {
+    try {
+      return await listen({ ...at, reusePort: true });
+    } catch (error) {
+      if (!UNSUPPORTED.has(codeOf(error))) throw error;
+      return await listen(at);
+    }
+  };
 }
 
 /** One for each address. The general ones come last, since they can leave out an address that another URL names. */

@@ -38,7 +38,13 @@ export class ProbeServer {
 
   /** Rejects with a "configuration" error if an address is in use. */
   async listen(config: Config, credentials: Credentials): Promise<void> {
-    await listenAll(this.#server, "listen-metrics-urls", config.listenMetricsUrls, credentials);
+    await listenAll(
+      this.#server,
+      "listen-metrics-urls",
+      config.listenMetricsUrls,
+      credentials,
+      config,
+    );
   }
 
   /** Passes requests to the handler of the running member; null if the member has stopped. */

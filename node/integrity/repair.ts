@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescribeResponse } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { isSameUrl } from "../../src/base/urls.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { VOTE_FILE } from "../../src/wal/format.ts";
@@ -135,9 +136,9 @@ async function sources(
   fence: boolean,
 ): Promise<readonly Source[]> {
   const { config, identity, dataDir } = parts;
-  const own = new Set(config.advertisePeerUrls);
+  const own = [...config.advertisePeerUrls, ...(config.initialCluster.get(config.name) ?? [])];
   const urls = new Set([...readPeers(dataDir), ...[...config.initialCluster.values()].flat()]);
-  const asked = [...urls].filter((url) => !own.has(url));
+  const asked = [...urls].filter((url) => !own.some((each) => isSameUrl(each, url)));
   if (asked.length === 0) {
     throw new QuorateError(
       "configuration",

@@ -21,7 +21,9 @@ export class AttributesPublisher {
     this.#published = true;
     const { config, identity, machine } = this.#context;
     const { memberId: id } = identity;
-    const { name, advertiseClientUrls: clientUrls } = config;
+    const { name } = config;
+    // etcd lists them sorted.
+    const clientUrls = config.advertiseClientUrls.toSorted();
     const known = machine.members.get(id);
     if (known?.name === name && known.clientUrls.join() === clientUrls.join()) return;
     try {

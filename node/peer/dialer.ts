@@ -5,10 +5,10 @@
 import { connect as connectTcp, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ChannelCredentials, Client } from "@grpc/grpc-js";
-import { dialHost, hostUrl, parseHostUrl } from "../../src/base/urls.ts";
+import { dialHost, hostUrl, parseHostUrl, portOf } from "../../src/base/urls.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
-import { DIRECT, grpcTarget } from "../../src/client/resolver.ts";
-import { isSecure, portOf } from "../config/urls.ts";
+import { grpcTarget, LOCATE, type Locate, optionsFor } from "../../src/client/resolver.ts";
+import { flawOf, isSecure, toWrittenUrl } from "../config/urls.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import { grpcJs } from "./grpc-js.ts";
 
@@ -48,19 +48,22 @@ const KEEPALIVE_OPTIONS: Readonly<Record<string, number>> = {
 
 /** Whether there is at least one URL, and each has a host and a port, as etcd requires. */
 export function arePeerUrls(urls: readonly string[]): boolean {
-  return (
-    urls.length > 0 &&
-    urls.every((url) => parseHostUrl(url) !== null && /^https?:\/\/[^/]+:\d+\/?$/.test(url))
-  );
+  return urls.length > 0 && urls.every(isPeerUrl);
 }
 
-/** Trims the peer URLs of a request; null if etcd rejects one of them. */
+function isPeerUrl(text: string): boolean {
+  const url = parseHostUrl(text);
+  return url !== null && /^https?:\/\/[^/]/i.test(text) && flawOf(url) === null;
+}
+
+/** The peer URLs of a request, as the member list will have them; null if etcd rejects one of them. */
 export function parsePeerUrls(given: readonly string[]): readonly string[] | null {
   const urls = given.map((url) => url.trim());
-  return arePeerUrls(urls) && !urls.some((url) => url.endsWith("/")) ? urls : null;
+  if (!arePeerUrls(urls) || urls.some((url) => /^[^?#]*\/(?:[?#]|$)/.test(url))) return null;
+  return urls.map((url) => toWrittenUrl(hostUrl(url)));
 }
 
-export function peerDialer(tls: Credentials): PeerDialer {
+export function peerDialer(tls: Credentials, locate: Locate = addressesOf): PeerDialer {
   return (peerUrls, use = "calls") => {
     const url = hostUrl(peerUrls[0] ?? "");
     const grpc = grpcJs();
@@ -69,18 +72,15 @@ export function peerDialer(tls: Credentials): PeerDialer {
       ? peerChannel(tls, url.hostname)
       : grpc.credentials.createInsecure();
     const keepalive = use === "calls" ? KEEPALIVE_OPTIONS : {};
-    return new grpc.Client(target, channel, { ...DIRECT, ...PEER_CHANNEL_OPTIONS, ...keepalive });
+    const route = { ...optionsFor(url.hostname, portOf(url)), [LOCATE]: locate };
+    return new grpc.Client(target, channel, { ...route, ...PEER_CHANNEL_OPTIONS, ...keepalive });
   };
 }
 
-export function peerConnector(tls: Credentials): PeerConnector {
+export function peerConnector(tls: Credentials, locate: Locate = addressesOf): PeerConnector {
   return async (peerUrls) => {
     const url = hostUrl(peerUrls[0] ?? "");
-    const found = await addressesOf(dialHost(url.hostname));
-    const socket = await connectToAny(
-      found.map(({ address }) => address),
-      portOf(url),
-    );
+    const socket = await connectToAny(await locate(dialHost(url.hostname)), portOf(url));
     return isSecure(url) ? await tls.connect(url.hostname, socket) : socket;
   };
 }
@@ -89,15 +89,15 @@ export function peerConnector(tls: Credentials): PeerConnector {
  * Resolves with the first connection to one of the addresses. Node's `autoSelectFamily` gives up an address when it tries the
  * next, so it never reaches a distant member whose other address has no route.
  */
-async function connectToAny(hosts: readonly string[], port: number): Promise<Socket> {
+async function connectToAny(found: Awaited<ReturnType<Locate>>, port: number): Promise<Socket> {
   const sockets: Socket[] = [];
   const attempts: Promise<Socket>[] = [];
-  for (const host of hosts) {
+  for (const { address: host, localAddress } of found) {
     if (attempts.length > 0) {
       const connected = Promise.any(attempts).then(Boolean, () => false);
       if (await Promise.race([connected, sleep(NEXT_ADDRESS_MS, false)])) break;
     }
-    const socket = connectTcp({ host, port, noDelay: true });
+    const socket = connectTcp({ host, port, localAddress, noDelay: true });
     sockets.push(socket);
     const attempt = settled(socket, "connect", "the connection took too long", CONNECT_MS_MAX);
     attempts.push(attempt.then(() => socket));

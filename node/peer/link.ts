@@ -8,7 +8,7 @@ import { Peer } from "../../src/api/gen/methods.ts";
 import { DecodeError } from "../../src/api/reader.ts";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { hostUrl, withoutZone } from "../../src/base/urls.ts";
+import { hostUrl, isSameUrl, withoutZone } from "../../src/base/urls.ts";
 import { ClientStream } from "../../src/grpc/client-stream.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -266,9 +266,10 @@ export class Link {
     this.#retry = null;
     this.#url = url;
     const scheme = isTls(url) ? "https" : "http";
+    const { hostname, port } = hostUrl(url);
     let wasRefused = false;
     const stream: ClientStream = new ClientStream(
-      { scheme, authority: withoutZone(hostUrl(url).host), path: Peer.stream.path },
+      { scheme, authority: withoutZone(`${hostname}:${port}`), path: Peer.stream.path },
       {
         onMessage: (message) => this.#onMessage(stream, message),
         onEnd: (reason) => this.#onEnd(stream, reason, wasRefused),
@@ -330,7 +331,8 @@ export class Link {
 
   #onConnected(): void {
     const url = this.#url;
-    const isMoved = !this.#peerUrls.includes(url) && this.#route?.url !== url;
+    const isListed = this.#peerUrls.some((each) => isSameUrl(each, url));
+    const isMoved = !isListed && this.#route?.url !== url;
     this.#connected = true;
     this.#absence.onAnswer();
     this.#route = { url };

@@ -13,6 +13,7 @@ import {
 import type { Member as ApiMember } from "../../src/api/gen/cluster.ts";
 import { MembershipChangeKind, storedMember } from "../../src/api/gen/command.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
+import { isSameUrl } from "../../src/base/urls.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -61,6 +62,7 @@ export function memberAdd(context: ClusterContext, call: UnaryCall, message: Uin
   const kind = isLearner ? MembershipChangeKind.addLearner : MembershipChangeKind.addVoter;
   const validate = (): ApiError | null =>
     strictReconfigError(context, isLearner ? "addLearner" : "addVoter", id) ??
+    takenUrlError(context, member) ??
     (isLearner ? learnerLimitError(context) : null);
   changeMembers(context, { kind, member }, validate).then(
     () => {
@@ -98,7 +100,9 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
     return;
   }
   const change = { kind: MembershipChangeKind.update, member: storedMember({ id, peerUrls }) };
-  changeMembers(context, change, () => null).then(
+  const validate = (): ApiError | null =>
+    context.machine.members.get(id) === null ? null : takenUrlError(context, change.member);
+  changeMembers(context, change, validate).then(
     () => {
       const header = headerOf(context, NO_REVISION);
       call.reply(encodeMemberUpdateResponse({ header, members: apiMembers(context) }));
@@ -142,6 +146,14 @@ export function apiMembers(context: Pick<Replica, "machine">): readonly ApiMembe
 function toApiMember(member: Member): ApiMember {
   const { id, name, peerUrls, clientUrls, isLearner } = member;
   return { id, name, peerUrls, clientUrls, isLearner };
+}
+
+/** The state machine compares only the text, and must go on doing so for the entries that exist. */
+function takenUrlError(context: ClusterContext, { id, peerUrls }: Member): ApiError | null {
+  const others = context.machine.members.list().filter((other) => other.id !== id);
+  const taken = others.flatMap((other) => other.peerUrls);
+  const isTaken = peerUrls.some((url) => taken.some((each) => isSameUrl(each, url)));
+  return isTaken ? API_ERRORS.peerUrlExists : null;
 }
 
 function learnerLimitError(context: ClusterContext): ApiError | null {

@@ -14,6 +14,6 @@ export function machineAuthorities(): string {
 export function withMachineAuthorities(options: ClientOptions): ClientOptions {
   const { endpoints, tls } = options;
   // Options for TLS would also turn it on for endpoints without a scheme.
-  const usesTls = tls !== undefined || endpoints.every((url) => url.startsWith("https:"));
+  const usesTls = tls !== undefined || endpoints.every((url) => /^https:/i.test(url));
   return usesTls ? { ...options, tls: { ...tls, ca: tls?.ca ?? machineAuthorities() } } : options;
 }

@@ -7,32 +7,100 @@ export function withoutScheme(url: string): string {
   return url.replace(/^https?:\/\//, "");
 }
 
-/** The parts of a URL that the members use. */
-export type HostUrl = Readonly<
-  Pick<URL, "protocol" | "hostname" | "host" | "port" | "pathname" | "search" | "href">
->;
+/** The parts of a URL that the members use. Like Go's dialer, they ignore a user, a query and a fragment. */
+export interface HostUrl {
+  /** In lower case, with its colon. */
+  readonly protocol: string;
+  /** In one spelling (`normalName`). An IPv6 address has brackets, and its zone follows `%25`. */
+  readonly hostname: string;
+  /** Digits; empty if the URL names no port. */
+  readonly port: string;
+  /** Host and port as they were written. */
+  readonly host: string;
+  /** With its escapes; empty if there is none. */
+  readonly path: string;
+}
 
-/** Before and after the zone of an IPv6 address, as RFC 6874 writes it: `http://[fe80::1%25eth0]:2379`. */
-const ZONE = /^(https?:\/\/\[[\da-f:.]+)%25([\w.~-]+)(\].*)$/i;
+/** Scheme, user, host with port, path, query and fragment. */
+const PARTS =
+  /^([a-z][a-z\d+.-]*:)(?:\/\/(?:([^/?#]*)@)?([^/?#@]*))?(\/[^?#]*)?(?:\?[^#]*)?(#.*)?$/is;
+const USER = /^[\w.:~!$&'()*+,;=%@-]*$/;
+/** Only a percent sign and bytes outside ASCII may be escaped. */
+const NAME = /^(?:[\w.~!$&'()*+,;=:<>"\u0080-\uffff-]|%25|%[89a-f][\da-f])*$/i;
+/** RFC 6874 writes a zone as in `[fe80::1%25eth0]`. */
+const IPV6 = /^\[([\da-f:.]+)(%25(?:[\w.~!$&'()*+,;=:<>"\u0080-\uffff-]|%2[05])+)?\]$/i;
+const BAD_ESCAPE = /%(?![\da-f]{2})/i;
+const CONTROL = /[^ -~\u0080-\uffff]/;
 
-/** Parses a URL; null if it is not one. Unlike `URL`, accepts an IPv6 address with a zone, as Go does. */
+/**
+ * Parses a URL by the rules of Go's net/url; null if it is not one. Unlike a browser's, they allow a name that ends in a number,
+ * and an IPv6 address with a zone. What only a browser reads is accepted too, since earlier releases did.
+ */
 export function parseHostUrl(text: string): HostUrl | null {
-  const [, before, zone, after] = ZONE.exec(text) ?? [];
-  const plain = zone === undefined ? text : `${before}${after}`;
-  if (!URL.canParse(plain)) return null;
-  const url = new URL(plain);
-  if (zone === undefined) return url;
-  const { protocol, port, pathname, search } = url;
-  const withZone = (part: string): string => part.replace("]", `%25${zone}]`);
-  return {
-    protocol,
-    port,
-    pathname,
-    search,
-    hostname: withZone(url.hostname),
-    host: withZone(url.host),
-    href: withZone(url.href),
-  };
+  return parseAsGo(text.trim()) ?? parseAsBrowser(text.trim());
+}
+
+function parseAsGo(text: string): HostUrl | null {
+  const [, scheme, user = "", host = "", path = "", fragment = ""] = PARTS.exec(text) ?? [];
+  if (scheme === undefined || CONTROL.test(text) || !USER.test(user)) return null;
+  if ([user, path, fragment].some((part) => BAD_ESCAPE.test(part))) return null;
+  const protocol = scheme.toLowerCase();
+  const [, name = host, port = ""] = /^(.*):(\d*)$/s.exec(host) ?? [];
+  const isAddress = name.startsWith("[");
+  if (!isAddress && name.includes(":") && (name === host || isHttp(protocol))) return null;
+  // A browser finds a host in `http:/host` and `http:///host`.
+  if (host === "" && isHttp(protocol)) return null;
+  const hostname = isAddress ? normalAddress(name) : normalName(name);
+  return hostname === null ? null : { protocol, hostname, port, host, path };
+}
+
+function parseAsBrowser(text: string): HostUrl | null {
+  if (!URL.canParse(text)) return null;
+  const { protocol, hostname, port: other, pathname } = new URL(text);
+  // Those releases required the port at the end. `URL` drops it if it is the default of the scheme.
+  const last = isHttp(protocol) ? /:(\d+)\/?$/.exec(text)?.[1] : "";
+  if (last === undefined) return null;
+  const port = other || last;
+  const host = port === "" ? hostname : `${hostname}:${port}`;
+  return { protocol, hostname, port, host, path: pathname };
+}
+
+/** The spelling of `URL` wherever it has one. The IDs of members are hashes of this text, so it must never change. */
+function normalName(name: string): string | null {
+  if (!NAME.test(name)) return null;
+  return URL.canParse(`http://${name}`) && !name.includes(":")
+    ? new URL(`http://${name}`).hostname
+    : name.toLowerCase();
+}
+
+function normalAddress(name: string): string | null {
+  const [, address = "", zone = ""] = IPV6.exec(name) ?? [];
+  if (!URL.canParse(`http://[${address}]`)) return null;
+  return `${new URL(`http://[${address}]`).hostname.slice(0, -1)}${zone}]`;
+}
+
+export function isHttp(protocol: string): boolean {
+  return protocol === "http:" || protocol === "https:";
+}
+
+/** The port of the scheme if the URL names none. */
+export function portOf(url: HostUrl): number {
+  if (url.port !== "") return Number(url.port);
+  return url.protocol === "https:" ? 443 : 80;
+}
+
+/** Whether two URLs differ at most in their spelling. `comparePlaces` also looks up their names. */
+export function isSameUrl(one: string, other: string): boolean {
+  if (one === other) return true;
+  const [a, b] = [parseHostUrl(one), parseHostUrl(other)];
+  if (a === null || b === null || a.protocol !== b.protocol) return false;
+  if (!isHttp(a.protocol)) return a.host === b.host && a.path === b.path;
+  return asIpv6(a.hostname) === asIpv6(b.hostname) && portOf(a) === portOf(b);
+}
+
+/** As in Go, `[::ffff:10.0.0.1]` is 10.0.0.1. */
+function asIpv6(hostname: string): string {
+  return normalAddress(`[::ffff:${hostname}]`) ?? hostname;
 }
 
 /** Like `parseHostUrl`, for a text that was checked before. Throws if it is not a URL. */

@@ -11,13 +11,37 @@ type Experimental = typeof GrpcJs.experimental;
 type Listener = GrpcJs.experimental.ResolverListener;
 type Target = GrpcJs.experimental.GrpcUri;
 
+/** A name's addresses, each with the local address to connect from, if the system must not choose. */
+export type Locate = (
+  host: string,
+) => Promise<readonly { address: string; localAddress?: string }[]>;
+
+/** The option of a channel that replaces `addressesOf` by a `Locate`. */
+export const LOCATE = "quorate.locate";
+
 /** Every channel needs this option, or grpc-js looks for a proxy by a rule of its own. Ours is in proxy.ts. */
 export const DIRECT: GrpcJs.ChannelOptions = { "grpc.enable_http_proxy": 0 };
 
 const SCHEME = "quorate";
+const STAND_IN = "name.invalid";
 /** grpc-js asks again after each connection that fails, and at once if the lookup has failed. */
 const BETWEEN_LOOKUPS_MS = 1_000;
 let isRegistered = false;
+
+/**
+ * The options of a channel to `host:port`. grpc-js gives its target to node:http2 as a URL, which must not have a name that ends in a
+ * number, such as `etcd.1`. Then it gets a stand-in, and the real name in these options.
+ */
+export function optionsFor(host: string, port: number): GrpcJs.ChannelOptions {
+  if (suitsHttp2(withoutZone(host))) return DIRECT;
+  const name = withoutLastDot(host);
+  const authority = `${name}:${port}`;
+  return { ...DIRECT, "grpc.default_authority": authority, "grpc.ssl_target_name_override": name };
+}
+
+function suitsHttp2(authority: string): boolean {
+  return URL.canParse(`http://${authority}`);
+}
 
 /** The target for `host:port`. An IPv6 address is in brackets, and a zone follows `%25` as in URLs, or `%`. */
 export function grpcTarget(grpc: Experimental, host: string, port: number): string {
@@ -31,18 +55,21 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
     readonly #host: string;
     readonly #port: number;
     readonly #listener: Listener;
+    readonly #locate: Locate;
     /** Stands for the lookup in progress and the pause after it; null if the next one may begin. */
     #round: { isAskedAgain: boolean } | null = null;
 
-    constructor({ path }: Target, listener: Listener) {
+    constructor({ path }: Target, listener: Listener, options: GrpcJs.ChannelOptions) {
       const colon = path.lastIndexOf(":");
       this.#host = dialHost(path.slice(0, colon));
       this.#port = Number(path.slice(colon + 1));
       this.#listener = listener;
+      this.#locate = (options[LOCATE] as Locate | undefined) ?? addressesOf;
     }
 
     static getDefaultAuthority({ path }: Target): string {
-      return withoutLastDot(withoutZone(path));
+      const authority = withoutLastDot(withoutZone(path));
+      return suitsHttp2(authority) ? authority : STAND_IN;
     }
 
     updateResolution(): void {
@@ -59,9 +86,14 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
       const round = { isAskedAgain: false };
       this.#round = round;
       const port = this.#port;
-      const endpoints = await addressesOf(this.#host).then(
+      const endpoints = await this.#locate(this.#host).then(
         (found) =>
-          statusOrFromValue(found.map(({ address }) => ({ addresses: [{ host: address, port }] }))),
+          statusOrFromValue(
+            // grpc-js passes an address on to `connect` of node:net, with all its fields.
+            found.map(({ address, localAddress }) => ({
+              addresses: [{ host: address, port, localAddress }],
+            })),
+          ),
         // By these words, retry.ts knows that the request was not sent.
         ({ message }: Error) =>
           statusOrFromError<never>({

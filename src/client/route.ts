@@ -1,9 +1,9 @@
 /** How grpc-js reaches an endpoint: its address, the proxy, and the options without which it would not behave as Go does. */
 import { type ChannelOptions, experimental } from "@grpc/grpc-js";
-import { dialHost } from "../base/urls.ts";
+import { dialHost, parseHostUrl } from "../base/urls.ts";
 import { ClientError } from "./error.ts";
 import { proxyFor } from "./proxy.ts";
-import { DIRECT, grpcTarget } from "./resolver.ts";
+import { DIRECT, grpcTarget, optionsFor } from "./resolver.ts";
 
 export interface Route {
   /** The address for grpc-js. */
@@ -17,7 +17,10 @@ export interface Route {
 
 const DEFAULT_PORT = 2379;
 const UNIX = /^unix(s?):(?:\/\/)?(.+)$/;
-const TCP = /^(?:https?:\/\/)?(\[[\da-fA-F:.]+(?:%[\w.~-]+)?\]|[\w.-]+|(?=:))(?::(\d{1,5}))?\/?$/;
+/** Without a scheme, there is nothing but host and port. */
+const BARE = /^[\w.:%[\]~-]+\/?$/;
+/** A URL allows signs such as the comma, which no name in DNS has. */
+const HOST = /^(?:\[.+\]|[\w.-]+)$/;
 
 /**
  * Parses `host`, `host:port`, `:port`, `http://…`, `https://…`, `unix://path` or `unixs://path`. Throws a "configuration" error
@@ -26,22 +29,22 @@ const TCP = /^(?:https?:\/\/)?(\[[\da-fA-F:.]+(?:%[\w.~-]+)?\]|[\w.-]+|(?=:))(?:
 export function routeTo(endpoint: string, useHttpsProxy: boolean): Route {
   const [, withTls, path] = UNIX.exec(endpoint) ?? [];
   if (path !== undefined) return routeToSocket(path, withTls === "s");
-  const [, written, digits] = TCP.exec(endpoint) ?? [];
-  if (written === undefined) {
+  const found = hostAndPort(endpoint);
+  if (found === null) {
     const message = `'${endpoint}' is not an endpoint: use host:port or a URL`;
     throw new ClientError("configuration", message);
   }
   const secure = namesTls(endpoint);
-  const [host, port] = [written === "" ? "localhost" : written, Number(digits ?? DEFAULT_PORT)];
+  const { host, port } = found;
   const address = grpcTarget(experimental, host, port);
   // A zone only has a meaning on this machine.
   const proxy = host.includes("%")
     ? null
     : proxyFor(dialHost(host), port, process.env, useHttpsProxy);
-  if (proxy === null) return { address, options: DIRECT, secure, proxy };
+  if (proxy === null) return { address, options: optionsFor(host, port), secure, proxy };
   // What grpc-js sets when it finds a proxy by its own rule.
   const options = {
-    ...DIRECT,
+    ...optionsFor(host, port),
     "grpc.default_authority": `${host}:${port}`,
     "grpc.http_connect_target": address,
     ...(proxy.login === null ? {} : { "grpc.http_connect_creds": proxy.login }),
@@ -54,9 +57,20 @@ export function routeTo(endpoint: string, useHttpsProxy: boolean): Route {
   };
 }
 
+/** Null if the endpoint is neither `host`, `host:port`, `:port` nor such a URL. As in etcd, the path of a URL is ignored. */
+export function hostAndPort(endpoint: string): { host: string; port: number } | null {
+  const [scheme = ""] = /^https?:\/\//i.exec(endpoint) ?? [];
+  const rest = endpoint.slice(scheme.length).replace(/^:/, "localhost:");
+  if (scheme === "" && !BARE.test(rest)) return null;
+  // Outside a URL, a zone follows a plain percent sign.
+  const url = parseHostUrl(`http://${rest.replace(/^(\[[^%\]]*)%(?!25[^\]])/, "$1%25")}`);
+  if (url === null || !HOST.test(url.hostname)) return null;
+  return { host: url.hostname, port: Number(url.port || DEFAULT_PORT) };
+}
+
 /** Whether the endpoint's scheme asks for TLS; null if it has no scheme. */
 export function namesTls(endpoint: string): boolean | null {
-  const [, withTls] = UNIX.exec(endpoint) ?? /^http(s?):\/\//.exec(endpoint) ?? [];
+  const [, withTls] = UNIX.exec(endpoint) ?? /^http(s?):\/\//.exec(endpoint.toLowerCase()) ?? [];
   return withTls === undefined ? null : withTls === "s";
 }
 

@@ -52,7 +52,7 @@ function secureChannel(
   });
   if (options.rejectUnauthorized === false) return new VerifyingChannel(lenient);
   let trusted: readonly X509Certificate[] | undefined;
-  const checkName = options.checkServerIdentity ?? checkServerIdentity;
+  const checkName = options.checkServerIdentity ?? checkHost;
   return new VerifyingChannel(lenient, (socket, host) => {
     if (socket.authorized) return null;
     // Node.js does not check the name once OpenSSL has rejected the chain.
@@ -67,6 +67,13 @@ function secureChannel(
     trusted ??= parseCertificates(ca.toString("latin1"));
     return findRejection(socket, trusted, "server")?.reason ?? null;
   });
+}
+
+/** The check of Node.js, which reads names as a browser does, or else Go's: only that accepts a name such as `etcd.1`. */
+export function checkHost(host: string, shown: PeerCertificate): Error | undefined {
+  const error = checkServerIdentity(host, shown);
+  if (error === undefined) return undefined;
+  return findNameError(new X509Certificate(shown.raw), host) === null ? undefined : error;
 }
 
 /** What the handshake says that it wants to reach. RFC 6066 allows no IP address there, and Node 25 throws on one. */
@@ -137,7 +144,7 @@ export function readCredentials(tls: TlsOptions): ChannelCredentials {
   const names = typeof tls.serverName === "object" ? tls.serverName : [];
   const options: VerifyOptions = {
     rejectUnauthorized: tls.insecureSkipVerify !== true,
-    ...(names.length > 0 ? { checkServerIdentity: identityCheck(names) } : {}),
+    checkServerIdentity: names.length > 0 ? identityCheck(names) : checkHost,
     ...(tls.insecureSkipVerify === true ? { checkServerIdentity: () => undefined } : {}),
   };
   const [ca, key, cert] = [readPem(tls.ca), readPem(tls.key), readPem(tls.cert)];

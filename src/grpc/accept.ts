@@ -5,6 +5,8 @@ import { createServer, type Server } from "node:net";
 export interface TcpAddress {
   readonly host?: string;
   readonly port: number;
+  /** Whether the address may be in use by other listeners that allow it too, in this process or another. */
+  readonly reusePort?: boolean;
 }
 
 export type ListenAddress = TcpAddress | { readonly path: string };
@@ -26,7 +28,7 @@ export async function listenOn(
 ): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   listener.once("error", reject);
-  listener.listen({ ...at, backlog: BACKLOG, reusePort }, resolve);
+  listener.listen({ ...at, backlog: BACKLOG, ...(reusePort ? { reusePort } : {}) }, resolve);
   await promise;
   listener.off("error", reject);
   const address = listener.address();
@@ -62,7 +64,7 @@ export async function listenShared(
   }
 }
 
-/** Listens alone for a moment. */
+/** Listens for a moment: alone, unless the address may be shared. */
 async function probe(at: TcpAddress): Promise<number> {
   const listener = createServer();
   const port = await listenOn(listener, at, false);

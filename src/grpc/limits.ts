@@ -5,7 +5,8 @@ export const BACKPRESSURE_BYTES = 33_554_432;
 
 /**
  * The same limits as in etcd, if it has one: 16 MiB of headers (grpc-go's default), 1.5 MiB for a request plus 512 KiB of
- * overhead, five minutes for a client to begin, and the defaults of --max-concurrent-streams and --grpc-keepalive-….
+ * overhead, ten seconds for a TLS handshake, five minutes for the headers of an HTTP/1 request, and the defaults of
+ * --max-concurrent-streams and --grpc-keepalive-…. etcd has no limit for the first bytes of a plaintext connection.
  */
 export const defaultLimits: Limits = {
   headerListBytesMax: 16_777_216,
@@ -17,6 +18,7 @@ export const defaultLimits: Limits = {
   backpressureBytes: BACKPRESSURE_BYTES,
   heldBytesMax: 268_435_456,
   handshakeTimeoutMs: 300_000,
+  tlsHandshakeTimeoutMs: 10_000,
   connectionsMax: 16_384,
   crowdedIdleMs: 10_000,
   keepaliveMinTimeMs: 5_000,

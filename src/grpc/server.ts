@@ -192,7 +192,8 @@ export class GrpcServer {
       this.#serveSecure(socket),
     );
     this.#tlsListeners.push(secure);
-    const queue = new HandshakeQueue(secure, this.#crowding);
+    const { tlsHandshakeTimeoutMs } = this.#engine.limits;
+    const queue = new HandshakeQueue(secure, this.#crowding, tlsHandshakeTimeoutMs);
     return () =>
       createTcpServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
         if (!this.#admit(socket)) return;

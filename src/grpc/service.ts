@@ -170,8 +170,10 @@ export interface Limits {
   readonly backpressureBytes: number;
   /** Memory for the unfinished messages and headers of all connections. A call that needs more fails with RESOURCE_EXHAUSTED. */
   readonly heldBytesMax: number;
-  /** For the first bytes of a connection, for its TLS and HTTP/2 handshakes, and for the headers of an HTTP/1 request. */
+  /** For the first bytes of a connection, for its HTTP/2 handshake, and for the headers of an HTTP/1 request. */
   readonly handshakeTimeoutMs: number;
+  /** For a TLS handshake, and on a port without plaintext also for its first bytes. A pause of the server does not count. */
+  readonly tlsHandshakeTimeoutMs: number;
   readonly connectionsMax: number;
   /** Near `connectionsMax`, a connection that has not begun, or an HTTP/1 one without a request, is closed after so long. */
   readonly crowdedIdleMs: number;

@@ -42,23 +42,29 @@ const SECURE_OPTIONS = constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_T
 
 /** A handshake takes one or two milliseconds of the event loop. */
 const HANDSHAKES_PER_TURN = 4;
+/** The time for a handshake passes in so many steps. A pause of the event loop takes one, however long it is. */
+const DEADLINE_STEPS = 10;
 
 /**
  * Starts a few handshakes in each event-loop turn, so that a thousand clients that reconnect do not delay the calls of others.
+ * Closes a connection whose handshake takes longer than `timeoutMs`.
  */
 export class HandshakeQueue {
   readonly #listener: Server;
   readonly #crowding: Crowding;
+  readonly #timeoutMs: number;
   /** For each TCP socket, what to call after its handshake. */
   readonly #onSecure: WeakMap<Socket, () => void> = new WeakMap();
+  readonly #begun: WeakSet<Socket> = new WeakSet();
   #waiting: Socket[] = [];
   #scheduled = false;
-  /** False if Node lacks the private field `_parent`. Then only its deadline ends a handshake, however crowded the server is. */
+  /** False if Node lacks the private field `_parent`. Then only the deadline of the listener ends a handshake. */
   #seesHandshakesEnd = true;
 
-  constructor(listener: Server, crowding: Crowding) {
+  constructor(listener: Server, crowding: Crowding, timeoutMs: number) {
     this.#listener = listener;
     this.#crowding = crowding;
+    this.#timeoutMs = timeoutMs;
     listener.on("secureConnection", (socket) => {
       const onSecure = this.#onSecure.get(Reflect.get(socket, "_parent") as Socket);
       this.#seesHandshakesEnd = onSecure !== undefined;
@@ -69,13 +75,34 @@ export class HandshakeQueue {
   /** `socket` must be paused, with all its data unread. */
   push(socket: Socket): void {
     const stopWatching = this.#crowding.watch(socket, () => this.#seesHandshakesEnd);
-    this.#onSecure.set(socket, stopWatching);
+    const clearDeadline = this.#deadline(socket);
+    this.#onSecure.set(socket, () => {
+      stopWatching();
+      clearDeadline();
+    });
     this.#waiting.push(socket);
     if (!this.#scheduled) this.#begin();
   }
 
+  /** After a pause, a single timer would fire before the bytes that have arrived meanwhile are read. */
+  #deadline(socket: Socket): () => void {
+    let stepsLeft = DEADLINE_STEPS;
+    const timer = setInterval(() => {
+      // The time in the queue is not the client's fault either.
+      if (!this.#begun.has(socket) || !this.#seesHandshakesEnd) return;
+      if (--stepsLeft === 0) socket.destroy(new Error("TLS handshake timeout"));
+    }, this.#timeoutMs / DEADLINE_STEPS).unref();
+    const clear = (): void => {
+      clearInterval(timer);
+      socket.off("close", clear);
+    };
+    socket.once("close", clear);
+    return clear;
+  }
+
   #begin(): void {
     for (const socket of this.#waiting.splice(0, HANDSHAKES_PER_TURN)) {
+      this.#begun.add(socket);
       if (!socket.destroyed) this.#listener.emit("connection", socket);
     }
     // Sockets that are added in this turn wait for the next one.
@@ -105,7 +132,7 @@ export function setCertificates(listener: Server, options: SecureContextOptions)
 
 /**
  * Creates a server that calls `onSocket` after each accepted handshake. It does not listen itself: a `HandshakeQueue` gives it
- * the sockets. `deadlineMs` limits the handshake, and then the check.
+ * the sockets. `deadlineMs` limits the check, and the handshake if the queue cannot.
  */
 export function createTlsListener(
   tls: TlsListenerOptions,

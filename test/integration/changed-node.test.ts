@@ -94,7 +94,7 @@ it("a crowded server does not take a TLS connection for an unfinished handshake"
   const { client, accepted } = await connected(t);
   t.mock.timers.enable({ apis: ["setInterval"] });
   const crowding = new Crowding({ connectionsMax: 1, crowdedIdleMs: 1_000 }, () => 1);
-  new HandshakeQueue(listener, crowding).push(accepted);
+  new HandshakeQueue(listener, crowding, 1_000).push(accepted);
   const secure = tls.connect({ socket: client, rejectUnauthorized: false });
   await once(listener, "secureConnection");
   t.mock.timers.tick(1_000);

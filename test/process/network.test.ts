@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
+import { issue, Pki } from "../support/tls.ts";
 import { type Finished, run, Running, until } from "../support/tools.ts";
 
 const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
@@ -176,7 +177,124 @@ describe("the addresses of a member", () => {
   });
 });
 
+describe("with the gate SetMemberLocalAddr", () => {
+  const gate = "--feature-gates=SetMemberLocalAddr=true";
+  // The system connects from the first address.
+  const add = (last: number): string => `ip address add 192.0.2.${last}/24 dev lo`;
+  const setup = ["ip link set lo up", ...[100, 1, 2].map(add)].join(" && ");
+
+  it("a member joins and replicates from the address in its certificate", async (context) => {
+    const network = await Network.open(context, setup);
+    if (network === null) return;
+    const pki = new Pki(join(folder, "local-address"));
+    const url = (at: number): string => `https://192.0.2.${at}:2380`;
+    const flags = (at: number): string[] => [
+      gate,
+      ...securePeer(pki, `192.0.2.${at}`),
+      ...listening(`http://127.0.0.${at}:2379`, url(at)),
+    ];
+    await network.start(context, "m1", flags(1));
+    await network.ctl("member", "add", "m2", `--peer-urls=${url(2)}`);
+    const cluster = `--initial-cluster=m1=${url(1)},m2=${url(2)}`;
+    await network.start(context, "m2", [...flags(2), cluster, "--initial-cluster-state=existing"]);
+    const put = await network.ctl(
+      "--endpoints=127.0.0.2:2379",
+      "--command-timeout=30s",
+      "put",
+      "k",
+      "v",
+    );
+    assert.equal(put.stdout, "OK\n", put.stderr);
+  });
+
+  it("a member still connects if its machine lacks the advertised address", async (context) => {
+    const network = await Network.open(context, setup);
+    if (network === null) return;
+    const url = (at: number): string => `http://127.0.0.${at}:2380`;
+    // Nothing connects to the second URL of a member while the first answers.
+    const urls = (at: number): string[] => [url(at), `http://198.51.100.${at}:2380`];
+    const cluster = [1, 2].flatMap((at) => urls(at).map((each) => `m${at}=${each}`));
+    for (const at of [1, 2]) {
+      const flags = [
+        gate,
+        ...listening(`http://127.0.0.${at}:2379`, url(at)),
+        `--initial-advertise-peer-urls=${urls(at).join(",")}`,
+        `--initial-cluster=${cluster.join(",")}`,
+      ];
+      await network.start(context, `m${at}`, flags, "lacks the advertised address");
+    }
+    const put = await network.ctl("--command-timeout=30s", "put", "k", "v");
+    assert.equal(put.stdout, "OK\n", put.stderr);
+  });
+});
+
+function listening(client: string, peer: string): string[] {
+  return [
+    `--listen-client-urls=${client}`,
+    `--advertise-client-urls=${client}`,
+    `--listen-peer-urls=${peer}`,
+    `--initial-advertise-peer-urls=${peer}`,
+  ];
+}
+
+/** Flags for mutual TLS between members, with a certificate for `names`. Its files are named after the first. */
+function securePeer(pki: Pki, ...names: readonly [string, ...string[]]): string[] {
+  const [name] = names;
+  pki.write(name, issue(pki.authority, { commonName: name, names, uses: ["server", "client"] }));
+  return [
+    `--peer-cert-file=${pki.path(`${name}.pem`)}`,
+    `--peer-key-file=${pki.path(`${name}.key`)}`,
+    `--peer-trusted-ca-file=${pki.path("ca.pem")}`,
+    "--peer-client-cert-auth",
+  ];
+}
+
 describe("members that know each other by name", () => {
+  it("may advertise their address instead, and wait until the name resolves", async (context) => {
+    const hosts = join(folder, "late-hosts");
+    writeFileSync(hosts, "");
+    const network = await Network.open(
+      context,
+      `ip link set lo up && mount --bind ${hosts} /etc/hosts`,
+    );
+    if (network === null) return;
+    const flags = listening("http://127.0.0.1:2379", "http://127.0.0.1:2380");
+    const cluster = "--initial-cluster=m=http://kv.test:2380";
+    await network.start(context, "m", [...flags, cluster], "cannot resolve the peer URLs");
+    writeFileSync(hosts, "127.0.0.1 kv.test\n");
+    const { stdout, stderr } = await network.ctl("--command-timeout=30s", "member", "list");
+    assert.match(stdout, /, http:\/\/kv\.test:2380, /, stderr);
+  });
+
+  it("may have names that end in a number, also with TLS and for `ctl`", async (context) => {
+    const hosts = join(folder, "numeric-hosts");
+    writeFileSync(hosts, "127.0.0.1 etcd.1 etcd.3\n127.0.0.2 etcd.2\n");
+    const network = await Network.open(
+      context,
+      `ip link set lo up && mount --bind ${hosts} /etc/hosts`,
+    );
+    if (network === null) return;
+    const pki = new Pki(join(folder, "numeric"));
+    const url = (at: number, port: number): string => `https://Etcd.${at}:${port}`;
+    const flags = (at: number): string[] => [
+      ...securePeer(pki, `etcd.${at}`, "127.0.0.1"),
+      `--cert-file=${pki.path(`etcd.${at}.pem`)}`,
+      `--key-file=${pki.path(`etcd.${at}.key`)}`,
+      ...listening(url(at, 2379), url(at, 2380)),
+    ];
+    const ctl = (at: number, ...args: readonly string[]): Promise<Finished> =>
+      network.ctl(`--endpoints=${url(at, 2379)}/v3`, `--cacert=${pki.path("ca.pem")}`, ...args);
+    await network.start(context, "m1", flags(1));
+    const added = await ctl(1, "member", "add", "m2", `--peer-urls=${url(2, 2380)}`);
+    assert.equal(added.code, 0, added.stderr);
+    const cluster = `--initial-cluster=m1=${url(1, 2380)},m2=${url(2, 2380)}`;
+    await network.start(context, "m2", [...flags(2), cluster, "--initial-cluster-state=existing"]);
+    const put = await ctl(2, "--command-timeout=30s", "put", "k", "v");
+    assert.equal(put.stdout, "OK\n", put.stderr);
+    const wrong = await ctl(3, "--command-timeout=2s", "get", "k");
+    assert.match(wrong.stderr, /etcd\.3\b.* is not in the cert's altnames/);
+  });
+
   it("are found by SRV records below a search domain, also by `ctl`", async (context) => {
     const settings = join(folder, "search.conf");
     writeFileSync(settings, "nameserver 127.0.0.1\nsearch test\noptions ndots:5\n");

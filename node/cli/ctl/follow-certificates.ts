@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { createSecureContext, type SecureContext, type TLSSocket } from "node:tls";
-import { dialHost, hostUrl } from "../../../src/base/urls.ts";
+import { dialHost, hostUrl, portOf } from "../../../src/base/urls.ts";
 import { readPem, type TlsOptions } from "../../../src/client/tls.ts";
 import {
   findKeyError,
@@ -13,7 +13,6 @@ import {
 } from "../../../src/x509/chain.ts";
 import { findNameError } from "../../../src/x509/hosts.ts";
 import { leafOf } from "../../../src/x509/shown.ts";
-import { portOf } from "../../config/urls.ts";
 import { shakeHands } from "../../tls/handshake.ts";
 import { hasWeakKey, tryHandshake } from "../../tls/trial.ts";
 

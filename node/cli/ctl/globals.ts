@@ -95,8 +95,7 @@ export function tlsOf(flags: Globals, endpoints: readonly string[]): TlsOptions 
     return file === null ? undefined : { file };
   });
   const insecureSkipVerify = flags["insecure-skip-tls-verify"];
-  const isRequired =
-    !flags["insecure-transport"] || endpoints.some((one) => one.startsWith("https:"));
+  const isRequired = !flags["insecure-transport"] || endpoints.some((one) => /^https:/i.test(one));
   if (!isRequired && ca === undefined && cert === undefined && key === undefined) return undefined;
   // A forged record could name any host, so a certificate for that host would prove nothing.
   const domain = flags["insecure-discovery"] ? "" : flags["discovery-srv"];

@@ -1,7 +1,6 @@
 /** The report after a restore: the settings of the new member, which of them are defaults, and how to start it. */
-import { type HostUrl, hostUrl } from "../../../src/base/urls.ts";
+import { type HostUrl, hostUrl, portOf } from "../../../src/base/urls.ts";
 import type { Config } from "../../config/config.ts";
-import { portOf } from "../../config/urls.ts";
 import { commandLine } from "../base/greeting.ts";
 
 export interface Restored {

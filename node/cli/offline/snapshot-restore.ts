@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
 import type { FlagValues } from "../../../src/process/flag.ts";
 import { loadConfig } from "../../config/config.ts";
-import { type Bootstrap, bootstrapNew } from "../../boot/bootstrap.ts";
+import { type Bootstrap, bootstrapNew, checkAdvertised } from "../../boot/bootstrap.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { command, usageError } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, type Result } from "./output.ts";
@@ -41,7 +41,7 @@ export async function restore(
     given.map(([name, value]) => `--${name}=${value}`),
     {},
   );
-  bootstrapNew(config); // validates the flags before the source is read
+  await checkAdvertised(config, null);
   const source = await openRestoreSource(path, flags, config, io);
   try {
     const incarnation = incarnationOf(source.digest, bump, fence);

@@ -154,7 +154,7 @@ class NetworkThread {
       (socket) => this.#carry(socket, listener, socket, 0),
     );
     this.#tlsListeners.push(secure);
-    return new HandshakeQueue(secure, this.#crowding);
+    return new HandshakeQueue(secure, this.#crowding, this.#data.limits.tlsHandshakeTimeoutMs);
   }
 
   /** Counts a new socket. Returns false, and closes it, if all threads together have too many. */

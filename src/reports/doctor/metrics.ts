@@ -1,17 +1,16 @@
 /** Reads `/metrics` of a member that has no vitals: etcd, an older release, or one at which nobody can log in. */
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure, type RequestOptions } from "node:https";
-import { checkServerIdentity, TLSSocket } from "node:tls";
-import { dialHost, parseHostUrl } from "../../base/urls.ts";
-import { routeTo } from "../../client/route.ts";
-import { indicatedName, readPem, type TlsOptions } from "../../client/tls.ts";
+import { TLSSocket } from "node:tls";
+import { dialHost } from "../../base/urls.ts";
+import { hostAndPort, routeTo } from "../../client/route.ts";
+import { checkHost, indicatedName, readPem, type TlsOptions } from "../../client/tls.ts";
 import { printable } from "../report.ts";
 import type { Link, Readings, Status } from "./evidence.ts";
 
 const TIMEOUT_MS = 3_000;
 /** With `--metrics=extensive`, etcd's are below 1 MiB. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
-const DEFAULT_PORT = 2379;
 /** With fewer, a quantile would be one of the slow ones at the start. */
 const WRITES_MIN = 200;
 const TRIPS_MIN = 30;
@@ -62,10 +61,9 @@ export async function scrape(
 function addressOf(endpoint: string): RequestOptions {
   const socketPath = /^unixs?:(?:\/\/)?(.+)$/.exec(endpoint)?.[1];
   if (socketPath !== undefined) return { socketPath };
-  const address = endpoint.replace(/^https?:\/\//, "").replace(/^:/, "localhost:");
-  const url = parseHostUrl(`http://${address}`);
-  if (url === null) throw new Error("its address is not a URL");
-  return { host: dialHost(url.hostname), port: /:(\d+)\/?$/.exec(address)?.[1] ?? DEFAULT_PORT };
+  const found = hostAndPort(endpoint);
+  if (found === null) throw new Error("its address is not a URL");
+  return { host: dialHost(found.host), port: found.port };
 }
 
 function secureOptions(tls: TlsOptions): RequestOptions {
@@ -73,11 +71,11 @@ function secureOptions(tls: TlsOptions): RequestOptions {
   const rejectUnauthorized = tls.insecureSkipVerify !== true;
   const options = { ca, cert, key, rejectUnauthorized, allowPartialTrustChain: true };
   const [name] = [tls.serverName ?? []].flat();
-  if (name === undefined) return options;
+  if (name === undefined) return { ...options, checkServerIdentity: checkHost };
   return {
     ...options,
     servername: indicatedName(name),
-    checkServerIdentity: (_host, shown) => checkServerIdentity(name, shown),
+    checkServerIdentity: (_host, shown) => checkHost(name, shown),
   };
 }
 

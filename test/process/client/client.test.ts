@@ -309,7 +309,7 @@ describe("a client", () => {
       code: "configuration",
       message: `'${endpoint}' is not an endpoint: use host:port or a URL`,
     });
-    for (const endpoint of ["", "a b", "ftp://x", "host:port", "http://h:1/path"])
+    for (const endpoint of ["", "a b", "ftp://x", "host:port", "h:1/path", "http://a,b:1"])
       assert.throws(() => new Client({ endpoints: [endpoint] }), bad(endpoint));
     assert.throws(() => new Client({ endpoints: [] }), { code: "configuration" });
     const endpoints = ["h"];

@@ -22,7 +22,8 @@ const { key, certificate: cert } = issueSelfSigned({
   uses: ["authority", "server"],
 });
 
-it("a client has five minutes to begin, and ten seconds in a crowded server", () => {
+it("a client has five minutes to begin, and ten seconds for TLS or in a crowded server", () => {
+  assert.equal(defaultLimits.tlsHandshakeTimeoutMs, 10_000);
   assert.equal(defaultLimits.handshakeTimeoutMs, 300_000);
   assert.equal(defaultLimits.crowdedIdleMs, 10_000);
 });

@@ -1,5 +1,6 @@
 // @threads
 import assert from "node:assert/strict";
+import { once as event } from "node:events";
 import { request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { connect as connectTcp, Socket } from "node:net";
@@ -284,7 +285,7 @@ describe("TLS", () => {
       rejectUnauthorized: true,
       onRejected,
     };
-    echo = await startEcho({ handshakeTimeoutMs: 500 }, tls);
+    echo = await startEcho({ tlsHandshakeTimeoutMs: 500 }, tls);
     const { port } = echo;
     assert.equal(await talk(port, ""), "");
     assert.equal(await talk(port, "GET / HTTP/1.1\r\n\r\n"), "");
@@ -294,6 +295,30 @@ describe("TLS", () => {
     await until("all reports", 5_000, () => refused.length === known.length);
     for (const [at, pattern] of known.entries()) assert.match(refused[at] ?? "", pattern);
     await until("no connection", 5_000, () => echo?.server.counters.connections === 0);
+  });
+
+  it("closes a connection that stalls before or in its handshake, but none that is idle after it", async () => {
+    echo = await startEcho({ tlsHandshakeTimeoutMs: 500 }, { key, cert });
+    const { port, server } = echo;
+    const idle = connectTls({ port, host: "127.0.0.1", ca: cert });
+    await event(idle, "secureConnect");
+    const stalled = ["", "\x16\x03\x01\x02\x00\x01"].map((bytes) => talk(port, bytes));
+    await until("all are accepted", 5_000, () => server.counters.connectionsAccepted === 3);
+    await until("only the idle one is left", 5_000, () => server.counters.connections === 1);
+    assert.deepEqual(await Promise.all(stalled), ["", ""]);
+    idle.write("GET / HTTP/1.1\r\nhost: h\r\nconnection: close\r\n\r\n");
+    assert.match(String(await event(idle, "data")), /^HTTP\/1.1 200 /);
+  });
+
+  it("does not count its own pause against a handshake", async () => {
+    echo = await startEcho({ tlsHandshakeTimeoutMs: 500 }, { key, cert });
+    const { port, server } = echo;
+    const socket = connectTcp(port, "127.0.0.1");
+    await until("it is accepted", 5_000, () => server.counters.connections === 1, 1);
+    // A network thread would not pause with the event loop.
+    const pauseMs = Number(process.env["QUORATE_NETWORK_THREADS"] ?? 0) > 0 ? 0 : 700;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+    assert.match(await overTls(port, { ca: cert, socket }), /GET \/bare 0$/);
   });
 
   it("serves TLS and plaintext on one port if both are allowed", async () => {
@@ -346,7 +371,7 @@ describe("HandshakeQueue", () => {
     const listener = createTlsServer();
     listener.removeAllListeners("connection");
     listener.on("connection", (socket: Socket) => void begun.push(socket));
-    const queue = new HandshakeQueue(listener, new Crowding(defaultLimits, () => 0));
+    const queue = new HandshakeQueue(listener, new Crowding(defaultLimits, () => 0), 10_000);
     const sockets = Array.from({ length: 10 }, () => new Socket());
     for (const socket of sockets) queue.push(socket);
     sockets[5]?.destroy();

@@ -213,7 +213,7 @@ describe("a TLS listener that also accepts plaintext", () => {
     });
 
   it("closes a connection that sends nothing, one byte, or half a preface, after the handshake timeout", async () => {
-    const it = await start({ handshakeTimeoutMs: DEADLINE_MS });
+    const it = await start({ handshakeTimeoutMs: DEADLINE_MS, tlsHandshakeTimeoutMs: DEADLINE_MS });
     const parts = ["", "P", "PRI * HTTP/2.0\r\n", "GE", "\x16", "\x16\x03\x01"];
     const tookMs = parts.map(async (bytes) => {
       const beganMs = performance.now();

@@ -1,7 +1,13 @@
-/** A new member finds its entry in the member list of a running cluster. */
+/** A new member computes its ID, or finds it in the member list of a running cluster. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
-import { findMembership, type MembershipLookup } from "../../../../node/boot/bootstrap.ts";
+import {
+  bootstrapNew,
+  checkAdvertised,
+  findMembership,
+  type MembershipLookup,
+} from "../../../../node/boot/bootstrap.ts";
+import { loadConfig } from "../../../../node/config/config.ts";
 import { peerDialer } from "../../../../node/peer/dialer.ts";
 import type { Credentials } from "../../../../node/tls/credentials.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
@@ -85,5 +91,45 @@ describe("a member that joins a cluster", () => {
     const other = await search(`https://127.0.0.1:${port}`, "https://127.0.0.1:7002");
     assert.ok(other.kind === "missing" && other.answered);
     assert.match(other.reason, /does not name the peer URLs of this member/);
+  });
+
+  it("does not take the ID of a member that it knows as another, whatever their names resolve to", async () => {
+    const url = `http://127.0.0.1:${await memberThatNames("http://localhost:7001")}`;
+    assert.equal((await search(url, `http://${OWN}`)).kind, "found");
+    const urls = [url, "http://localhost:7001"];
+    const request = { urls, own: new Set([`http://${OWN}`]), clusterId: CLUSTER };
+    // Both URLs reach the one server.
+    const dial = () => peerDialer(credentials)([url]);
+    assert.equal((await findMembership(request, dial)).kind, "missing");
+  });
+});
+
+describe("a member of a new cluster", () => {
+  it("computes the IDs and peer URLs that released versions do, however the URLs are spelled", () => {
+    const cluster = [
+      "a=http://Kv-A:2380",
+      "b=HTTP://[FD00:0::01]:080/",
+      "b=http://127.1:2380",
+      "c=https://u@Bücher.example:02380",
+    ];
+    const config = loadConfig(["--name=a", `--initial-cluster=${cluster.join(",")}`], {});
+    const { identity, members } = bootstrapNew(config);
+    assert.equal(identity.clusterId, 0x9501_9052_ddd5_40b6n);
+    assert.deepEqual(
+      members?.map(({ id, peerUrls }) => [id.toString(16), ...peerUrls]),
+      [
+        ["d97f4dc70f55cda5", "http://kv-a:2380"],
+        ["249188895cfcfef9", "http://[fd00::1]:80", "http://127.0.0.1:2380"],
+        ["fcab911999666971", "https://xn--bcher-kva.example:2380"],
+      ],
+    );
+  });
+
+  it("must advertise the place where --initial-cluster has it", async () => {
+    const check = (url: string): Promise<void> =>
+      checkAdvertised(loadConfig([`--initial-cluster=default=${url}`], {}), null);
+    await check("http://127.0.0.1:2380");
+    for (const url of ["http://127.0.0.2:2380", "http://localhost:2381", "https://localhost:2380"])
+      await assert.rejects(check(url), /is http:\/\/localhost:2380: make them equal$/);
   });
 });

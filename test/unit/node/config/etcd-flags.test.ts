@@ -91,7 +91,6 @@ describe("feature gates", () => {
       TxnModeWriteWithSharedBuffer: true,
       LeaseCheckpoint: true,
       LeaseCheckpointPersist: true,
-      SetMemberLocalAddr: false,
       FastLeaseKeepAlive: true,
       PriorityRequest: false,
     };

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { request as secureRequest } from "node:https";
 import { listenAll } from "../../../../node/http/listen.ts";
+import { hostUrl } from "../../../../src/base/urls.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
 import { freePorts } from "../../../support/cluster.ts";
@@ -33,12 +34,9 @@ async function listen(...urls: readonly string[]): Promise<void> {
 
 async function listenWith(flags: readonly string[], urls: readonly string[]): Promise<void> {
   const credentials = await scene.opened(scene.clientSettings(...flags));
-  await listenAll(
-    server,
-    "listen-client-urls",
-    urls.map((url) => new URL(url)),
-    credentials,
-  );
+  await listenAll(server, "listen-client-urls", urls.map(hostUrl), credentials, {
+    reusePort: false,
+  });
 }
 
 function get(options: { port: number } | { socketPath: string }, secure: boolean): Promise<string> {

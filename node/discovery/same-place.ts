@@ -1,0 +1,70 @@
+/** Compares peer URLs as etcd does when a member starts: a name and its address are the same. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { dialHost, isSameUrl, parseHostUrl, portOf } from "../../src/base/urls.ts";
+import { addressesOf } from "../../src/client/lookups.ts";
+
+/** The addresses of a name or of an address; empty if it has none. */
+export type Resolve = (host: string) => Promise<readonly string[]>;
+
+/** `unresolved` may still turn into one of the others. */
+export type Comparison = "same" | "different" | "unresolved";
+
+/** A slower lookup goes on, and the next attempt gets its answer. */
+const LOOKUP_MS_MAX = 2_000;
+
+export const resolveHost: Resolve = async (host) => {
+  const found = await addressesOf(host).catch(() => []);
+  return found.map(({ address }) => address);
+};
+
+/** For callers that try again. */
+const resolveBriefly: Resolve = async (host) =>
+  await Promise.race([resolveHost(host), sleep(LOOKUP_MS_MAX, [], { ref: false })]);
+
+/**
+ * Looks up names only if nothing else tells the URLs apart. etcd compares the first address of each name. Here any address
+ * counts, since DNS may change their order.
+ */
+export async function comparePlaces(
+  one: string,
+  other: string,
+  resolve: Resolve = resolveBriefly,
+): Promise<Comparison> {
+  if (isSameUrl(one, other)) return "same";
+  const [a, b] = [parseHostUrl(one), parseHostUrl(other)];
+  if (a === null || b === null || a.protocol !== b.protocol || portOf(a) !== portOf(b))
+    return "different";
+  const [ours, theirs] = await Promise.all([
+    resolve(dialHost(a.hostname)),
+    resolve(dialHost(b.hostname)),
+  ]);
+  if (ours.length === 0 || theirs.length === 0) return "unresolved";
+  const isShared = ours.some((x) => theirs.some((y) => isSameUrl(urlOf(x), urlOf(y))));
+  return isShared ? "same" : "different";
+}
+
+/** The same if each URL has its like in the other list. */
+export async function compareLists(
+  one: readonly string[],
+  other: readonly string[],
+): Promise<Comparison> {
+  if (one.length !== other.length) return "different";
+  const find = async (url: string, list: readonly string[]): Promise<Comparison> => {
+    if (list.some((each) => isSameUrl(url, each))) return "same";
+    const found = await Promise.all(list.map((each) => comparePlaces(url, each)));
+    return firstOf(found, "same", "unresolved") ?? "different";
+  };
+  const found = await Promise.all([
+    ...one.map((url) => find(url, other)),
+    ...other.map((url) => find(url, one)),
+  ]);
+  return firstOf(found, "different", "unresolved") ?? "same";
+}
+
+function firstOf(found: readonly Comparison[], ...wanted: Comparison[]): Comparison | undefined {
+  return wanted.find((each) => found.includes(each));
+}
+
+function urlOf(address: string): string {
+  return address.includes(":") ? `http://[${address.replace("%", "%25")}]` : `http://${address}`;
+}
