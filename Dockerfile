@@ -3,7 +3,7 @@
 # With --target etcd, an image that is laid out like etcd's.
 # Where npm needs a registry, a certificate or a token of its own: --secret id=npmrc,src=$HOME/.npmrc. It is in no layer.
 # A file of CAs is a second secret, id=ca, which that configuration names as cafile=/run/secrets/ca.
-FROM docker.io/library/node:24-bookworm-slim AS build
+FROM docker.io/library/node:24-bookworm-slim AS sources
 WORKDIR /opt/quorate
 COPY package.json package-lock.json .npmrc ./
 COPY node/bin node/bin
@@ -11,6 +11,8 @@ RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG
 COPY tsconfig.json ./
 COPY src src
 COPY node node
+
+FROM sources AS build
 COPY operator operator
 ARG REVISION=
 RUN QUORATE_REVISION=$REVISION npm run build && rm -r dist/node dist/operator && find dist -name '*.map' -delete && find dist -name '*.d.ts' -delete
@@ -44,17 +46,40 @@ RUN mkdir cache && chown 65532:65532 cache \
     node node/bin/quorate.js ctl put warm up; kill "$!"; wait "$!"; rm -r /tmp/warm' \
   && chown -R 0:0 cache && chmod -R a+rX,go-w cache
 
-FROM docker.io/library/node:24-bookworm-slim AS etcd
-COPY --from=assemble /opt/quorate /opt/quorate
-ENV NODE_ENV=production NODE_COMPILE_CACHE=/opt/quorate/cache
-RUN for name in etcd etcdctl etcdutl quorate; do ln -s /opt/quorate/node/bin/quorate.js /usr/local/bin/$name; done \
-  && rm -r /opt/quorate/cache/* && mkdir -p /var/etcd \
-  && { quorate --data-dir=/tmp/warm --log-level=error & } \
-  && for try in $(seq 100); do quorate ctl endpoint health >/dev/null 2>&1 && break; sleep 0.1; done \
-  && quorate ctl put warm up && kill "$!" && wait "$!" && rm -r /tmp/warm
+FROM sources AS standalone
+ARG REVISION=
+RUN --mount=type=secret,id=npmrc --mount=type=secret,id=ca NPM_CONFIG_USERCONFIG=/run/secrets/npmrc QUORATE_REVISION=$REVISION \
+  node node/dev/standalone/main.ts /standalone
+
+# The program has its own Node, so that of the base image goes. The links are hard, because installers copy etcdctl out of the image.
+FROM docker.io/library/node:24-bookworm-slim AS etcd-files
+RUN rm -rf /usr/local/bin/* /usr/local/include/node /usr/local/lib/node_modules /opt/yarn*
+COPY --from=standalone /standalone/quorate /usr/local/bin/
+COPY --from=standalone /standalone/LICENSES.txt /usr/share/doc/quorate/
+COPY LICENSE /usr/share/doc/quorate/
+# Compiled code that every start reads. Node keys it by user and by the path of the program.
+ENV NODE_COMPILE_CACHE=/var/cache/quorate
+RUN for name in etcd etcdctl etcdutl; do ln /usr/local/bin/quorate /usr/local/bin/$name; done \
+  && mkdir -p /var/etcd /var/lib/etcd \
+  && { etcd --data-dir=/tmp/warm --log-level=error & } \
+  && for try in $(seq 100); do etcdctl endpoint health >/dev/null 2>&1 && break; sleep 0.1; done \
+  && etcdctl get warm && kill "$!" && wait "$!" && rm -r /tmp/warm
+
+FROM scratch AS etcd
+ARG VERSION=
+ARG REVISION=
+ARG CREATED=
+LABEL org.opencontainers.image.title="Quorate as etcd" \
+  org.opencontainers.image.description="Quorate under the names etcd, etcdctl and etcdutl" \
+  org.opencontainers.image.licenses="Apache-2.0" \
+  org.opencontainers.image.version="${VERSION}" \
+  org.opencontainers.image.revision="${REVISION}" \
+  org.opencontainers.image.created="${CREATED}"
+COPY --from=etcd-files / /
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin NODE_ENV=production NODE_COMPILE_CACHE=/var/cache/quorate
 WORKDIR /var/lib/etcd
+USER 0
 EXPOSE 2379 2380
-ENTRYPOINT []
 CMD ["/usr/local/bin/etcd"]
 
 FROM docker.io/library/node:24-bookworm-slim

@@ -1,4 +1,4 @@
-# Publishes the image under the name of the repository's owner, and the other files as a release of this repository.
+# Publishes the images under the name of the repository's owner, and the other files as a release of this repository.
 name: release
 on:
   push:
@@ -40,8 +40,10 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          # A second run must not give the image's tag to another build.
+          # A second run must not give the images' tag to another build.
           if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then echo "$GITHUB_REF_NAME is already published" >&2; exit 1; fi
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          docker load --input release/quorate-*-image.tar | sed -n 's/^Loaded image: //p' | xargs -n 1 docker push
+          for image in release/quorate-*-image.tar; do
+            docker load --input "$image" | sed -n 's/^Loaded image: //p' | xargs -n 1 docker push
+          done
           gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md release/*

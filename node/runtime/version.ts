@@ -1,11 +1,9 @@
 /** The versions that a member reports. */
 
-import { QUORATE_VERSION } from "../../src/base/version.ts";
+import { ETCD_VERSION, QUORATE_VERSION } from "../../src/base/version.ts";
 import { ownCommit } from "../../src/process/commit.ts";
 
-export { QUORATE_VERSION };
-/** The served version of etcd's API. Clients and kube-apiserver choose features by it. */
-export const ETCD_VERSION = "3.7.4";
+export { ETCD_VERSION, QUORATE_VERSION };
 /** The cluster version once all members run this release. */
 export const CLUSTER_VERSION = "3.7.0";
 

@@ -1,4 +1,5 @@
-/** Entry point of `npm run deploy`, `npm run undeploy` and `npm run release`. */
+/** Entry point of `npm run deploy`, `undeploy`, `release` and `tarball`. */
+import { ETCD_VERSION } from "../../src/base/version.ts";
 import {
   describeProblem,
   type FlagProblem,
@@ -10,6 +11,7 @@ import { deploy } from "./deploy.ts";
 import { BUILDERS } from "./image.ts";
 import { Failure, say } from "./programs.ts";
 import { release } from "./release.ts";
+import { ARCHITECTURES, tarball } from "./tarball.ts";
 import { undeploy } from "./undeploy.ts";
 
 const FLAGS = {
@@ -19,6 +21,11 @@ const FLAGS = {
   builder: text(null, `${BUILDERS.join(", ")} (the first that works)`),
   "storage-class": text(null, "StorageClass of the sample cluster (the default one)"),
   output: text(null, "folder for the files (release)"),
+  architecture: text(null, `${ARCHITECTURES.join(" or ")} (that of this machine)`),
+  "etcd-version": text(
+    null,
+    `version in the name of the top folder, if an installer expects another (${ETCD_VERSION})`,
+  ),
 };
 const NAME_COLUMNS = 18;
 type Flag = keyof typeof FLAGS;
@@ -42,9 +49,14 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
     run: undeploy,
   },
   release: {
-    does: "Builds image, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
+    does: "Builds images, tarballs, chart, install manifest, npm packages, SBOM and checksums for --registry. Publishes nothing.",
     flags: ["registry", "builder", "output"],
     run: release,
+  },
+  tarball: {
+    does: "Builds a tarball for Linux with etcd, etcdctl and etcdutl, which need no Node.js.",
+    flags: ["architecture", "etcd-version", "output"],
+    run: tarball,
   },
 };
 

@@ -12,9 +12,9 @@ export type Builder = (typeof BUILDERS)[number];
 /** A host that cannot be taken for an account on Docker Hub, and optionally a path. */
 const REGISTRY = /^(localhost|[a-z0-9-]+(\.[a-z0-9-]+)+|[a-z0-9-]+(?=:))(:\d+)?(\/[a-z0-9._-]+)*$/;
 
-export function repositoryIn(registry: string): string {
+export function repositoryIn(registry: string, image = "quorate"): string {
   const name = registry.replace(/\/$/, "");
-  if (REGISTRY.test(name)) return `${name}/quorate`;
+  if (REGISTRY.test(name)) return `${name}/${image}`;
   throw new Failure(
     `--registry must be a host with an optional path, in lowercase, such as registry.example/team or docker.io/USER, not "${registry}".`,
   );

@@ -1,8 +1,8 @@
-/** Runs the programs that `npm run deploy`, `undeploy` and `release` need. */
+/** Runs the programs that `npm run deploy`, `undeploy`, `release` and `tarball` need. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, join, resolve } from "node:path";
 
 /** The root of the checkout, in which all programs run. */
 export const ROOT: string = join(import.meta.dirname, "../..");
@@ -10,6 +10,11 @@ const OUTPUT_BYTES_MAX = 256 * 2 ** 20;
 
 /** An expected failure. Its message says what to do, and is printed without a stack trace. */
 export class Failure extends Error {}
+
+/** The folder of `--output`. npm runs scripts in the root of the package, and not where the user is. */
+export function outputFolder(given: string | undefined): string {
+  return resolve(process.env["INIT_CWD"] ?? "", given ?? join(ROOT, "release"));
+}
 
 export type Command = readonly [program: string, ...args: string[]];
 

@@ -9,7 +9,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { askGit } from "../../src/process/commit.ts";
 import { type Image, buildImage, findBuilder, imageIn, repositoryIn, saveImage } from "./image.ts";
@@ -18,6 +18,7 @@ import {
   Failure,
   ROOT,
   capture,
+  outputFolder,
   requireProgram,
   say,
   show,
@@ -25,6 +26,7 @@ import {
   withFolder,
 } from "./programs.ts";
 import { releaseTag } from "./tag.ts";
+import { ARCHITECTURES, writeTarball } from "./tarball.ts";
 
 /** The development dependencies whose code is part of the build. */
 const BUNDLED = ["@kubernetes/client-node", "d3-hierarchy", "preact", "uplot"];
@@ -41,8 +43,9 @@ export function release(options: ReleaseOptions): void {
       "Name the registry that will have the image: npm run release -- --registry=HOST/PATH",
     );
   const image = imageIn(repositoryIn(options.registry), releaseTag());
-  // npm runs scripts in the root of the package.
-  const output = resolve(process.env["INIT_CWD"] ?? "", options.output ?? join(ROOT, "release"));
+  // kubeadm lets users choose the registry and the tag, but not the name.
+  const etcdImage = imageIn(repositoryIn(options.registry, "etcd"), image.tag);
+  const output = outputFolder(options.output);
   if (existsSync(output) && readdirSync(output).length > 0)
     throw new Failure(`${output} is not empty. Delete it, or choose another --output.`);
   requireProgram("helm", "Install it: https://helm.sh/docs/intro/install/");
@@ -51,12 +54,15 @@ export function release(options: ReleaseOptions): void {
 
   if (image.tag !== QUORATE_VERSION)
     say(
-      `These are not the unchanged sources of the Git tag v${QUORATE_VERSION}, so the image gets the tag ${image.tag}.`,
+      `These are not the unchanged sources of the Git tag v${QUORATE_VERSION}, so the images get the tag ${image.tag}.`,
     );
   const created = askGit("log", "-1", "--format=%cI").trim();
   buildImage(builder, image.name, [`--build-arg=CREATED=${created}`]);
+  buildImage(builder, etcdImage.name, [`--build-arg=CREATED=${created}`, "--target=etcd"]);
   mkdirSync(output, { recursive: true });
   saveImage(builder, image.name, fileOf("-image.tar"));
+  saveImage(builder, etcdImage.name, fileOf("-etcd-image.tar"));
+  for (const architecture of ARCHITECTURES) writeTarball(output, architecture);
   packageChart(image, output);
   const manifest = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
   writeFileSync(join(output, "install.yaml"), withImage(manifest, image));
@@ -67,7 +73,8 @@ export function release(options: ReleaseOptions): void {
   writeBillOfMaterials(fileOf(".cdx.json"));
   const sums = checksums(output);
   writeFileSync(join(output, "SHA256SUMS"), sums);
-  say(`\n${output} has:\n${sums}\nTo publish the image: ${typed([builder, "push", image.name])}`);
+  const pushes = [image, etcdImage].map(({ name }) => typed([builder, "push", name]));
+  say(`\n${output} has:\n${sums}\nTo publish the images: ${pushes.join(" && ")}`);
 }
 
 /** npm leaves out development dependencies, so it gets a copy of the package in which the bundled ones are ordinary. */

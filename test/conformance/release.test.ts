@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -14,7 +15,8 @@ import {
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { QUORATE_VERSION as VERSION } from "../../src/base/version.ts";
+import { getCACertificates } from "node:tls";
+import { ETCD_VERSION, QUORATE_VERSION as VERSION } from "../../src/base/version.ts";
 import { ROOT } from "../conventions/scan.ts";
 import { StandIns } from "../support/stand-ins.ts";
 import { run, succeed } from "../support/tools.ts";
@@ -33,6 +35,7 @@ const SOURCES = [
 ];
 /** The copy has no Git tag. */
 const IMAGE = new RegExp(`^registry.example/team/quorate:${VERSION}-[0-9a-f-]+$`);
+const AUTHORITIES = getCACertificates("default").join("\n").trim();
 
 describe("npm run release", () => {
   const copy = mkdtempSync(join(tmpdir(), "release-"));
@@ -64,10 +67,12 @@ describe("npm run release", () => {
     mkdirSync(join(copy, "dist/bin"), { recursive: true });
     writeFileSync(join(copy, "dist/bin/stale.js"), "");
     mkdirSync(join(copy, "secrets"));
-    writeFileSync(join(copy, "ca.pem"), "own\nCA");
+    // The tarballs need this machine's registry.
+    const own = (await succeed(["npm", "config", "get", "userconfig"])).trim();
+    writeFileSync(join(copy, "ca.pem"), AUTHORITIES);
     writeFileSync(
       env.npm_config_userconfig,
-      `@team:registry=https://npm.example\ncafile=${join(copy, "ca.pem")}\n`,
+      `${existsSync(own) ? readFileSync(own, "utf8") : ""}\n@team:registry=https://npm.example\ncafile=${join(copy, "ca.pem")}\n`,
     );
     await succeed(command, { env });
   });
@@ -79,7 +84,10 @@ describe("npm run release", () => {
   it("writes all files with their checksums, and pushes nothing", async () => {
     const files = [
       "install.yaml",
+      `quorate-${VERSION}-etcd-image.tar`,
       `quorate-${VERSION}-image.tar`,
+      `quorate-${VERSION}-linux-amd64.tar.gz`,
+      `quorate-${VERSION}-linux-arm64.tar.gz`,
       `quorate-${VERSION}.cdx.json`,
       `quorate-${VERSION}.tgz`,
       `quorate-client-${VERSION}.tgz`,
@@ -90,7 +98,7 @@ describe("npm run release", () => {
     assert.equal(checked, files.map((name) => `${name}: OK\n`).join(""));
     assert.deepEqual(
       standIns.calls().map((call) => call.split(" ")[1]),
-      ["info", "build", "save"],
+      ["info", "build", "build", "save", "save"],
     );
   });
 
@@ -104,6 +112,31 @@ describe("npm run release", () => {
       assert.doesNotMatch(text, /ghcr\.io|No image is published/);
     }
   });
+
+  it("builds the target etcd under the name that kubeadm appends to a registry", () => {
+    const image = read(`quorate-${VERSION}-etcd-image.tar`).trim();
+    assert.equal(image, read(`quorate-${VERSION}-image.tar`).trim().replace("/quorate:", "/etcd:"));
+    const targeted = standIns.calls().filter((call) => call.includes("--target"));
+    assert.deepEqual(
+      targeted.map((call) => call.replace(/.*--target/, "")),
+      [`=etcd --tag=${image} .`],
+    );
+  });
+
+  for (const [architecture, machine] of Object.entries({ amd64: 62, arm64: 183 }))
+    it(`has only code for ${architecture} in that tarball`, async () => {
+      const path = `etcd-v${ETCD_VERSION}-linux-${architecture}/etcd`;
+      const tarball = join(output, `quorate-${VERSION}-linux-${architecture}.tar.gz`);
+      await succeed(["tar", "-xzf", tarball, "-C", copy, path]);
+      const headers = readFileSync(join(copy, path), "latin1").matchAll(
+        /\x7fELF\x02\x01\x01[^]{9}[\x02\x03]\0([^])\0/g,
+      );
+      // Node and the two addons.
+      assert.deepEqual(
+        [...headers].map(([, number = ""]) => number.charCodeAt(0)),
+        [machine, machine, machine],
+      );
+    });
 
   it("packs a new build, and lists the dependencies that users get", async () => {
     const packed = await succeed(["tar", "-tzf", join(output, `quorate-${VERSION}.tgz`)]);
@@ -120,7 +153,7 @@ describe("npm run release", () => {
     const secret = (id: string): string => readFileSync(join(copy, "secrets", id), "utf8");
     assert.match(secret("npmrc"), /^@team:registry=https:\/\/npm\.example$/m);
     assert.deepEqual(secret("npmrc").match(/^ca.*/gm), ["cafile=/run/secrets/ca"]);
-    assert.equal(secret("ca"), "own\nCA\n");
+    assert.equal(secret("ca"), `${AUTHORITIES}\n`);
   });
 
   it("does not write over an earlier release", async () => {

@@ -7,7 +7,7 @@ import { ROOT } from "../conventions/scan.ts";
 import { StandIns } from "../support/stand-ins.ts";
 import { run, succeed, tool } from "../support/tools.ts";
 
-for (const name of ["deploy", "undeploy", "release"])
+for (const name of ["deploy", "undeploy", "release", "tarball"])
   it(`npm run ${name} installs the dependencies until that has succeeded once`, async () => {
     using standIns = new StandIns({ npm: "", node: "" }, ["sh"]);
     const { folder } = standIns;

@@ -9,6 +9,7 @@ import { notifyReady } from "../../node/runtime/systemd-notify.ts";
 import { silentLogger } from "../../src/base/ports.ts";
 import { Client } from "../../src/client/client.ts";
 import { commandOf, freePorts } from "../support/cluster.ts";
+import { MANAGER } from "../support/service-manager.ts";
 import { Running, until } from "../support/tools.ts";
 
 const LIFETIME_MS = 120_000;
@@ -17,16 +18,6 @@ const OLD_NODE = `--import=data:text/javascript,Object.defineProperty(process.ve
 const WITHOUT_KOFFI = `--import=data:text/javascript,${encodeURIComponent(`
   import { registerHooks } from "node:module";
   registerHooks({ resolve: (name, context, next) => next(name === "koffi" ? "./missing" : name, context) });`)}`;
-/** Stands for systemd. Prints each message with the process that the kernel names as its sender. */
-const MANAGER = `
-import socket, struct, sys
-s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-s.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
-s.bind(sys.argv[1].replace("@", "\\0", 1))
-print("listening")
-while True:
-    text, extra, _, _ = s.recvmsg(4096, 32)
-    print(struct.unpack("3i", extra[0][2])[0], text.decode())`;
 /** Stands for a systemd that is busy, as during a boot. Its queue is full, and it reads only after SIGUSR1. */
 const BUSY_MANAGER = `
 import signal, socket, sys

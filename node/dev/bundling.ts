@@ -1,0 +1,57 @@
+/** What the build of the package and that of the standalone program have in common. */
+import { readFileSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import type { BuildOptions, Metafile } from "esbuild";
+import { ownCommit } from "../../src/process/commit.ts";
+
+/** The member's entry point and the scripts of its threads, by their name in a build. The paths lack the ending. */
+export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
+  quorate: "node/main",
+  "password-worker": "node/auth/password-worker",
+  "log-writer-thread": "node/storage/log-writer-thread",
+  "sha256-thread": "node/runtime/sha256-thread",
+  "network-thread": "src/grpc/threads/network-thread",
+};
+
+export const MANIFEST = JSON.parse(readFileSync("package.json", "utf8")) as Readonly<
+  Record<"dependencies" | "optionalDependencies", Readonly<Record<string, string>>>
+>;
+
+export const MODULES = {
+  bundle: true,
+  splitting: true,
+  platform: "node",
+  format: "esm",
+  // Some packages are CommonJS, and call `require` for Node's own modules.
+  banner: {
+    js: 'const require = process.getBuiltinModule("module").createRequire(import.meta.url);',
+  },
+  // The build of an image has no .git, so it is told the commit.
+  define: { BUNDLED_COMMIT: JSON.stringify(process.env["QUORATE_REVISION"] || ownCommit()) },
+  metafile: true,
+  logLevel: "warning",
+} as const satisfies BuildOptions;
+
+/** The licenses of the packages in these bundles, which must accompany their code. */
+export function licenses(bundles: readonly Metafile[]): string {
+  const folders = bundles
+    .flatMap(({ outputs }) => Object.values(outputs))
+    .flatMap(({ inputs }) => Object.keys(inputs))
+    .flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
+  return [...new Set(folders)]
+    .toSorted()
+    .map((folder) => `${folder.replace(/.*node_modules\//, "")}\n\n${licenseIn(folder)}`)
+    .join("\n\n");
+}
+
+function licenseIn(folder: string): string {
+  const read = (name: string): string => readFileSync(join(folder, name), "utf8");
+  const names = readdirSync(folder);
+  const files = names.filter((name) => /licen[cs]e|^notice/i.test(name));
+  if (files.length > 0) return files.map(read).join("\n");
+  // Some packages have the text only in their README, or only name the license.
+  const { license } = JSON.parse(read("package.json")) as { readonly license?: string };
+  if (license === undefined) throw new Error(`${folder} has no license`);
+  const readme = names.filter((name) => /^readme\.md$/i.test(name)).map(read);
+  return `${license}\n${/^#* *Licen[cs]e\b[^]*/im.exec(readme.join(""))?.[0] ?? ""}`;
+}

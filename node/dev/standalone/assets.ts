@@ -1,0 +1,98 @@
+/** The JavaScript of the standalone program, with all its packages. It is the same for every processor. */
+import { createRequire } from "node:module";
+import { basename, resolve } from "node:path";
+import { type Plugin, build } from "esbuild";
+import { bundlePage } from "../../console/bundle-page.ts";
+import { type Addon, LOADER, START, assetOfPackage } from "../../standalone/names.ts";
+import { MANIFEST, MEMBER_SCRIPTS, MODULES, licenses } from "../bundling.ts";
+
+/** Node's own exit code for a main module that waits for something that cannot happen anymore is 13. */
+const START_SCRIPT = `const unfinished = () => void (process.exitCode ??= 13);
+process.on("beforeExit", unfinished);
+import("./quorate.js").then(() => process.off("beforeExit", unfinished));
+`;
+
+const require = createRequire(import.meta.url);
+const PACKAGES = Object.keys({ ...MANIFEST.dependencies, ...MANIFEST.optionalDependencies });
+const addon = (path: Addon): { path: string; external: true } => ({ path, external: true });
+
+/** Replaces the modules that look for files beside themselves. */
+const WITHOUT_FILES: Plugin = {
+  name: "without-files",
+  setup(bundler) {
+    bundler.onResolve({ filter: /^@koromix\/koffi-/ }, () => addon("koffi.addon"));
+    bundler.onResolve({ filter: /^\.\/binding$/ }, ({ importer }) =>
+      importer.includes("/classic-level/") ? addon("classic-level.addon") : null,
+    );
+    bundler.onResolve({ filter: /\/base\/thread-script\.ts$/ }, () => ({
+      path: resolve("node/standalone/thread-script.ts"),
+    }));
+  },
+};
+
+/**
+ * In a split bundle, `import()` of a CommonJS package would give only a default export. So each package that is loaded on demand
+ * is bundled alone. A module that exports `then` decides what its import resolves to.
+ */
+const ON_DEMAND: Plugin = {
+  name: "on-demand",
+  setup(bundler) {
+    bundler.onResolve({ filter: /^[^.]/ }, ({ path, kind, namespace }) => {
+      if (namespace === "on-demand") return { path, external: true };
+      return kind === "dynamic-import" && PACKAGES.includes(path)
+        ? { path, namespace: "on-demand" }
+        : null;
+    });
+    bundler.onLoad({ filter: /./, namespace: "on-demand" }, ({ path }) => ({
+      contents: `export const then = (resolve) => resolve(require("${path}"));`,
+    }));
+  },
+};
+
+export interface Scripts {
+  /** By name. */
+  readonly assets: ReadonlyMap<string, string>;
+  readonly licenses: string;
+}
+
+export async function bundleScripts(): Promise<Scripts> {
+  const common = {
+    ...MODULES,
+    // The target of tsconfig.json, so that this program has the same code as the package.
+    target: "es2024",
+    plugins: [WITHOUT_FILES],
+    outdir: "assets",
+    write: false,
+  } as const;
+  const whole = { ...common, splitting: false, banner: {} };
+  const program = await build({
+    ...common,
+    entryPoints: Object.entries(MEMBER_SCRIPTS).map(([out, path]) => ({ in: `${path}.ts`, out })),
+    external: ["*/bundle-page.ts"],
+    plugins: [WITHOUT_FILES, ON_DEMAND],
+  });
+  // What the program still names: those packages, and the ones that it loads through `createRequire`.
+  const packages = await build({
+    ...whole,
+    format: "cjs",
+    entryPoints: PACKAGES.filter((name) =>
+      program.outputFiles.some(({ text }) => text.includes(`("${name}")`)),
+    ).map((name) => ({ in: require.resolve(name), out: basename(assetOfPackage(name), ".cjs") })),
+    outExtension: { ".js": ".cjs" },
+  });
+  const loader = await build({
+    ...whole,
+    format: "iife",
+    entryPoints: [{ in: "node/standalone/loader.ts", out: basename(LOADER, ".js") }],
+  });
+  const page = await bundlePage("node/console");
+  const files = [program, packages, loader].flatMap(({ outputFiles }) => outputFiles);
+  return {
+    assets: new Map([
+      ...files.map(({ path, text }) => [basename(path), text] as const),
+      ...page.files,
+      [START, START_SCRIPT],
+    ]),
+    licenses: licenses([program.metafile, packages.metafile, page.metafile]),
+  };
+}

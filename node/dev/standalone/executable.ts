@@ -1,0 +1,100 @@
+/**
+ * Turns Node's executable into a single executable application. Node's own way needs that very version to run on this machine, and
+ * the tool postject, which cannot add an entry point.
+ */
+import { type Processor, buildPrologue } from "./prologue.ts";
+
+export interface Application {
+  /** A CommonJS script. */
+  readonly main: string;
+  readonly assets: ReadonlyMap<string, string | Uint8Array>;
+  readonly nodeFlags: readonly string[];
+}
+
+/** Node looks for an application only if the character after this text is 1. */
+const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2:";
+/** The magic number; the flags for no warning, assets, and Node's flags; and the choice that NODE_OPTIONS adds to those. */
+const BLOB_HEADER = Buffer.from("20da4301" + "19000000" + "01", "hex");
+
+/** The places of fields in the header of a 64-bit ELF file, and in the header of a segment. */
+const FILE = { type: 16, entry: 24, segments: 32, sections: 40, count: 56, sectionCount: 60 };
+const SEGMENT = { type: 0, flags: 4, offset: 8, address: 16, size: 32, memorySize: 40, bytes: 56 };
+const [ET_EXEC, PT_LOAD, PT_NOTE, PT_PHDR] = [2, 1, 4, 6];
+const [READ, READ_EXECUTE] = [4, 5];
+/** The largest size of a page on arm64. */
+const PAGE = 0x1_0000;
+
+const roundUp = (value: number, unit: number): number => Math.ceil(value / unit) * unit;
+const padded = (bytes: Buffer, unit: number): Buffer =>
+  Buffer.concat([bytes], roundUp(bytes.length, unit));
+const read64 = (bytes: Buffer, at: number): number => Number(bytes.readBigUInt64LE(at));
+const words32 = (...values: number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer);
+const words64 = (...values: number[]): Buffer =>
+  Buffer.from(BigUint64Array.from(values, BigInt).buffer);
+const typeOf = (segment: Buffer): number => segment.readUInt32LE(SEGMENT.type);
+
+/** An ELF note with what `node --experimental-sea-config` of Node 24 writes. */
+function noteOf({ main, assets, nodeFlags }: Application): Buffer {
+  const sized = (value: string | Uint8Array): Uint8Array[] => {
+    const bytes = typeof value === "string" ? Buffer.from(value) : value;
+    return [words64(bytes.length), bytes];
+  };
+  const blob = Buffer.concat([
+    BLOB_HEADER,
+    ...["main.js", main].flatMap(sized),
+    words64(assets.size),
+    ...[...assets].flat().flatMap(sized),
+    words64(nodeFlags.length),
+    ...nodeFlags.flatMap(sized),
+  ]);
+  const name = Buffer.from("NODE_SEA_BLOB\0");
+  return Buffer.concat([words32(name.length, blob.length, 0), padded(name, 4), padded(blob, 4)]);
+}
+
+/** The result has Node's segments without its debugging symbols, then a new table of segments, the prologue, and the application. */
+export function buildExecutable(node: Buffer, cpu: Processor, application: Application): Buffer {
+  const fuse = node.indexOf(`${FUSE}0`);
+  if (node.readUInt16LE(FILE.type) !== ET_EXEC || fuse < 0)
+    throw new Error("this Node has no fixed addresses, or cannot hold an application");
+  const old = Array.from({ length: node.readUInt16LE(FILE.count) }, (_, index) =>
+    node.subarray(read64(node, FILE.segments) + index * SEGMENT.bytes).subarray(0, SEGMENT.bytes),
+  );
+  const loaded = old.filter((each) => typeOf(each) === PT_LOAD);
+  const endOf = (start: number, size: number): number =>
+    Math.max(...loaded.map((each) => read64(each, start) + read64(each, size)));
+  const base = Math.min(...loaded.map((each) => read64(each, SEGMENT.address)));
+  // Before 5.18, Linux expects the table at the same distance from the start in memory as in the file.
+  const segment = (type: number, flags: number, offset: number, size: number): Buffer =>
+    Buffer.concat([
+      words32(type, flags),
+      words64(offset, base + offset, base + offset, size, size, type === PT_LOAD ? PAGE : 4),
+    ]);
+
+  const tableAt = roundUp(endOf(SEGMENT.address, SEGMENT.memorySize), PAGE) - base;
+  const count = old.length + 3;
+  const tableBytes = count * SEGMENT.bytes;
+  const prologue = buildPrologue(cpu, base + tableAt + tableBytes, read64(node, FILE.entry));
+  const codeBytes = tableBytes + prologue.bytes.length;
+  const noteAt = roundUp(tableAt + codeBytes, PAGE);
+  const note = noteOf(application);
+  const table = [
+    ...old.map((each) =>
+      typeOf(each) === PT_PHDR ? segment(PT_PHDR, READ, tableAt, tableBytes) : each,
+    ),
+    segment(PT_LOAD, READ_EXECUTE, tableAt, codeBytes),
+    segment(PT_LOAD, READ, noteAt, note.length),
+    segment(PT_NOTE, READ, noteAt, note.length),
+  ];
+
+  const file = Buffer.alloc(noteAt + note.length);
+  node.copy(file, 0, 0, endOf(SEGMENT.offset, SEGMENT.size));
+  Buffer.concat([...table, prologue.bytes]).copy(file, tableAt);
+  note.copy(file, noteAt);
+  file.write(`${FUSE}1`, fuse);
+  words64(prologue.entry).copy(file, FILE.entry);
+  words64(tableAt).copy(file, FILE.segments);
+  file.writeUInt16LE(count, FILE.count);
+  words64(0).copy(file, FILE.sections);
+  words32(0).copy(file, FILE.sectionCount);
+  return file;
+}

@@ -1,0 +1,129 @@
+/**
+ * The first instructions of the standalone program, which do two things that JavaScript cannot.
+ *
+ * Linux loads a native addon only from a file, and a hardened service or a read-only container has no folder that is both writable
+ * and executable. So they create a file in memory for each addon. They also explain the crash of V8 where memory cannot be
+ * writable and executable, which comes before any script runs.
+ *
+ * They are a few system calls, and are encoded here so that the build needs no compiler for either processor.
+ */
+import { ADDONS } from "../../standalone/names.ts";
+
+type Call = "close" | "fcntl" | "memfd_create" | "mmap" | "munmap" | "write";
+type Code = readonly number[];
+
+export interface Processor {
+  readonly calls: Readonly<Record<Call, number>>;
+  /** The registers of a system call: that of its number, then those of its arguments. */
+  readonly registers: readonly number[];
+  /** The register of a system call's result. */
+  readonly result: number;
+  /** The register in which the dynamic linker passes a function to the entry point. */
+  readonly passed: number;
+  /** Two registers that system calls do not change. */
+  readonly spare: readonly [number, number];
+  readonly systemCall: Code;
+  set(register: number, value: number): Code;
+  copy(to: number, from: number): Code;
+  ifNegative(register: number, code: Code): Code;
+  jump(register: number): Code;
+}
+
+const word = (value: number): Code => [0, 8, 16, 24].map((shift) => (value >>> shift) & 0xff);
+/** An instruction of x86-64 on two registers of 64 bits. */
+const onRegisters = (opcode: number, to: number, from: number): Code => [
+  0x48 | ((from >> 3) << 2) | (to >> 3),
+  opcode,
+  0xc0 | ((from & 7) << 3) | (to & 7),
+];
+
+export const X64: Processor = {
+  calls: { close: 3, fcntl: 72, memfd_create: 319, mmap: 9, munmap: 11, write: 1 },
+  registers: [0, 7, 6, 2, 10, 8, 9], // rax, rdi, rsi, rdx, r10, r8, r9
+  result: 0,
+  passed: 2,
+  spare: [12, 13],
+  systemCall: [0x0f, 0x05],
+  set: (register, value) => [0x40 | (register >> 3), 0xb8 | (register & 7), ...word(value)], // mov
+  copy: (to, from) => onRegisters(0x89, to, from), // mov
+  ifNegative: (register, code) => [
+    ...onRegisters(0x85, register, register), // test
+    ...[0x0f, 0x89, ...word(code.length)], // jns
+    ...code,
+  ],
+  jump: (register) => [0x40 | (register >> 3), 0xff, 0xe0 | (register & 7)], // jmp
+};
+
+export const ARM64: Processor = {
+  calls: { close: 57, fcntl: 25, memfd_create: 279, mmap: 222, munmap: 215, write: 64 },
+  registers: [8, 0, 1, 2, 3, 4, 5],
+  result: 0,
+  passed: 0,
+  spare: [19, 20],
+  systemCall: word(0xd400_0001),
+  set: (register, value) => [
+    ...word(0xd280_0000 | ((value & 0xffff) << 5) | register), // movz
+    ...word(0xf2a0_0000 | ((value >>> 16) << 5) | register), // movk, lsl 16
+  ],
+  copy: (to, from) => word(0xaa00_03e0 | (from << 16) | to), // mov
+  ifNegative: (register, code) => [
+    ...word(0xb6f8_0000 | ((code.length / 4 + 1) << 5) | register), // tbz, bit 63
+    ...code,
+  ],
+  jump: (register) => word(0xd61f_0000 | (register << 5)), // br
+};
+
+const NO_EXECUTABLE_MEMORY =
+  "Quorate runs on Node.js, which needs memory that is both writable and executable, and this process gets none. " +
+  "Remove MemoryDenyWriteExecute=yes from the systemd unit, or allow execmem in SELinux.\n";
+const MFD_CLOEXEC = 1;
+const F_DUPFD_CLOEXEC = 1030;
+const READ_WRITE_EXECUTE = 7;
+const PRIVATE_ANONYMOUS = 0x22;
+const STANDARD_ERROR = 2;
+
+/** `bytes` are loaded at `address`, run from `entry`, and end with a jump to `next`. All addresses are below 4 GiB. */
+export function buildPrologue(
+  cpu: Processor,
+  address: number,
+  next: number,
+): { readonly bytes: Buffer; readonly entry: number } {
+  const strings = `${[NO_EXECUTABLE_MEMORY, ...ADDONS].join("\0")}\0`;
+  const data = Buffer.alloc(Math.ceil(strings.length / 4) * 4);
+  data.write(strings);
+  const at = (text: string): number => address + strings.indexOf(text);
+  const [saved, kept] = cpu.spare;
+  const keepResult = cpu.copy(kept, cpu.result);
+  const call = (name: Call, ...args: readonly (number | "kept")[]): Code => [
+    ...cpu.registers.flatMap((register, index) => {
+      const value = [cpu.calls[name], ...args][index] ?? 0;
+      return value === "kept" ? cpu.copy(register, kept) : cpu.set(register, value);
+    }),
+    ...cpu.systemCall,
+  ];
+  const explain = call(
+    "write",
+    STANDARD_ERROR,
+    at(NO_EXECUTABLE_MEMORY),
+    NO_EXECUTABLE_MEMORY.length,
+  );
+  const code = [
+    cpu.copy(saved, cpu.passed),
+    call("mmap", 0, 1, READ_WRITE_EXECUTE, PRIVATE_ANONYMOUS),
+    keepResult,
+    // It only explains, and leaves the decision to V8.
+    cpu.ifNegative(kept, explain),
+    call("munmap", "kept", 1),
+    ...ADDONS.flatMap((addon) => [
+      call("memfd_create", at(addon), MFD_CLOEXEC),
+      keepResult,
+      // If a standard stream was closed, the file has its number.
+      call("fcntl", "kept", F_DUPFD_CLOEXEC, STANDARD_ERROR + 1),
+      call("close", "kept"),
+    ]),
+    cpu.copy(cpu.passed, saved),
+    cpu.set(kept, next),
+    cpu.jump(kept),
+  ];
+  return { bytes: Buffer.concat([data, Buffer.from(code.flat())]), entry: address + data.length };
+}

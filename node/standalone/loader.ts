@@ -1,0 +1,62 @@
+/**
+ * The first script in each thread of the standalone program. From then on, modules come from the program's assets, and never from
+ * the disk: Node would look for an optional package in every folder above the program, even in /tmp.
+ */
+import { ADDONS, START, assetOfPackage } from "./names.ts";
+
+// This script runs without a `require`.
+const fs = process.getBuiltinModule("node:fs");
+const { createRequire, isBuiltin, registerHooks } = process.getBuiltinModule("node:module");
+const { getAsset, getAssetKeys } = process.getBuiltinModule("node:sea");
+const { pathToFileURL } = process.getBuiltinModule("node:url");
+const { isMainThread } = process.getBuiltinModule("node:worker_threads");
+
+/** A folder below a file, in which nothing can be created. */
+const FOLDER = `${pathToFileURL(process.execPath).href}/bin/`;
+const DESCRIPTORS = "/proc/self/fd";
+const ASSETS = new Set(getAssetKeys());
+
+function linkOf(path: string): string | null {
+  try {
+    return fs.readlinkSync(path);
+  } catch {
+    // The descriptor was closed since the listing, like that of the listing itself.
+    return null;
+  }
+}
+
+/** Fills the file in memory that the program's first instructions have created, and returns its path. */
+function unpack(addon: string): string {
+  const descriptors = fs.existsSync(DESCRIPTORS) ? fs.readdirSync(DESCRIPTORS) : [];
+  const found = descriptors.find(
+    (each) => linkOf(`${DESCRIPTORS}/${each}`) === `/memfd:${addon} (deleted)`,
+  );
+  if (found === undefined)
+    throw new Error(`cannot load ${addon}: mount /proc, and allow the system call memfd_create`);
+  const bytes = new Uint8Array(getAsset(addon));
+  // Threads that get here at the same time write the same bytes to the same places.
+  for (let at = fs.fstatSync(Number(found)).size; at < bytes.length;)
+    at += fs.writeSync(Number(found), bytes, at, bytes.length - at, at);
+  return `${DESCRIPTORS}/${found}`;
+}
+
+registerHooks({
+  resolve(specifier, context, next) {
+    if (isBuiltin(specifier)) return next(specifier, context);
+    const name = specifier.replace(FOLDER, "").replace(/^\.\//, "");
+    const asset = [name, assetOfPackage(name)].find((each) => ASSETS.has(each));
+    if (asset !== undefined) return { url: FOLDER + asset, shortCircuit: true };
+    const error = new Error(`Cannot find module '${specifier}' in ${process.execPath}`);
+    throw Object.assign(error, { code: "MODULE_NOT_FOUND" });
+  },
+  load(url, context, next) {
+    if (!url.startsWith(FOLDER)) return next(url, context);
+    const asset = url.slice(FOLDER.length);
+    const source = ADDONS.some((addon) => addon === asset)
+      ? `process.dlopen(module, "${unpack(asset)}");`
+      : getAsset(asset, "utf8");
+    return { format: asset.endsWith(".js") ? "module" : "commonjs", source, shortCircuit: true };
+  },
+});
+
+if (isMainThread) createRequire(FOLDER)(START);

@@ -1,0 +1,11 @@
+/** Takes the place of src/base/thread-script.ts in the standalone program, where a thread first needs the loader. */
+import { LOADER } from "./names.ts";
+
+export function threadScript(moduleUrl: string, name: string): URL {
+  const script = `
+    import { getAsset } from "node:sea";
+    import { runInThisContext } from "node:vm";
+    runInThisContext(getAsset("${LOADER}", "utf8"), "${LOADER}");
+    await import(${JSON.stringify(new URL(`./${name}.js`, moduleUrl).href)});`;
+  return new URL(`data:text/javascript,${encodeURIComponent(script)}`);
+}

@@ -1,0 +1,98 @@
+/** `npm run tarball`: an archive that is laid out like etcd's. `npm run release` builds one for each architecture. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { constants, crc32, deflateRawSync } from "node:zlib";
+import { ETCD_VERSION, QUORATE_VERSION } from "../../src/base/version.ts";
+import { type TarEntry, tarParts } from "../plugin/tar.ts";
+import { Failure, ROOT, outputFolder, say, show, withFolder } from "./programs.ts";
+
+export const ARCHITECTURES = ["amd64", "arm64"] as const;
+type Architecture = (typeof ARCHITECTURES)[number];
+
+const IN_NODE: Readonly<Record<Architecture, string>> = { amd64: "x64", arm64: "arm64" };
+const EXECUTABLE = 0o755;
+/** The magic number, the method deflate, no flags and no time, and the system Unix. */
+const GZIP_HEADER = Buffer.from("1f8b0800000000000003", "hex");
+const README = `# Quorate ${QUORATE_VERSION}
+
+This is not etcd, but Quorate: a key-value store that speaks etcd's protocol, and takes its arguments.
+
+etcd, etcdctl and etcdutl are the same program, which acts by the name of its file. Each works alone, on Linux with glibc 2.28 or
+newer and libstdc++. Under any other name, it is the command \`quorate\`: ln -s etcd quorate
+
+LICENSE is Quorate's license, and LICENSES.txt has those of the software in it.
+`;
+
+export interface TarballOptions {
+  readonly architecture?: string;
+  readonly "etcd-version"?: string;
+  readonly output?: string;
+}
+
+export function tarball(options: TarballOptions): void {
+  const wanted = options.architecture ?? process.arch;
+  const architecture = ARCHITECTURES.find((each) => wanted === each || wanted === IN_NODE[each]);
+  if (architecture === undefined)
+    throw new Failure(`--architecture must be ${ARCHITECTURES.join(" or ")}, not "${wanted}".`);
+  const given = options["etcd-version"] ?? ETCD_VERSION;
+  const [, version] = /^v?(\d+\.\d+\.\d+[\w.-]{0,20})$/.exec(given) ?? [];
+  if (version === undefined)
+    throw new Failure(`--etcd-version must be a version such as ${ETCD_VERSION}, not "${given}".`);
+  say(`\nWrote ${writeTarball(outputFolder(options.output), architecture, version)}`);
+}
+
+/** Returns its path. Installers find the programs by the name of the top folder, so that is etcd's. */
+export function writeTarball(
+  output: string,
+  architecture: Architecture,
+  etcdVersion: string = ETCD_VERSION,
+): string {
+  const file = join(output, `quorate-${QUORATE_VERSION}-linux-${architecture}.tar.gz`);
+  if (existsSync(file)) throw new Failure(`${file} exists. Delete it, or choose another --output.`);
+  const top = `etcd-v${etcdVersion}-linux-${architecture}/`;
+  withFolder((folder) => {
+    show(
+      [process.execPath, "node/dev/standalone/main.ts", folder, IN_NODE[architecture]],
+      "The build needs `npm ci` first, and access to your npm registry.",
+    );
+    const bytes = readFileSync(join(folder, "quorate"));
+    const entries: TarEntry[] = [
+      { path: top, bytes: new Uint8Array(), mode: EXECUTABLE },
+      // Copies, because tar cannot unpack a link without its target.
+      ...["etcd", "etcdctl", "etcdutl"].map((name) => ({
+        path: top + name,
+        bytes,
+        mode: EXECUTABLE,
+      })),
+      { path: `${top}README.md`, bytes: Buffer.from(README) },
+      { path: `${top}LICENSE`, bytes: readFileSync(join(ROOT, "LICENSE")) },
+      { path: `${top}LICENSES.txt`, bytes: readFileSync(join(folder, "LICENSES.txt")) },
+    ];
+    const archive = gzip(tarParts(entries, Math.floor(Date.now() / 1_000)));
+    try {
+      mkdirSync(output, { recursive: true });
+      writeFileSync(file, archive);
+    } catch (cause) {
+      throw new Failure(`Cannot write ${file}: ${String(cause)}. Choose another --output.`);
+    }
+  });
+  return file;
+}
+
+/** Compresses a part only once, however often it occurs. That saves most of the time of the build. */
+function gzip(parts: readonly Uint8Array[]): Buffer {
+  const unfinished = { finishFlush: constants.Z_FULL_FLUSH };
+  const deflated = new Map(
+    [...new Set(parts)].map((part) => [part, deflateRawSync(part, unfinished)]),
+  );
+  const trailer = Buffer.alloc(8);
+  trailer.writeUInt32LE(
+    parts.reduce((sum, part) => (part.length === 0 ? sum : crc32(part, sum)), 0),
+  );
+  trailer.writeUInt32LE(
+    parts.reduce((sum, part) => sum + part.length, 0),
+    4,
+  );
+  const blocks = parts.flatMap((part) => deflated.get(part) ?? []);
+  return Buffer.concat([GZIP_HEADER, ...blocks, deflateRawSync(""), trailer]);
+}
