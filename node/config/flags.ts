@@ -34,7 +34,7 @@ const directory = (help: string) => map(text(null, help), (path) => path || null
 
 const MEMBER = {
   name: owned(text("default", "name of this member"), "name"),
-  "data-dir": owned(text("", "where the member keeps its data (default: <name>.quorate)")),
+  "data-dir": owned(text("", "where the member keeps its data (default: <name>.quorate; as etcd, <name>.etcd)")),
   "wal-dir": owned(directory("directory of the write-ahead log (default: below --data-dir)"), "walDir"),
   "listen-client-urls": owned(urls(DEFAULT_CLIENT_URL, "URLs to serve clients on"), "listenClientUrls"),
   "listen-peer-urls": owned(peerUrls(DEFAULT_PEER_URL, "URLs to serve the other members on"), "listenPeerUrls"),

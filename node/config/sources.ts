@@ -11,7 +11,13 @@ import { parseBoolean, parseInteger } from "../../src/process/go-values.ts";
 import { type Program, programOf } from "../runtime/program.ts";
 import { readYaml } from "./config-file.ts";
 import { ACCEPTED_FLAGS, DEFAULT_CLIENT_URL, FLAG_NAMES, nearestFlag } from "./flags.ts";
-import { flagOfVariable, unreadSetting, unreadVariable } from "./unread-security.ts";
+import {
+  describeUnread,
+  flagOfVariable,
+  type Unread,
+  unreadSetting,
+  unreadVariable,
+} from "./unread-security.ts";
 
 /** That of Go's flag package, which etcd uses. */
 export const DIALECT: Dialect = {
@@ -64,12 +70,12 @@ export function readSettings(source: SettingsSource): Settings {
           unread: [],
         }
       : fromFile(file, source.readFile(file), args);
-  const problems = [
+  const problems = describeUnread([
     ...unread,
     ...Object.entries(source.environment).map(([name, text = ""]) =>
       unreadVariable(name, text, settings.values, file === "" ? null : file),
     ),
-  ].filter((problem) => problem !== null);
+  ]);
   // Under its own name a member has always started with them. Under etcd's, it may replace an image that honored them.
   if (problems.length > 0 && (source.program ?? programOf()) === "etcd")
     throw new QuorateError("configuration", problems.join("; "));
@@ -81,7 +87,7 @@ function fromFile(
   path: string,
   text: string,
   args: ReadonlyMap<string, string>,
-): Settings & { readonly unread: readonly (string | null)[] } {
+): Settings & { readonly unread: readonly (Unread | null)[] } {
   const { values: given, places, warnings, outdated } = readYaml(path, text);
   const values = byCurrentName(ACCEPTED_FLAGS, given);
   const hidden = [...args.keys()].filter((name) => name !== "config-file");

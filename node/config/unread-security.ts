@@ -8,6 +8,12 @@ import { ACCEPTED_FLAGS, FLAG_NAMES, nearestFlag } from "./flags.ts";
 
 type Values = ReadonlyMap<string, string>;
 
+/** Neither text has the value of the setting, which may be a password. */
+export interface Unread {
+  readonly problem: string;
+  readonly remedy: string;
+}
+
 const PROTECTING =
   /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist|cors)$/;
 /** Kubernetes sets these for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
@@ -25,17 +31,20 @@ export function flagOfVariable(name: string): string | null {
 }
 
 /**
- * Says what is wrong and what to do, without the value, which may be a password. Null if the variable is harmless. `values` are
- * the flags in effect, and `file` is the configuration file that they come from.
+ * Null if the variable is harmless. `values` are the flags in effect, and `file` is the configuration file that they come from,
+ * if there is one.
  */
 export function unreadVariable(
   name: string,
   text: string,
   values: Values,
   file: string | null,
-): string | null {
+): Unread | null {
   if (text === "" || OF_SERVICE.test(name)) return null;
-  const asksForAuth = `${name} asks for authentication, but does not turn it on: ${ENABLE_AUTH}`;
+  const asksForAuth = {
+    problem: `${name} asks for authentication, but does not turn it on`,
+    remedy: ENABLE_AUTH,
+  };
   if (name === "ALLOW_NONE_AUTHENTICATION") return ON.test(text) ? null : asksForAuth;
   const written = flagOfVariable(name)?.replace(/^cfg-/, "");
   if (written === undefined) return null;
@@ -62,13 +71,25 @@ export function unreadSetting(
   wanted: string | null,
   values: Values,
   file: string | null,
-): string | null {
+): Unread | null {
   if (!PROTECTING.test(flag) || isInEffect(flag, wanted, values)) return null;
   const remedy =
     file === null
       ? `set --${flag} in its place, or remove it`
       : `${file} is the only source of flags, so set it there, or remove it`;
-  return `${setting} asks for security, but is not read: ${remedy}`;
+  return { problem: `${setting} asks for security, but is not read`, remedy };
+}
+
+/** One line for each remedy. */
+export function describeUnread(found: readonly (Unread | null)[]): string[] {
+  const byRemedy = Map.groupBy(
+    found.filter((each) => each !== null),
+    ({ remedy }) => remedy,
+  );
+  return Array.from(
+    byRemedy,
+    ([remedy, all]) => `${all.map(({ problem }) => problem).join("; ")}: ${remedy}`,
+  );
 }
 
 function meantBy(written: string): string | null {

@@ -1,8 +1,6 @@
 /** Under the names etcd, etcdctl and etcdutl, Quorate prints what those programs print, and exits as they do. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../node/runtime/version.ts";
 import { Client } from "../../src/client/client.ts";
@@ -99,7 +97,10 @@ describe("Quorate under etcd's names", () => {
       0,
     );
     await same("etcdctl --endpoints $C1 get a --rev 5", 1, true);
-    await same("etcdutl defrag --data-dir r.etcd --timeout 1s 2>errors || test -s errors", 0);
+    assert.match(
+      await quorate.sh("etcdutl defrag --data-dir r.etcd --wal-dir log 2>&1", 1),
+      /is in use/,
+    );
   });
 
   it("defragments a stopped member", async () => {
@@ -108,21 +109,20 @@ describe("Quorate under etcd's names", () => {
     const ready = READY.replace("C1", "C2");
     const member = await quorate.start(line, ready);
     await using client = new Client({ endpoints: [quorate.env["C2"] ?? ""], timeoutMs: 30_000 });
-    for (let at = 0; at < 100; at++) await client.kv.put("a", randomBytes(1_000).toString("hex"));
+    for (let at = 0; at < 200; at++) await client.kv.put("a", randomBytes(2_000));
     await client.kv.put("a", "kept");
+    await quorate.sh("etcdctl --endpoints $C2 compact 202 --physical");
     await quorate.stop(member);
-    const tables = (): string[] =>
-      readdirSync(join(quorate.folder, "full"), { recursive: true, encoding: "utf8" }).filter(
-        (name) => name.endsWith(".ldb") && statSync(join(quorate.folder, "full", name)).size > 0,
-      );
-    const before = tables();
-    assert.equal(
-      await quorate.sh("etcdutl defrag --data-dir full; etcdctl defrag --data-dir=full"),
-      "",
-    );
-    assert.notDeepEqual(tables(), before);
+    assert.equal(await quorate.sh("etcdctl defrag --data-dir=full"), "");
+    const bytes = Number.parseInt(await quorate.sh("du -bs full/member/store.*"));
+    assert.ok(bytes < 100_000, `${bytes} bytes are left of 400,000`);
     await quorate.start(line, ready);
     assert.equal(await quorate.sh("etcdctl --endpoints $C2 get a"), "a\nkept\n");
+  });
+
+  it("does not stop a script that defragments etcd's directory before the start", async () => {
+    await quorate.sh(`cp -a ${etcd.folder}/default.etcd old; etcdutl defrag --data-dir old`);
+    await quorate.sh(`diff -r ${etcd.folder}/default.etcd old`);
   });
 
   it("names the program that was called, and says what it does not have", async () => {
@@ -136,6 +136,11 @@ describe("Quorate under etcd's names", () => {
         "etcdutl migrate --data-dir a --target-version 3.6",
         1,
         /"migrate" .*Quorate does not have it/,
+      ],
+      [
+        "etcdutl snapshot restore a/member/snap/db --skip-hash-check",
+        1,
+        /takes the data directory/,
       ],
       ["etcd grpc-proxy start", 2, /^etcd: .*Quorate does not have it/],
       [

@@ -17,10 +17,11 @@ const COMMANDS = [
     usage: "--data-dir DIR",
     help: "returns the space of a stopped member's deleted data to the file system",
     flags: DEFRAG_FLAGS,
-    async run({ flags }) {
+    async run(ctl) {
+      const { flags } = ctl;
       if (flags["data-dir"] === null)
         throw new CtlError(Exit.error, 'required flag(s) "data-dir" not set');
-      await defragDirectory(flags["data-dir"], flags["wal-dir"]);
+      await defragDirectory(ctl, flags["data-dir"], flags["wal-dir"]);
     },
   }),
   VERSION_COMMAND,

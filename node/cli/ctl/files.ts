@@ -1,4 +1,6 @@
 /** The commands of etcdutl that work on files. Up to etcd 3.5, etcdctl had some of them too, and scripts still call it so. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import * as flag from "../../../src/process/flag.ts";
 import { printResult, type Result } from "../offline/output.ts";
 import { RESTORE_FLAGS } from "../offline/restore-flags.ts";
@@ -65,7 +67,18 @@ export const DEFRAG_FLAGS = {
   }),
 };
 
-export async function defragDirectory(dataDir: string, walDir: string | null): Promise<void> {
+export async function defragDirectory(
+  ctl: Context,
+  dataDir: string,
+  walDir: string | null,
+): Promise<void> {
+  // Units and init containers run this before each start, so also before the one that adopts etcd's directory.
+  if (existsSync(join(dataDir, "member/snap/db"))) {
+    ctl.warn(
+      `${dataDir} holds etcd's files, which stay as they are: a member of Quorate copies only the data from them.`,
+    );
+    return;
+  }
   const { withStoppedMember } = await import("../offline/stopped-member.ts");
   try {
     await withStoppedMember(dataDir, walDir, async ({ machine }) => {

@@ -119,7 +119,7 @@ export const MAINTENANCE_COMMANDS = [
     flags: { ...CLUSTER_FLAG, ...DEFRAG_FLAGS },
     async run(ctl) {
       const { "data-dir": dataDir, "wal-dir": walDir } = ctl.flags;
-      if (dataDir !== null && dataDir !== "") return await defragDirectory(dataDir, walDir);
+      if (dataDir !== null && dataDir !== "") return await defragDirectory(ctl, dataDir, walDir);
       let failures = 0;
       for (const endpoint of await endpointsOf(ctl)) {
         const from = performance.now();

@@ -106,7 +106,11 @@ async function openFile(path: string): Promise<FileHandle> {
   } catch (error) {
     const code = codeOf(error) ?? "";
     const reason = code === "ENOENT" ? "does not exist" : `cannot be read (${code})`;
-    throw new QuorateError("configuration", `${path} ${reason}`, error);
+    const isEtcds = path.endsWith("member/snap/db") && ["ENOENT", "ENOTDIR"].includes(code);
+    const hint = isEtcds
+      ? ": Quorate has no such file, but 'snapshot restore' also takes the data directory itself"
+      : "";
+    throw new QuorateError("configuration", `${path} ${reason}${hint}`, error);
   }
 }
 
