@@ -11,7 +11,7 @@
  * repeated, and etcd fails to start after each.
  */
 import { createHash } from "node:crypto";
-import { existsSync, renameSync, rmSync } from "node:fs";
+import { existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { encodeStoredMember, storedMember } from "../../src/api/gen/command.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
@@ -53,6 +53,8 @@ import { quietOptions } from "./quiet-options.ts";
 
 /** Below the directory of the WAL. Opening a log deletes files that end like some of etcd's, so it is created apart from them. */
 const NEW_LOG = "adopting";
+/** Below the member's directory. */
+const ETCD_LOCK = "ETCD-LOCK";
 /** Entries are applied by its rules, which are etcd's own. Earlier cluster versions select those of Quorate's first releases. */
 const RULES_VERSION = "3.7.0";
 const NOTE = `Quorate has adopted this data directory. This file keeps etcd from starting on it.
@@ -108,7 +110,7 @@ async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promis
     throw explained(error, root);
   };
   await using held = new AsyncDisposableStack();
-  const paths = { database: databaseOf(dataDir), wal, lock: join(member, "ETCD-LOCK") };
+  const paths = { database: databaseOf(dataDir), wal, lock: join(member, ETCD_LOCK) };
   const etcd = await openStoppedEtcd(paths, held).catch(explain);
   if (!etcd.isComplete && !config.forceNewCluster) throw oneOfSeveral(root, etcd);
   const checked = await check();
@@ -219,14 +221,20 @@ async function applyPending(
 /** Step 3. */
 function finish(dataDir: DataDir, kept: string): void {
   const { member, wal } = dataDir;
+  if (!dataDir.hasLog && !existsSync(join(wal, NEW_LOG)))
+    throw new QuorateError(
+      "configuration",
+      `${wal} holds no log: use the same --wal-dir as before`,
+    );
   syncDirectoryNow(member);
-  // An etcd that has failed at the fence has left an empty database.
-  if (existsSync(join(snapOf(dataDir), "/")))
-    rmSync(snapOf(dataDir), { recursive: true, force: true });
+  // An etcd that has failed at the fence has left an empty database. The note stays, since the fence may be gone.
+  if (statSync(snapOf(dataDir), { throwIfNoEntry: false })?.isDirectory() === true)
+    rmSync(snapOf(dataDir), { recursive: true });
   replaceFileNow(snapOf(dataDir), NOTE);
   moveFiles(wal, join(wal, kept), (name) => ETCD_WAL_ENTRY.test(name));
   moveFiles(join(wal, NEW_LOG), wal, () => true);
-  rmSync(join(wal, NEW_LOG), { recursive: true, force: true });
+  for (const path of [join(wal, NEW_LOG), join(member, ETCD_LOCK)])
+    rmSync(path, { recursive: true, force: true });
   removeFence(wal);
   dataDir.writeText("ADOPTING", null);
 }
@@ -253,7 +261,7 @@ function explained(thrown: unknown, root: string): QuorateError {
 const BY_SNAPSHOT = 'save a snapshot and run "quorate snapshot restore". If not, restore a backup';
 
 function oneOfSeveral(root: string, { members, log }: StoppedEtcd): QuorateError {
-  const nameOf = ({ name, peerUrls }: Member): string => name || peerUrls.join(",");
+  const nameOf = ({ name, id }: Member): string => name || id.toString(16);
   const others = members.list().filter(({ id }) => id !== log.memberId);
   const names = others.length === 0 ? "" : ` (with ${others.map(nameOf).join(", ")})`;
   return new QuorateError(

@@ -52,7 +52,7 @@ export function needsAdoption(dataDir: DataDir): boolean {
   throw refusal(
     hasWal
       ? `${wal} holds etcd's WAL, but ${databaseOf(dataDir)} is missing: set --data-dir as it was for etcd. To start with an empty store, name new directories`
-      : `${root} holds etcd's database, but ${wal} has no WAL: set --wal-dir as it was for etcd. If there is no WAL, run "quorate snapshot restore ${databaseOf(dataDir)} --skip-hash-check" with a new --data-dir`,
+      : `${root} holds etcd's database, but ${wal} has no WAL: set --wal-dir as it was for etcd. If there is no WAL, run "quorate snapshot restore ${databaseOf(dataDir)} --skip-hash-check" with a new --data-dir. If etcd has never served here, delete ${member}`,
   );
 }
 

@@ -18,11 +18,18 @@ import type { Config } from "../config/config.ts";
 import { EtcdDatabase } from "../etcd-database/database.ts";
 import { EtcdExport } from "../etcd-database/export.ts";
 import { buildSnapFile } from "../etcd-database/snap-file.ts";
-import { buildWalFile, ETCD_WAL_ENTRY, FIRST_WAL_FILE } from "../etcd-database/wal.ts";
+import { buildWalFile, ETCD_WAL_ENTRY, FIRST_WAL_FILE, walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir, LOG_FILE, MEMBER_ENTRY } from "../storage/data-dir.ts";
 import { replayLog } from "../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
-import { freeName, raiseFence, refuseTwoStores, removeFence, snapOf } from "./etcd-data.ts";
+import {
+  databaseOf,
+  freeName,
+  raiseFence,
+  refuseTwoStores,
+  removeFence,
+  snapOf,
+} from "./etcd-data.ts";
 import { moveFiles } from "./move-files.ts";
 import { type Opened, openMember, takeLock } from "./open-member.ts";
 import { quietOptions } from "./quiet-options.ts";
@@ -38,8 +45,10 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
   if (kept !== null) held.adopt(await takeLock(dataDir), (lock) => lock.close());
   else {
     refuseUnfinishedRestore(dataDir);
-    if (!dataDir.hasMember)
-      throw new QuorateError("configuration", `${dataDir.root} holds no member of Quorate`);
+    if (!dataDir.hasMember) {
+      const text = existsSync(databaseOf(dataDir)) ? "is etcd's already" : "holds no member";
+      throw new QuorateError("configuration", `--data-dir=${dataDir.root} ${text}`);
+    }
     refuseTwoStores(dataDir);
     const { options, failed } = quietOptions(config);
     const opened = held.adopt(await openMember(options), ({ unlock }) => unlock());
@@ -93,12 +102,12 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
 function finish(dataDir: DataDir, kept: string): void {
   const { member, wal } = dataDir;
   const [snap, log] = [join(member, NEW_FILES), join(wal, NEW_FILES)];
+  if (!existsSync(log) && walFilesOf(wal).length === 0)
+    throw new QuorateError(
+      "configuration",
+      `${wal} holds no log: use the same --wal-dir as before`,
+    );
   if (existsSync(snap)) {
-    if (!existsSync(join(log, FIRST_WAL_FILE)))
-      throw new QuorateError(
-        "configuration",
-        `${log} is missing: use the same --wal-dir as before`,
-      );
     raiseFence(wal);
     // The note of an adoption, or what an etcd has left that failed to start.
     rmSync(snapOf(dataDir), { recursive: true, force: true });

@@ -21,6 +21,11 @@ export interface StoredMembers {
   readonly appliedIndex: number;
 }
 
+interface Change extends EtcdEntry {
+  readonly kind: number;
+  readonly member: Member;
+}
+
 /** Whether the WAL is as `etcdutl snapshot restore` writes it: entries that add the members, a snapshot, and nothing else. */
 export function isFreshlyRestored({ entries, lastIndex, snapshot }: EtcdLog): boolean {
   const first = entries.filter(({ term }) => term === FIRST_TERM);
@@ -30,28 +35,43 @@ export function isFreshlyRestored({ entries, lastIndex, snapshot }: EtcdLog): bo
 /** The members after the entry `index`, which is not before `appliedIndex`. Throws if a record is invalid. */
 export function membersAt(stored: StoredMembers, log: EtcdLog, index: number): Members {
   const changes = log.entries.filter(({ type }) => type === EntryType.confChange).map(changeOf);
-  const applied = changes.filter((change) => change.index <= stored.appliedIndex);
-  const gone = new Set(applied.flatMap(({ kind, member }) => (kind === remove ? [member.id] : [])));
-  // Up to 3.5, etcd does not rely on the members in its database. That may lack the first ones, and have some that are long gone.
-  const first = applied
-    .filter(({ term, member }) => term === FIRST_TERM && !gone.has(member.id))
-    .map(({ member }) => member);
-  const ids = log.snapshot?.ids ?? [];
-  const known = new Set([...ids, ...applied.map(({ member }) => member.id)]);
-  const isComplete = ids.length > 0 || log.entries[0]?.index === 1;
-  const present = stored.present
-    .map(([key, value]) => memberOf(idOf(key), value.toString()))
-    .filter(({ id }) => !isComplete || known.has(id));
-  const removed = stored.removed.map(([key]) => storedMember({ id: idOf(key), removed: true }));
+  const present = appliedMembers(
+    stored.present.map(([key, value]) => memberOf(idOf(key), value.toString())),
+    log,
+    changes.filter((change) => change.index <= stored.appliedIndex),
+  );
+  const removed = stored.removed
+    .map(([key]) => storedMember({ id: idOf(key), removed: true }))
+    .filter(({ id }) => !present.some((member) => member.id === id));
   const members = new Members({ put() {}, delete() {} });
-  const current = new Map([...first, ...present].map((member) => [member.id, member]));
-  members.bootstrap([...removed.filter(({ id }) => !current.has(id)), ...current.values()]);
+  members.bootstrap([...removed, ...present]);
   for (const change of changes)
     if (change.index > stored.appliedIndex && change.index <= index) members.change(change);
   return members;
 }
 
-function changeOf(entry: EtcdEntry): EtcdEntry & { kind: number; member: Member } {
+/**
+ * Up to 3.5, etcd does not rely on the members in its database, which may lack some and have others that are long gone. So the WAL
+ * decides where it can. Its later additions alone prove nothing, since they may have failed.
+ */
+function appliedMembers(stored: Member[], log: EtcdLog, applied: readonly Change[]): Member[] {
+  const base = log.snapshot !== null && log.snapshot.ids.length > 0 ? log.snapshot : null;
+  if (base === null && (!log.hasAllEntries || applied.length === 0)) return stored;
+  const since = applied.filter(({ index }) => index > (base?.index ?? 0));
+  const first = applied.filter(({ term }) => term === FIRST_TERM).map(({ member }) => member);
+  const certain = new Set(base?.ids ?? first.map(({ id }) => id));
+  const ids = new Set(certain);
+  for (const { kind, member } of since) {
+    if (kind === remove) ids.delete(member.id);
+    else ids.add(member.id);
+  }
+  return [...ids].flatMap((id) => {
+    const member = [...stored, ...first].find((each) => each.id === id);
+    return member ?? (certain.has(id) ? storedMember({ id }) : []);
+  });
+}
+
+function changeOf(entry: EtcdEntry): Change {
   const fields = new Fields(entry.data);
   const json = fields.text(CONF_CHANGE.context) || "{}";
   const kind = KINDS[fields.number(CONF_CHANGE.type)];

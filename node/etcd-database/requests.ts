@@ -106,7 +106,9 @@ function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | 
   const { alarms, auth, authorizer } = replay.machine;
   if (kind.kind === "authUserAdd" || kind.kind === "authUserChangePassword") {
     const { password, hashedPassword } = kind.value;
-    if (password !== "" && hashedPassword === "") return "it has a password that is not hashed";
+    const isUsed = kind.kind !== "authUserAdd" || kind.value.options?.noPassword !== true;
+    if (isUsed && password !== "" && hashedPassword === "")
+      return "it has a password that is not hashed, as etcd 3.4 writes it";
   }
   if (kind.kind.startsWith("auth") && alarms.isFrozen)
     return "it changes users or roles of a frozen cluster";

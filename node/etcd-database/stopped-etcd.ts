@@ -87,5 +87,8 @@ async function lockFile(
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code !== "alreadyExists") throw error;
     throw new QuorateError("configuration", "etcd is running on it. Stop etcd first", error);
+  } finally {
+    // After a kill, it would soon lead nowhere, and fail kubeadm's copy of the directory.
+    rmSync(join(directory, "LOCK"), { force: true });
   }
 }

@@ -63,6 +63,8 @@ export class EtcdLog {
   /** May lag behind acknowledged entries: etcd does not sync when only this changes. */
   commit = 0;
   lastIndex = 0;
+  /** False if etcd has deleted old files, or has received a snapshot in the place of some entries. */
+  hasAllEntries = true;
   /** The entries that the database lacks, and all changes of the membership, in order. */
   readonly entries: EtcdEntry[] = [];
   readonly #snapshots: { readonly index: number; readonly ids: readonly bigint[] }[] = [];
@@ -157,6 +159,7 @@ export class EtcdLog {
     const index = fields.number(ENTRY.index);
     // A new leader has replaced these.
     while ((this.entries.at(-1)?.index ?? -1) >= index) this.entries.pop();
+    this.hasAllEntries &&= index <= this.lastIndex + 1;
     this.lastIndex = index;
     this.term = Math.max(this.term, term);
     // Copied, since a view would keep the whole file in memory.

@@ -53,9 +53,11 @@ export function refusalOf(
   isRemoved: (id: MemberId) => boolean,
   protocolNeeded: number = PROTOCOL_MIN,
 ): string {
-  if (theirs.clusterId !== self.clusterId || theirs.incarnation !== self.incarnation) {
+  if (theirs.clusterId !== self.clusterId) {
     return `it belongs to cluster ${theirs.clusterId.toString(16)}, this member to ${self.clusterId.toString(16)}`;
   }
+  if (theirs.incarnation !== self.incarnation)
+    return "it belongs to a cluster with the same ID, but one of the two was restored from another snapshot";
   if (theirs.to !== self.memberId) {
     return `it asked for member ${theirs.to.toString(16)}, this is ${self.memberId.toString(16)}`;
   }

@@ -1,145 +1,251 @@
-/** A member that finds the data of a real etcd serves no empty store, and the command that it prints migrates them. */
+/** A member starts on the directories of the real etcd and etcdutl, or says why not. The two never serve from one directory. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
-import { Cluster, commandOf, freePorts } from "../support/cluster.ts";
-import { run, Running, type RunOptions, succeed, tool, until } from "../support/tools.ts";
-import { etcdctl } from "./support/migration.ts";
+import { Cluster, commandOf, type Member } from "../support/cluster.ts";
+import { run, succeed, tool, until } from "../support/tools.ts";
+import { contentOf, Site } from "./support/directories.ts";
+import { etcdctl, quorate } from "./support/migration.ts";
+import type { Fields } from "./support/twin-client.ts";
 
-const home = mkdtempSync(join(tmpdir(), "conformance-etcd-data-"));
-after(() => rmSync(home, { recursive: true, force: true }));
-const WAIT_MS = 120_000;
+/** A stopped etcd with one key, and its snapshot. */
+const original = await Site.open();
+const backup = join(original.folder, "backup.db");
+let content: Fields = {};
+before(async () => {
+  await original.start("etcd");
+  await original.put("kept", "yes");
+  await etcdctl(original.member, "snapshot", "save", backup);
+  content = await contentOf(original.member);
+  await original.member.stop("SIGTERM");
+});
+after(() => original[Symbol.asyncDispose]());
 
-const [client = "", peer = ""] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
-const FLAGS: readonly string[] = [
-  "--name=a",
-  `--listen-client-urls=${client}`,
-  `--advertise-client-urls=${client}`,
-  `--listen-peer-urls=${peer}`,
-  `--initial-advertise-peer-urls=${peer}`,
-];
-
-/** Starts the server, runs etcdctl, and stops the server. Resolves with the output of both. */
-async function ask(
-  server: readonly string[],
-  options: RunOptions,
-  ...args: readonly string[]
-): Promise<{ readonly answer: string; readonly log: string }> {
-  const running = new Running(server, { ...options, timeoutMs: WAIT_MS });
-  try {
-    await until("the server is ready", WAIT_MS, () => {
-      assert.equal(running.child.exitCode, null, running.stderr);
-      return running.stderr.includes("ready to serve client requests");
-    });
-    const flags = [`--endpoints=${client}`, "--dial-timeout=60s", "--command-timeout=60s"];
-    return { answer: await succeed([tool("etcdctl"), ...flags, ...args]), log: running.stderr };
-  } finally {
-    running.child.kill("SIGTERM");
-    await running.finished;
-  }
+async function copyOfOriginal(): Promise<Site> {
+  const site = await Site.open();
+  await site.copy(original);
+  return site;
 }
 
-function member(...flags: readonly string[]): string[] {
-  return [...commandOf("quorate"), ...FLAGS, ...flags];
+function restoreFlags(
+  { name, dataDir, peerUrl }: Member,
+  cluster = `${name}=${peerUrl}`,
+): string[] {
+  const member = [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`];
+  return [...member, `--data-dir=${dataDir}`, `--initial-cluster=${cluster}`];
 }
 
-/** Resolves with the message of a start that is refused, and that changes nothing. */
-async function refusal(command: readonly string[], options: RunOptions): Promise<string> {
-  const list = (): unknown => readdirSync(options.cwd ?? "", { recursive: true });
-  const files = list();
-  const { code, stderr } = await run(command, { ...options, timeoutMs: WAIT_MS });
-  assert.equal(code, 2, stderr);
-  assert.deepEqual(list(), files);
-  return stderr.slice(stderr.search(/^quorate: /m));
+function etcdutlRestore(...args: readonly string[]): Promise<string> {
+  return succeed([tool("etcdutl"), "snapshot", "restore", ...args]);
 }
 
-/** Types the command of the message into a shell. Resolves with the flags that the message asks for. */
-async function migrate(message: string, cwd: string): Promise<string[]> {
-  const typed = /^ {2}(?:npx )?quorate (.*)$/m.exec(message)?.[1] ?? assert.fail(message);
-  await succeed(["sh", "-c", `"$@" ${typed}`, "-", ...commandOf("quorate")], { cwd });
-  return /^Then start this member with (.*)\. etcd's/m.exec(message)?.[1]?.split(" ") ?? [];
-}
-
-async function assertKept(command: readonly string[], options: RunOptions): Promise<void> {
-  assert.equal((await ask(command, options, "get", "kept")).answer, "kept\nyes\n");
-}
-
-describe("a member that finds etcd's data", () => {
-  const original = join(home, "a.etcd");
-  before(() => ask([tool("etcd"), ...FLAGS], { cwd: home }, "put", "kept", "yes"));
-
-  function folderWith(name: string): string {
-    const cwd = mkdtempSync(join(home, "case-"));
-    cpSync(original, join(cwd, name), { recursive: true });
-    return cwd;
-  }
-
-  it("in NAME.etcd serves them after the printed command, with the same flags", async () => {
-    const cwd = folderWith("a.etcd");
-    const message = await refusal(member(), { cwd });
-    assert.doesNotMatch(message, /WAL/);
-    assert.deepEqual(await migrate(message, cwd), []);
-    await assertKept(member(), { cwd });
+describe("a directory that etcdutl has restored", () => {
+  it("is served as by etcd, with --wal-dir and a bumped revision", async () => {
+    await using site = await Site.open({ hasWalDir: true });
+    const bump = ["--bump-revision=1000", "--mark-compacted"];
+    await etcdutlRestore(backup, ...restoreFlags(site.member), ...site.directories, ...bump);
+    await using twin = await Site.open({ hasWalDir: true });
+    await twin.copy(site);
+    await Promise.all([twin.start("etcd"), site.start("quorate")]);
+    const served = await contentOf(site.member);
+    assert.equal(served["revision"], "1002");
+    assert.deepEqual(served, await contentOf(twin.member));
   });
 
-  it("warns of writes that only the WAL has, and quotes the flags to start with", async () => {
-    const cwd = folderWith("my data");
-    const etcd = [tool("etcd"), ...FLAGS, "--data-dir=my data"];
-    await ask(etcd, { cwd }, "put", "late", "yes");
-    // As after a crash, the database is older than the WAL.
-    cpSync(join(original, "member/snap/db"), join(cwd, "my data/member/snap/db"));
-    const message = await refusal(member("--data-dir=my data"), { cwd });
-    assert.match(message, /last writes are only in its WAL/);
-    assert.match(message, /start this member with '--data-dir=my data\/quorate'\./);
-    assert.equal((await ask(etcd, { cwd }, "get", "late")).answer, "late\nyes\n");
-    assert.doesNotMatch(await refusal(member("--data-dir=my data"), { cwd }), /WAL/);
+  it("starts on three members, of which one comes late, but not with other data", async () => {
+    await using cluster = await Cluster.prepare({ product: "quorate", members: 3 });
+    const [first, second, late] = [cluster.member(0), cluster.member(1), cluster.member(2)];
+    const restore = (member: Member, ...more: string[]): Promise<string> =>
+      etcdutlRestore(backup, ...restoreFlags(member, cluster.initialCluster), ...more);
+    await Promise.all([restore(first), restore(second)]);
+    await restore(late, "--bump-revision=5", "--mark-compacted");
+    for (const member of cluster.members) cluster.restart(member);
+    await Promise.all([first.awaitHealthy(), second.awaitHealthy()]);
+    await etcdctl(first, "put", "later", "yes");
+    const isTold = (): boolean => /restored from another snapshot/.test(late.logTail());
+    await until("the member with other data says so", 120_000, isTold);
+    await late.stop("SIGKILL");
+    rmSync(late.dataDir, { recursive: true });
+    await restore(late);
+    cluster.restart(late);
+    await late.awaitHealthy();
+    const [ofFirst, ofLate] = [await contentOf(first), await contentOf(late)];
+    assert.deepEqual({ ...ofLate, memberId: 0 }, { ...ofFirst, memberId: 0 });
+    assert.equal(ofLate["revision"], "3");
+    await late.stop("SIGTERM");
+    const { stderr } = await run([...commandOf("quorate"), "revert", `--data-dir=${late.dataDir}`]);
+    assert.match(stderr, /one member of a larger cluster: run "quorate snapshot save"/);
   });
+});
 
-  it("in ETCD_DATA_DIR and --wal-dir serves them from new directories, and etcd still can", async () => {
-    const cwd = folderWith("data");
-    renameSync(join(cwd, "data", "member", "wal"), join(cwd, "wal"));
-    const options = { cwd, env: { ETCD_DATA_DIR: "data", ETCD_WAL_DIR: "wal" } };
-    const flags = await migrate(await refusal(member(), options), cwd);
-    assert.deepEqual(flags, ["--data-dir=data/quorate", "--wal-dir=wal/quorate"]);
-    await assertKept(member(...flags), options);
-    assert.match(await refusal(member(), options), /been migrated: .* --data-dir=data\/quorate /);
-    await assertKept([tool("etcd"), ...FLAGS], options);
-  });
-
-  it("in --wal-dir alone, or in a variable that the file overrides, does not start", async () => {
-    const cwd = folderWith("it's old");
-    const apart = member("--data-dir=new", "--wal-dir=it's old/member/wal");
-    assert.match(await refusal(apart, { cwd }), /Replace ETCD_DATA_DIR with/);
-    writeFileSync(join(cwd, "a.yml"), FLAGS.join("\n").replaceAll(/^--(.*)=/gm, "$1: "));
-    const options = { cwd, env: { ETCD_DATA_DIR: "it's old" } };
-    await migrate(await refusal(member("--config-file=a.yml"), options), cwd);
-    await assertKept(member("--config-file=a.yml"), options);
-  });
-
-  it("starts empty, with a warning, if --data-dir names another directory", async () => {
-    const options = { cwd: folderWith("a.etcd") };
-    const { answer, log } = await ask(member("--data-dir=new"), options, "get", "kept");
-    assert.equal(answer, "");
-    assert.match(log, /"a\.etcd".*starting without etcd's data/);
-  });
-
-  it("names all members of etcd's cluster, even without --initial-cluster", async () => {
-    const etcd = await Cluster.start({ product: "etcd", members: 2 });
-    try {
-      const { name, dataDir } = etcd.member(0);
-      await etcdctl(etcd.member(0), "put", "kept", "yes");
-      await etcd.member(0).stop("SIGTERM");
-      const flags = [`--name=${name}`, `--data-dir=${dataDir}`];
-      const message = await refusal(member(...flags), { cwd: dataDir });
-      const cluster = /--initial-cluster=(\S+)/.exec(message)?.[1] ?? "";
-      assert.deepEqual(cluster.split(",").toSorted(), etcd.initialCluster.split(",").toSorted());
-      assert.match(message, /ends at entry [1-9]\d*\. Take that of the member with the highest/);
-      assert.ok(message.includes(`this same file for ${etcd.member(1).name},`), message);
-    } finally {
-      await etcd.stop();
+describe("the directory of a single etcd", () => {
+  it("goes to Quorate and back twice, with the data of the day, and keeps etcd's files", async () => {
+    await using site = await copyOfOriginal();
+    const files = site.files();
+    let expected = content;
+    for (const product of ["quorate", "etcd", "quorate", "etcd"] as const) {
+      if (product === "etcd") {
+        assert.equal(await site.tryStart("etcd"), false);
+        await quorate("revert", ...site.directories);
+      }
+      await site.start(product);
+      assert.deepEqual(await contentOf(site.member), expected);
+      await site.put("last", product);
+      expected = await contentOf(site.member);
+      await site.member.stop("SIGKILL");
     }
+    const now = site.files();
+    for (const [path, hash] of Object.entries(files)) {
+      const kept = path.replace("/snap/", "/kept-etcd.1/").replace("/wal/", "/wal/kept-etcd.1/");
+      if (hash !== "") assert.equal(now[kept], hash, path);
+    }
+  });
+
+  it("gives new members all data, of Quorate after the adoption and of etcd after a revert", async () => {
+    await using site = await copyOfOriginal();
+    for (const product of ["quorate", "etcd"] as const) {
+      if (product === "etcd") await quorate("revert", ...site.directories);
+      await site.start(product);
+      await using added = await Site.open();
+      const { peerUrl } = added.member;
+      const [self] = (await site.call("Cluster/MemberList"))["members"] as Fields[];
+      await site.call("Cluster/MemberUpdate", {
+        ID: self?.["ID"],
+        peerURLs: [site.member.peerUrl],
+      });
+      const { member } = await site.call("Cluster/MemberAdd", {
+        peerURLs: [peerUrl],
+        isLearner: true,
+      });
+      const cluster = `--initial-cluster=a=${site.member.peerUrl},b=${peerUrl}`;
+      await added.start(product, "--name=b", cluster, "--initial-cluster-state=existing");
+      const has = async (): Promise<boolean> =>
+        (await etcdctl(added.member, "get", "kept", "--consistency=s")) === "kept\nyes\n";
+      await until("the new member has the key", 120_000, has);
+      await site.call("Cluster/MemberRemove", { ID: (member as Fields)["ID"] });
+      await site.member.stop("SIGTERM");
+    }
+  });
+
+  it("is etcd's again after kubeadm has put its copy back", async () => {
+    await using site = await copyOfOriginal();
+    await site.start("quorate");
+    await site.member.stop("SIGTERM");
+    rmSync(join(site.member.dataDir, "member"), { recursive: true });
+    cpSync(original.member.dataDir, site.member.dataDir, { recursive: true });
+    await site.start("etcd");
+    assert.deepEqual(await contentOf(site.member), content);
+  });
+
+  it("stays Quorate's if a copy is merged into it, and is refused if both could serve", async () => {
+    await using site = await copyOfOriginal();
+    await site.start("quorate");
+    await site.put("later", "yes");
+    const expected = await contentOf(site.member);
+    await site.member.stop("SIGTERM");
+    const merge = ["cp", "-r", join(original.member.dataDir, "member"), site.member.dataDir];
+    assert.equal((await run(merge)).code, 1);
+    assert.equal(await site.tryStart("etcd"), false);
+    await site.start("quorate");
+    assert.deepEqual(await contentOf(site.member), expected);
+    await site.member.stop("SIGTERM");
+    const snap = join(site.member.dataDir, "member", "snap");
+    rmSync(snap);
+    await succeed(merge);
+    assert.match(await site.refusal(), /holds data of both etcd and Quorate/);
+    rmSync(snap, { recursive: true });
+    await quorate("revert", ...site.directories);
+    await site.start("etcd");
+    assert.deepEqual(await contentOf(site.member), expected);
+  });
+
+  it("is refused while etcd runs, and left alone by a member that cannot listen", async () => {
+    await using site = await copyOfOriginal();
+    await using running = await Site.open();
+    await running.start("etcd");
+    assert.match(await site.refusal(...running.directories), /etcd is running on it/);
+    await running.put("still", "serves");
+    const taken = `--listen-client-urls=${running.member.clientUrl}`;
+    assert.match(await site.refusal(taken), /--listen-client-urls/);
+  });
+
+  it("is refused without its WAL, as is the WAL without the directory", async () => {
+    await using site = await copyOfOriginal();
+    const wal = join(site.folder, "wal");
+    renameSync(site.walDir, wal);
+    assert.match(await site.refusal(), /has no WAL: set --wal-dir as it was for etcd/);
+    const apart = [`--data-dir=${join(site.folder, "new")}`, `--wal-dir=${wal}`];
+    assert.match(await site.refusal(...apart), /set --data-dir as it was for etcd/);
+  });
+
+  it("is not hidden by an empty store, unless --data-dir names another directory", async () => {
+    await using site = await copyOfOriginal();
+    renameSync(site.member.dataDir, join(site.folder, "a.etcd"));
+    const inFolder = ["env", `--chdir=${site.folder}`, ...commandOf("quorate")];
+    assert.equal(await site.tryStart(inFolder, "--data-dir="), false);
+    assert.match(site.log, /set --data-dir=a\.etcd to serve them/);
+    assert.ok(await site.tryStart(inFolder), site.log);
+    assert.match(site.log, /"a\.etcd".*starting without etcd's data/);
+  });
+});
+
+describe("one member of a larger etcd cluster", () => {
+  it("is refused with the steps to migrate, unless a new cluster is forced", async () => {
+    await using etcd = await Cluster.start({ product: "etcd", members: 2 });
+    await etcdctl(etcd.member(0), "put", "kept", "yes");
+    await etcd.member(0).stop("SIGKILL");
+    await using site = await Site.open();
+    renameSync(etcd.member(0).dataDir, site.member.dataDir);
+    const message = await site.refusal();
+    assert.match(message, /one member of a larger cluster \(with m1\)/);
+    assert.match(message, /--follow=etcd[^]*With downtime[^]*--force-new-cluster/);
+    await site.start("quorate", "--force-new-cluster");
+    await site.put("later", "yes");
+    assert.equal(await etcdctl(site.member, "get", "kept"), "kept\nyes\n");
+  });
+});
+
+describe("a directory that Quorate has created", () => {
+  it("keeps etcd from starting, and can become etcd's", async () => {
+    await using site = await Site.open();
+    await site.start("quorate");
+    await site.put("kept", "yes");
+    const expected = await contentOf(site.member);
+    const { stderr } = await run([...commandOf("quorate"), "revert", ...site.directories]);
+    assert.match(stderr, /in use by another process/);
+    await site.member.stop("SIGTERM");
+    assert.equal(await site.tryStart("etcd"), false);
+    await quorate("revert", ...site.directories);
+    await site.start("etcd");
+    assert.deepEqual(await contentOf(site.member), expected);
+  });
+});
+
+describe("data that were restored into DIR/quorate, as the first releases advised", () => {
+  it("are served, and etcd's older ones no longer, with a warning if etcd has run since", async () => {
+    await using site = await copyOfOriginal();
+    const inner = `--data-dir=${join(site.member.dataDir, "quorate")}`;
+    const flags = [...restoreFlags(site.member), inner, "--skip-hash-check"];
+    await quorate("snapshot", "restore", site.database, ...flags);
+    assert.match(
+      await site.refusal(),
+      /migrated earlier: start this member with --data-dir=\S*quorate/,
+    );
+    await site.start("quorate", inner);
+    assert.equal(await etcdctl(site.member, "get", "kept"), "kept\nyes\n");
+    assert.doesNotMatch(site.log, /etcd's files have changed/);
+    const fence = /"fence":"(.*?)"/.exec(site.log)?.[1] ?? assert.fail(site.log);
+    await site.member.stop("SIGTERM");
+    assert.equal(await site.tryStart("etcd"), false);
+    rmSync(fence, { recursive: true });
+    await site.start("etcd");
+    await site.put("later", "yes");
+    await site.member.stop("SIGTERM");
+    await site.start("quorate", inner);
+    await site.member.stop("SIGTERM");
+    assert.match(site.log, /may have accepted writes that this member lacks/);
+    assert.equal(await site.tryStart("etcd"), false);
   });
 });

@@ -11,7 +11,6 @@ const OWN_FILES: readonly string[] = [
   "node/console/assets.ts",
   "node/dev/",
   "node/discovery/srv.ts",
-  "node/etcd-database/wal.ts",
   "node/recorder/",
   "node/integrity/",
   "node/runtime/",
