@@ -35,6 +35,8 @@ const SOURCES = [
 ];
 /** The copy has no Git tag. */
 const IMAGE = new RegExp(`^registry.example/team/quorate:${VERSION}-[0-9a-f-]+$`);
+const ELF_64 = Buffer.from("7f454c46020101", "hex");
+const ELF_MACHINE_AT = 18;
 const AUTHORITIES = getCACertificates("default").join("\n").trim();
 
 describe("npm run release", () => {
@@ -128,14 +130,11 @@ describe("npm run release", () => {
       const path = `etcd-v${ETCD_VERSION}-linux-${architecture}/etcd`;
       const tarball = join(output, `quorate-${VERSION}-linux-${architecture}.tar.gz`);
       await succeed(["tar", "-xzf", tarball, "-C", copy, path]);
-      const headers = readFileSync(join(copy, path), "latin1").matchAll(
-        /\x7fELF\x02\x01\x01[^]{9}[\x02\x03]\0([^])\0/g,
-      );
-      // Node and the two addons.
-      assert.deepEqual(
-        [...headers].map(([, number = ""]) => number.charCodeAt(0)),
-        [machine, machine, machine],
-      );
+      const program = readFileSync(join(copy, path));
+      const machines: number[] = [];
+      for (let at = 0; at >= 0; at = program.indexOf(ELF_64, at + 1))
+        machines.push(program.readUInt16LE(at + ELF_MACHINE_AT));
+      assert.deepEqual(machines, [machine, machine, machine], "Node and the two addons");
     });
 
   it("packs a new build, and lists the dependencies that users get", async () => {

@@ -60,11 +60,10 @@ export async function bundleScripts(): Promise<Scripts> {
     ...MODULES,
     // The target of tsconfig.json, so that this program has the same code as the package.
     target: "es2024",
-    plugins: [WITHOUT_FILES],
     outdir: "assets",
     write: false,
   } as const;
-  const whole = { ...common, splitting: false, banner: {} };
+  const whole = { ...common, splitting: false, banner: {}, plugins: [WITHOUT_FILES] };
   const program = await build({
     ...common,
     entryPoints: Object.entries(MEMBER_SCRIPTS).map(([out, path]) => ({ in: `${path}.ts`, out })),

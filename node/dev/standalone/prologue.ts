@@ -48,7 +48,9 @@ export const X64: Processor = {
   copy: (to, from) => onRegisters(0x89, to, from), // mov
   ifNegative: (register, code) => [
     ...onRegisters(0x85, register, register), // test
-    ...[0x0f, 0x89, ...word(code.length)], // jns
+    0x0f, // jns
+    0x89,
+    ...word(code.length),
     ...code,
   ],
   jump: (register) => [0x40 | (register >> 3), 0xff, 0xe0 | (register & 7)], // jmp
