@@ -2,6 +2,9 @@
  * A watch delivers every change of its keys once and in order. If its stream breaks, it opens another one, also at another
  * member. Each watch has its own stream, so that a slow reader does not delay other watches.
  *
+ * A watch that hears nothing asks for its progress. Otherwise its place would fall behind the compactions while other keys change,
+ * and it could not be resumed.
+ *
  * Invariant: exactly the events below revision `#next` have been put into the queue.
  */
 import { API_ERRORS, WATCH_REASONS } from "../api/api-errors.ts";
@@ -86,6 +89,12 @@ const QUEUE_MAX = 64;
 const QUEUE_RESUME = 16;
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024;
 
+/** How long a watch hears nothing before it asks for its progress. Far below the minutes of history that clusters keep. */
+export const QUIET_MS = 15_000;
+const PROGRESS_REQUEST: WatchRequest = { requestUnion: { kind: "progressRequest", value: {} } };
+/** The watch ID in the answer to that request. */
+const ALL_WATCHES = -1n;
+
 interface QueuedBatch {
   readonly batch: WatchBatch;
   readonly bytes: number;
@@ -110,6 +119,16 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Events of a response that is not complete yet. */
   #parts: Event[] = [];
   #stream: OpenStream<WatchRequest> | null = null;
+  /** Whether the member has created the watch on this stream. */
+  #isListening = false;
+  /**
+   * Whether the member answers progress requests at once, even ahead of events, as etcd did before 3.5.8. It then also answers the
+   * request with which each stream begins, before there is a watch. Other members ignore that one.
+   */
+  #isHasty = false;
+  #quietTimer: NodeJS.Timeout | null = null;
+  /** Whether the watch has asked for its progress by itself, and had no answer. A member that still has events gives none. */
+  #hasAsked = false;
   #isProgressWanted = false;
   #hasReceived = false;
   #wasCreated = false;
@@ -134,7 +153,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Requests a batch without events, whose `nextRevision` shows the progress. */
   requestProgress(): void {
     this.#isProgressWanted = true;
-    this.#stream?.send({ requestUnion: { kind: "progressRequest", value: {} } });
+    if (this.#isListening) this.#stream?.send(PROGRESS_REQUEST);
   }
 
   /** Closes the watch, and drops unread batches. */
@@ -216,7 +235,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     try {
       stream = await this.#calls.stream(
         WatchService.watch,
-        this.#createRequest(),
+        PROGRESS_REQUEST,
         "read",
         {
           onMessage: (message) => this.#onMessage(message, over),
@@ -225,6 +244,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
         { signal, timeoutMs: Number.POSITIVE_INFINITY, endpoint: this.#options.endpoint },
       );
       this.#stream = stream;
+      stream.send(this.#createRequest());
+      this.#quietTimer = setInterval(() => this.#onQuiet(), QUIET_MS).unref();
       if (this.#isPaused) stream.pause();
       undo = onAborted(signal, cancel);
       this.#onEnd(stream, await over.promise);
@@ -233,6 +254,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     } finally {
       this.#stream = null;
       this.#parts = [];
+      this.#isListening = this.#isHasty = this.#hasAsked = false;
+      clearInterval(this.#quietTimer ?? undefined);
       undo();
       stream?.cancel();
     }
@@ -265,14 +288,25 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       over.resolve(toCancelError(message, this.#stream?.endpoint.name ?? null));
       return;
     }
+    if (!this.#isListening && !message.created) {
+      this.#isHasty = true;
+      return;
+    }
     this.#hasReceived = true;
+    this.#quietTimer?.refresh();
     if (message.created) this.#onCreated(header.revision);
     else if (message.events.length > 0) this.#onEvents(message, header);
-    else this.#onProgress(header);
+    else this.#onProgress(message, header);
+  }
+
+  #onQuiet(): void {
+    if (!this.#isListening || this.#isHasty || this.#isPaused) return;
+    this.#hasAsked = true;
+    this.#stream?.send(PROGRESS_REQUEST);
   }
 
   #onCreated(revision: number): void {
-    this.#wasCreated = true;
+    this.#wasCreated = this.#isListening = true;
     this.#rejections = 0;
     // From here on the revision is fixed, so that a later stream continues and does not skip changes.
     if (this.#next <= 0) this.#next = revision + 1;
@@ -292,8 +326,14 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     this.#push({ events, nextRevision: this.#next, header });
   }
 
-  #onProgress(header: ResponseHeader): void {
+  #onProgress({ watchId }: WatchResponse, header: ResponseHeader): void {
     this.#next = Math.max(this.#next, header.revision + 1);
+    if (this.#hasAsked && watchId === ALL_WATCHES) {
+      this.#hasAsked = false;
+      // This answer may be older than a request of the application, or be the only one to both.
+      if (this.#isProgressWanted) this.requestProgress();
+      return;
+    }
     if (!this.#options.progress && !this.#isProgressWanted) return;
     this.#isProgressWanted = false;
     this.#push({ events: [], nextRevision: this.#next, header });

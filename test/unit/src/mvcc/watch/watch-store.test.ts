@@ -79,6 +79,15 @@ describe("WatchStore, crowds", () => {
     assert.equal(log.length, WATCHERS + 1);
     assert.equal(log.at(-1), "-1 progress 3");
   });
+
+  it("a progress request of another stream does not end their rest", () => {
+    const setup = crowd();
+    setup.turn(["a", "2"]);
+    setup.store.requestProgress(setup.store.open(setup.sink));
+    const log = setup.sink.take();
+    setup.store.requestProgress(setup.stream); // The clock stands still, so the rest would never end.
+    assert.deepEqual(log, []);
+  });
 });
 
 describe("WatchStore, preparing a client to resume", () => {
