@@ -6,7 +6,7 @@ import { compare } from "./compare.ts";
 import { ClientError, CompactedError } from "./error.ts";
 import type { KeyValue } from "./key-value.ts";
 import type { KeptLease } from "./lease.ts";
-import { anySignal, causeOf, NAME, releaseQuietly, TTL_SECONDS } from "./lock.ts";
+import { anySignal, giveUp, NAME, TTL_SECONDS } from "./lock.ts";
 import { op } from "./op.ts";
 import { API_ERRORS } from "../api/api-errors.ts";
 import { awaitPredecessors, enqueue, Holder, type QueueEntry } from "./queue.ts";
@@ -80,8 +80,7 @@ export class Election {
       signal.throwIfAborted();
       return new Leadership(this.#client, lease, entry);
     } catch (thrown) {
-      await releaseQuietly(lease);
-      throw causeOf(thrown, lease);
+      throw await giveUp(lease, signal, thrown);
     }
   }
 

@@ -55,8 +55,7 @@ export async function lock(
     await assertHeld(client, entry, signal);
     return new Lock(lease, entry);
   } catch (thrown) {
-    await releaseQuietly(lease);
-    throw causeOf(thrown, lease);
+    throw await giveUp(lease, signal, thrown);
   }
 }
 
@@ -86,7 +85,7 @@ export async function tryLock(
 }
 
 /** Leaves the queue. Ignores errors, because the caller reports another one. */
-export async function releaseQuietly(lease: KeptLease): Promise<void> {
+async function releaseQuietly(lease: KeptLease): Promise<void> {
   try {
     await lease.revoke();
   } catch {
@@ -94,9 +93,16 @@ export async function releaseQuietly(lease: KeptLease): Promise<void> {
   }
 }
 
-/** Returns the error that a caller gets: if the lease was lost, that is the reason for `thrown`. */
-export function causeOf(thrown: unknown, { lost }: KeptLease): unknown {
-  return lost.aborted && lost.reason instanceof ClientError ? lost.reason : thrown;
+/** Leaves the queue, and returns the error that a caller gets: `thrown`, unless that only follows from the end of `signal`. */
+export async function giveUp(
+  lease: KeptLease,
+  signal: AbortSignal,
+  thrown: unknown,
+): Promise<unknown> {
+  // The release aborts the signal too.
+  const wasAborted = signal.aborted;
+  await releaseQuietly(lease);
+  return wasAborted && lease.lost.reason instanceof ClientError ? lease.lost.reason : thrown;
 }
 
 /** Returns a signal that is aborted with either of the two. */

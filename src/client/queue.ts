@@ -5,7 +5,7 @@
 import { API_ERRORS } from "../api/api-errors.ts";
 import { type Bytes, toText } from "./bytes.ts";
 import { compare } from "./compare.ts";
-import { ClientError } from "./error.ts";
+import { ClientError, CompactedError } from "./error.ts";
 import type { KeptLease } from "./lease.ts";
 import { op } from "./op.ts";
 import type { CoordinationClient } from "./coordination-client.ts";
@@ -71,8 +71,10 @@ export async function enqueue(
       const [row] = result.responses;
       if (row !== null) return { prefix, key, revision: row.createRevision };
     } catch (thrown) {
-      // It is safe to repeat the transaction: it finds the key if the lost one has created it.
-      if (!(thrown instanceof ClientError && thrown.outcomeUnknown) || signal.aborted) throw thrown;
+      // It is safe to repeat the transaction: it finds the key if the lost one has created it. But one that is too large
+      // would fail again.
+      const isLost = thrown instanceof ClientError && thrown.outcomeUnknown;
+      if (!isLost || thrown.code === "resourceExhausted" || signal.aborted) throw thrown;
     }
   }
 }
@@ -111,6 +113,7 @@ export async function assertHeld(
   throw new ClientError("aborted", API_ERRORS.lockSessionExpired.text);
 }
 
+/** Also resolves if the deletion may have been compacted. The caller reads the queue again. */
 async function awaitDeletion(
   client: CoordinationClient,
   key: string,
@@ -118,8 +121,10 @@ async function awaitDeletion(
   signal: AbortSignal,
 ): Promise<void> {
   const watch = client.watch(key, { fromRevision, only: "deletes", signal });
-  for await (const { events } of watch) {
-    if (events.length > 0) return;
+  try {
+    for await (const { events } of watch) if (events.length > 0) return;
+  } catch (thrown) {
+    if (!(thrown instanceof CompactedError)) throw thrown;
   }
   signal.throwIfAborted();
 }

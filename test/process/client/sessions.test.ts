@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../support/cluster.ts";
-import { scrape } from "../../support/scrape.ts";
+import { scrape, valueOf } from "../../support/scrape.ts";
 import { until } from "../../support/tools.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { QUICK } from "../support.ts";
@@ -173,6 +173,34 @@ describe("client.lock", () => {
     const lease = await client.leases.keep(60);
     await interrupted(() => lease.revoke());
     assert.equal((await client.leases.timeToLive(lease.id)).ttl, -1);
+  });
+
+  it("is taken by a client that was cut off while the holder left and the history was compacted", async () => {
+    await withLibrary({ endpoints: [cluster.member(0).endpoint] }, async (direct) => {
+      const held = await direct.lock("gate");
+      const waiting = client.lock("gate");
+      await until("it watches the holder", 30_000, async () => {
+        const metrics = await scrape(cluster.member(0).clientUrl);
+        return valueOf(metrics.get("etcd_debugging_mvcc_watcher_total")) === 1;
+      });
+      const release = proxy.hold();
+      proxy.disconnect();
+      await held.unlock();
+      await direct.kv.put("busy", "x");
+      await direct.kv.compact((await direct.kv.range("busy")).revision);
+      release();
+      await (await waiting).unlock();
+    });
+  });
+
+  it("fails with the member's error, as a campaign does", async () => {
+    const name = "x".repeat(600_000);
+    await assert.rejects(client.lock(name), /request is too large/);
+    await assert.rejects(client.election(name).campaign("me"), /request is too large/);
+    const signal = AbortSignal.timeout(20_000);
+    await assert.rejects(client.election("poll").campaign(name.repeat(4), { signal }), {
+      code: "resourceExhausted",
+    });
   });
 
   it("leaves no key behind if a waiting client gives up", async () => {
