@@ -15,9 +15,10 @@ ACTIONLINT_VERSION=${ACTIONLINT_VERSION:-v1.7.12}
 NODE_VERSION=${NODE_VERSION:-24.21.0}
 NEWEST_NODE_VERSION=${NEWEST_NODE_VERSION:-26.15.1}
 Q8S_CACHE=${Q8S_CACHE:-$HOME/.cache/q8s}
-Q8S_STATE=${Q8S_STATE:-/var/tmp/q8s}
+NS=${Q8S_NAME:-q8s}        # the control plane's namespace; node I lives in $NS-nodeI
+Q8S_STATE=${Q8S_STATE:-/var/tmp/$NS}
+IMAGES=${Q8S_IMAGES:-$Q8S_CACHE/images}
 BIN=$Q8S_CACHE/bin
-NS=q8s                     # the control plane's namespace; node i lives in q8s-nodeI
 CONTROL_IP=10.87.0.1
 REGISTRY=$CONTROL_IP:5000
 export PATH=$BIN:$PATH
@@ -32,10 +33,11 @@ case $FAMILY in
   *) echo "test/cluster: Q8S_FAMILY is ipv4 or ipv6, not $FAMILY" >&2; exit 2 ;;
 esac
 
-node_ns() { echo "q8s-node$1"; }
+node_ns() { echo "$NS-node$1"; }
 node_ip() { echo "10.87.0.$((10 + $1))"; }
 node_ip6() { echo "fd00:87::$((10 + $1))"; }
 node_socket() { echo "$Q8S_STATE/node$1/containerd.sock"; }
+image_file() { echo "$IMAGES/$(echo "$1" | tr '/:' '__').tar"; }
 nodes() { for d in "$Q8S_STATE"/node[0-9]*; do [ -d "$d" ] && echo "${d##*/node}"; done; return 0; }
 in_ns() { nsenter --net=/run/netns/$NS "$@"; }
 started_at() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d' ' -f20; }
