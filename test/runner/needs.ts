@@ -8,6 +8,7 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "control-plane": ["kube-apiserver", "kube-controller-manager", "kubectl"],
   helm: ["helm"],
   nodes: [],
+  kubeadm: ["kubeadm"],
   s3: ["versitygw"],
   prometheus: ["prometheus", "promtool"],
   judge: ["judge"],
@@ -24,12 +25,15 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
 };
 
 const HAS_ROOT = '[ "$(id -u)" = 0 ] && unshare --net --mount true';
+const HAS_NODES = `${HAS_ROOT} && command -v apt-get && [ -w /sys/fs/cgroup ]`;
 /** The other needs, each with a shell command that succeeds if this machine meets it. */
 const PROBES: Readonly<Record<string, string>> = {
   /** Mounts and network namespaces. */
   root: HAS_ROOT,
   /** The three-node cluster of test/cluster, which one file uses at a time. */
-  kubernetes: `${HAS_ROOT} && command -v apt-get && [ -w /sys/fs/cgroup ]`,
+  kubernetes: HAS_NODES,
+  /** Machines of test/cluster, which the file starts itself. */
+  kubelets: HAS_NODES,
   /** No other test runs at the same time. */
   quiet: "true",
 };
