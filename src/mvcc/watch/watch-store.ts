@@ -215,7 +215,7 @@ export class WatchStore {
   /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */
   requestProgress(stream: WatchStream): void {
     // Quiet watches ask all the time. That must not end the rest of a crowd.
-    if (stream.watchers.values().some(({ pending }) => pending !== null)) this.#flushAll();
+    for (const { pending } of stream.watchers.values()) if (pending !== null) this.#flushAll();
     if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
     for (const watcher of stream.watchers.values()) if (!this.#hasAll(watcher)) return;
     this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
