@@ -35,7 +35,8 @@ const scripts = await bundleScripts();
 const program = buildExecutable(node.program, target.cpu, {
   main: scripts.assets.get(LOADER) ?? "",
   assets: new Map<string, string | Buffer>([...scripts.assets, ...Object.entries(addons)]),
-  nodeFlags: [...V8_FLAGS, NO_WARNINGS],
+  // Node keeps quiet about deprecated calls of packages only while they are in node_modules.
+  nodeFlags: [...V8_FLAGS, NO_WARNINGS, "--no-deprecation"],
 });
 const licenses = [
   `Node.js\n\n${node.license.toString()}`,
