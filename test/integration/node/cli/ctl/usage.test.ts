@@ -40,6 +40,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   "member update": "1 --peer-urls=PEER",
   "member promote": "1",
   "snapshot save": "FOLDER/saved.db",
+  "snapshot status": "FOLDER/saved.db",
+  "snapshot restore": "FOLDER/saved.db --data-dir=FOLDER/restored",
   "role add": "r",
   "role grant-permission": "r read k",
   "role get": "r",
@@ -86,7 +88,7 @@ describe("quorate ctl with a member", () => {
     });
     await once(relay.listen(0, "127.0.0.1"), "listening");
     const endpoint = `127.0.0.1:${(relay.address() as AddressInfo).port}`;
-    const words = line.replace("FOLDER", folder.path).replace("PEER", `http://${endpoint}`);
+    const words = line.replaceAll("FOLDER", folder.path).replace("PEER", `http://${endpoint}`);
     try {
       const outcome = await command(["ctl", ...words.split(" ")], {
         environment: { ETCDCTL_ENDPOINTS: endpoint },
