@@ -37,6 +37,8 @@ const SOURCES = [
 const IMAGE = new RegExp(`^registry.example/team/quorate:${VERSION}-[0-9a-f-]+$`);
 const ELF_64 = Buffer.from("7f454c46020101", "hex");
 const ELF_MACHINE_AT = 18;
+/** Node also has the first bytes of a header as a constant, without this field. */
+const ELF_VERSION_AT = 20;
 const AUTHORITIES = getCACertificates("default").join("\n").trim();
 
 describe("npm run release", () => {
@@ -133,7 +135,8 @@ describe("npm run release", () => {
       const program = readFileSync(join(copy, path));
       const machines: number[] = [];
       for (let at = 0; at >= 0; at = program.indexOf(ELF_64, at + 1))
-        machines.push(program.readUInt16LE(at + ELF_MACHINE_AT));
+        if (program.readUInt32LE(at + ELF_VERSION_AT) === 1)
+          machines.push(program.readUInt16LE(at + ELF_MACHINE_AT));
       assert.deepEqual(machines, [machine, machine, machine], "Node and the two addons");
     });
 
