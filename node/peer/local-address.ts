@@ -10,8 +10,8 @@ import type { Config } from "../config/config.ts";
 const GATE = "SetMemberLocalAddr";
 
 /**
- * How a member finds its peers, and from where it connects. If it cannot use its address, as behind NAT or for a peer of the other
- * IP version, the system chooses one. etcd fails then, but that would cost the quorum of a cluster that works without the gate.
+ * How a member finds its peers, and from where it connects. If it cannot use its address, as behind NAT or for a peer of the
+ * other IP version, the system chooses one. etcd fails then, at the cost of a quorum that would hold without the gate.
  */
 export function peerLocator(
   { featureGates, advertisePeerUrls: urls }: Pick<Config, "featureGates" | "advertisePeerUrls">,

@@ -29,8 +29,8 @@ const BETWEEN_LOOKUPS_MS = 1_000;
 let isRegistered = false;
 
 /**
- * The options of a channel to `host:port`. grpc-js gives its target to node:http2 as a URL, which must not have a name that ends in a
- * number, such as `etcd.1`. Then it gets a stand-in, and the real name in these options.
+ * The options of a channel to `host:port`. grpc-js gives its target to node:http2 as a URL, which must not have a name that ends
+ * in a number, such as `etcd.1`. Then it gets a stand-in, and the real name in these options.
  */
 export function optionsFor(host: string, port: number): GrpcJs.ChannelOptions {
   if (suitsHttp2(withoutZone(host))) return DIRECT;
