@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
 import { responseHeader } from "../../src/api/gen/header.ts";
 import { Watch } from "../../src/api/gen/methods.ts";
 import { event, keyValue } from "../../src/api/gen/mvcc.ts";
 import { type WatchRequest, type WatchResponse, watchResponse } from "../../src/api/gen/watch.ts";
-import { type Client, type WatchBatch } from "../../src/client/client.ts";
+import type { Client, Watch as ClientWatch, WatchBatch } from "../../src/client/client.ts";
 import { QUIET_MS } from "../../src/client/watch.ts";
 import { withLibrary } from "../process/client/support.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
@@ -53,12 +54,40 @@ function responseAt(revision: number, fields: Partial<WatchResponse>): WatchResp
   return watchResponse({ header: responseHeader({ revision }), ...fields });
 }
 
-/** Answers as etcd before 3.5.8 does while it still has events to send: it reports its latest revision at once. */
-function serveHastily(call: WatchCall): void {
-  call.on("data", ({ requestUnion }: WatchRequest) => {
-    const isCreate = requestUnion?.kind === "createRequest";
-    call.write(responseAt(9, isCreate ? { created: true } : { watchId: -1n }));
-  });
+/** Runs `body` with a watch at a server that is at revision 9, and answers those progress requests that `answers` selects by number. */
+async function withScripted(
+  answers: (count: number) => boolean,
+  body: (watch: ClientWatch, call: WatchCall) => Promise<void>,
+): Promise<void> {
+  const server = new Server();
+  const opened = Promise.withResolvers<WatchCall>();
+  let count = 0;
+  const serve = (call: WatchCall): void => {
+    opened.resolve(call);
+    call.on("data", ({ requestUnion }: WatchRequest) => {
+      if (requestUnion?.kind === "createRequest") call.write(responseAt(9, { created: true }));
+      else if (answers(++count)) call.write(responseAt(9, { watchId: -1n }));
+    });
+  };
+  const { path, decodeRequest, encodeResponse } = Watch.watch;
+  const encode = (response: WatchResponse): Buffer => Buffer.from(encodeResponse(response));
+  server.register(path, serve, encode, (bytes: Buffer) => decodeRequest(bytes), "bidi");
+  const port = await promisify(server.bindAsync.bind(server))(
+    "127.0.0.1:0",
+    ServerCredentials.createInsecure(),
+  );
+  try {
+    await withLibrary({ endpoints: [`127.0.0.1:${port}`] }, async (client) => {
+      const watch = client.watch(
+        { prefix: "" },
+        { fromRevision: 2, signal: AbortSignal.timeout(4 * QUIET_MS) },
+      );
+      await watch.started;
+      await body(watch, await opened.promise);
+    });
+  } finally {
+    server.forceShutdown();
+  }
 }
 
 describe("a quiet watch", { concurrency: true }, () => {
@@ -73,35 +102,33 @@ describe("a quiet watch", { concurrency: true }, () => {
     });
   }
 
-  it("skips no event of an old etcd, whose progress overtakes events", async (t) => {
-    const server = new Server();
-    t.after(() => server.forceShutdown());
-    const opened = Promise.withResolvers<WatchCall>();
-    const { path, decodeRequest, encodeResponse } = Watch.watch;
-    const encode = (response: WatchResponse): Buffer => Buffer.from(encodeResponse(response));
-    const serve = (call: WatchCall): void => {
-      serveHastily(call);
-      opened.resolve(call);
-    };
-    server.register(path, serve, encode, (bytes: Buffer) => decodeRequest(bytes), "bidi");
-    const port = await new Promise<number>((resolve, reject) => {
-      server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>
-        error === null ? resolve(bound) : reject(error),
-      );
-    });
-    await withLibrary({ endpoints: [`127.0.0.1:${port}`] }, async (client) => {
-      const watch = client.watch({ prefix: "" }, { fromRevision: 2 });
-      await watch.started;
-      await sleep(QUIET_MS + 2_000);
-      const call = await opened.promise;
-      for (const [key, modRevision] of [
-        ["late", 5],
-        ["new", 10],
-      ] as const) {
-        const kv = keyValue({ key: Buffer.from(key), modRevision });
-        call.write(responseAt(10, { events: [event({ kv })] }));
-      }
-      assert.deepEqual(await nextKeys(watch[Symbol.asyncIterator]()), ["late"]);
-    });
+  it("skips no event of an etcd before 3.5.8, which answers every request at once, ahead of events", async () => {
+    await withScripted(
+      () => true,
+      async (watch, call) => {
+        await sleep(QUIET_MS + 2_000);
+        for (const modRevision of [5, 10]) {
+          const kv = keyValue({ key: Buffer.from(`at ${modRevision}`), modRevision });
+          call.write(responseAt(10, { events: [event({ kv })] }));
+        }
+        assert.deepEqual(await nextKeys(watch[Symbol.asyncIterator]()), ["at 5"]);
+      },
+    );
+  });
+
+  it("reports its progress to the application at once, although its own request had no answer", async () => {
+    let asked = 0;
+    await withScripted(
+      (count) => (asked = count) > 2,
+      async (watch) => {
+        await until("it has asked by itself", 3 * QUIET_MS, () => asked === 2);
+        watch.requestProgress();
+        const next = nextKeys(watch[Symbol.asyncIterator]());
+        assert.deepEqual(
+          await Promise.race([next, sleep(QUIET_MS / 2, "nothing", { ref: false })]),
+          [],
+        );
+      },
+    );
   });
 });
