@@ -2,7 +2,7 @@
 import { isSea } from "node:sea";
 import type { MemberLogger } from "./logger.ts";
 
-/** The arguments with which `process.execPath` runs this program again. The standalone program takes neither flags nor a script. */
+/** The arguments with which `process.execPath` runs this program again. The standalone program takes no flags and no script. */
 export function ownArguments(nodeFlags: readonly string[]): string[] {
   return isSea() ? process.argv.slice(2) : [...nodeFlags, ...process.argv.slice(1)];
 }

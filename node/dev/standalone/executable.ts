@@ -1,6 +1,6 @@
 /**
- * Turns Node's executable into a single executable application. Node's own way needs that very version to run on this machine, and
- * the tool postject, which cannot add an entry point.
+ * Turns Node's executable into a single executable application. Node's own way needs that very version to run on this machine,
+ * and the tool postject, which cannot add an entry point.
  */
 import { type Processor, buildPrologue } from "./prologue.ts";
 
@@ -51,7 +51,7 @@ function noteOf({ main, assets, nodeFlags }: Application): Buffer {
   return Buffer.concat([words32(name.length, blob.length, 0), padded(name, 4), padded(blob, 4)]);
 }
 
-/** The result has Node's segments without its debugging symbols, then a new table of segments, the prologue, and the application. */
+/** The result has Node's segments without its symbols, then a new table of segments, the prologue, and the application. */
 export function buildExecutable(node: Buffer, cpu: Processor, application: Application): Buffer {
   const fuse = node.indexOf(`${FUSE}0`);
   if (node.readUInt16LE(FILE.type) !== ET_EXEC || fuse < 0)

@@ -1,9 +1,9 @@
 /**
  * The first instructions of the standalone program, which do two things that JavaScript cannot.
  *
- * Linux loads a native addon only from a file, and a hardened service or a read-only container has no folder that is both writable
- * and executable. So they create a file in memory for each addon. They also explain the crash of V8 where memory cannot be
- * writable and executable, which comes before any script runs.
+ * Linux loads a native addon only from a file, and a hardened service or a read-only container has no folder that is both
+ * writable and executable. So they create a file in memory for each addon. They also explain the crash of V8 where memory cannot
+ * be writable and executable, which comes before any script runs.
  *
  * They are a few system calls, and are encoded here so that the build needs no compiler for either processor.
  */
