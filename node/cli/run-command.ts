@@ -23,7 +23,7 @@ const SAME_SIGNAL_MS = 1_000;
 export async function main(args: readonly string[]): Promise<void> {
   ensurePromptExit();
   // Deprecation warnings come from libraries. A user can do nothing about them.
-  process.noDeprecation = true;
+  process.noDeprecation ||= true;
   const abort = new AbortController();
   let received: { readonly signal: EndSignal; readonly at: number } | null = null;
   onEndSignal((signal) => {
