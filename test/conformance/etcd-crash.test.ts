@@ -51,7 +51,11 @@ async function load(site: Site, random: Prng, count: number, end: () => Promise<
     const [name, request] = requests.next();
     // Root's password must stay known. A defragmentation would only take time.
     const isAvoided = /Defragment|Downgrade/.test(name) || request["name"] === "root";
-    return isAvoided ? draw() : [name, request];
+    if (isAvoided) return draw();
+    if (!JSON.stringify(request).includes("requestTxn")) return [name, request];
+    // With only nested puts, it would stop the start during an alarm, as another test shows.
+    const failure = [...(request["failure"] as Fields[]), { requestPut: { key: bytesOf("a0") } }];
+    return [name, { ...request, failure }];
   };
   const client = async (): Promise<void> => {
     while (site.member.running) {
