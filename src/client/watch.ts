@@ -2,8 +2,8 @@
  * A watch delivers every change of its keys once and in order. If its stream breaks, it opens another one, also at another
  * member. Each watch has its own stream, so that a slow reader does not delay other watches.
  *
- * A watch that hears nothing asks for its progress. Otherwise its place would fall behind the compactions while other keys change,
- * and it could not be resumed.
+ * A watch that hears nothing asks for its progress. Otherwise its place would fall behind the compactions while other keys
+ * change, and it could not be resumed.
  *
  * Invariant: exactly the events below revision `#next` have been put into the queue.
  */
@@ -122,8 +122,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Whether the member has created the watch on this stream. */
   #isListening = false;
   /**
-   * Whether the member answers progress requests at once, even ahead of events, as etcd did before 3.5.8. It then also answers the
-   * request with which each stream begins, before there is a watch. Other members ignore that one.
+   * Whether the member answers progress requests at once, even ahead of events, as etcd did before 3.5.8. It then also answers
+   * the request with which each stream begins, before there is a watch. Other members ignore that one.
    */
   #isHasty = false;
   #quietTimer: NodeJS.Timeout | null = null;

@@ -52,7 +52,7 @@ interface Case {
 
 type Differences = Readonly<Record<string, (each: Case) => boolean>>;
 
-/** The deliberate differences. docs/etcd-compatibility.md has the same ones. */
+/** The deliberate differences. Each has a row in docs/etcd-compatibility.md. */
 const ALWAYS: Differences = {
   "etcd hides the error of Observe, so that a client cannot tell why it gets no leader": ({
     call,

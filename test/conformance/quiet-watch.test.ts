@@ -1,4 +1,4 @@
-/** A watch of the client library on keys that do not change keeps its place, with the defaults of the library and of the member. */
+/** A watch of the client library on keys that do not change keeps its place, with all defaults. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -54,7 +54,7 @@ function responseAt(revision: number, fields: Partial<WatchResponse>): WatchResp
   return watchResponse({ header: responseHeader({ revision }), ...fields });
 }
 
-/** Runs `body` with a watch at a server that is at revision 9, and answers those progress requests that `answers` selects by number. */
+/** Runs `body` with a watch at a server with revision 9. `answers` selects the progress requests that it answers, by number. */
 async function withScripted(
   answers: (count: number) => boolean,
   body: (watch: ClientWatch, call: WatchCall) => Promise<void>,

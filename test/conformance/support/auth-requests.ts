@@ -12,6 +12,17 @@ const PASSWORDS = ["first", "second", ""];
 const KEYS = ["a", "aa", "b", "c", "\0", "d/e", ""];
 const ENDS = ["", "", "\0", "b", "c", "d", "\xff"];
 
+/** Turns around each range that ends before it begins. Whether etcd permits one depends on the shape of its interval tree. */
+function forward(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(forward);
+  if (typeof value !== "object" || value === null || Buffer.isBuffer(value)) return value;
+  const { key, rangeEnd } = value as Fields;
+  const hasEnd = Buffer.isBuffer(rangeEnd) && rangeEnd.compare(bytesOf("\0")) > 0;
+  if (hasEnd && Buffer.isBuffer(key) && key.compare(rangeEnd) > 0)
+    return { ...value, key: rangeEnd, rangeEnd: key };
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, forward(field)]));
+}
+
 export class AuthRequests {
   readonly #random: Prng;
   readonly #kv: KvRequests;
@@ -28,7 +39,10 @@ export class AuthRequests {
 
   next(): Drawn {
     const kind = this.#random.between(0, 100);
-    if (kind < 50) return this.#kv.next();
+    if (kind < 50) {
+      const [name, request] = this.#kv.next();
+      return [name, forward(request) as Fields];
+    }
     if (kind < 62) return this.#administration();
     if (kind < 70) return ["Auth/Authenticate", { name: this.#user(), password: this.#password() }];
     return this.#change();

@@ -1,4 +1,4 @@
-/** A member with authentication on, and the kinds of callers that can send it a request, over gRPC or through the JSON gateway. */
+/** A member with authentication on, and the kinds of callers that can send it a request, over gRPC or as JSON. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type IncomingMessage, request as httpRequest } from "node:http";
