@@ -2,8 +2,8 @@
  * Turns etcd's data directory into that of a member, in place. Everything happens below `member` and in the directory of the WAL:
  * the data directory may be a mount point, and kubeadm rolls an upgrade back by replacing `member`.
  *
- * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that it lacks, then a log and the identity. etcd passes
- * over these files. It may serve again after an interruption, so each attempt begins anew.
+ * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that it lacks, then a log and the identity. etcd
+ * passes over these files. It may serve again after an interruption, so each attempt begins anew.
  *
  * 2. Raise the fence, and rename `snap` to the name in `ADOPTING`. From then on, each start completes step 3.
  *

@@ -15,7 +15,7 @@ import type { Config } from "../config/config.ts";
 import { walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
 
-/** The first releases told users to restore etcd's data into a directory of this name, inside etcd's. */
+/** Release 743dfa22 told users to restore etcd's data into a directory of this name, inside etcd's. */
 const MIGRATED = "quorate";
 /** etcd opens every WAL file up to the last one, and fails if that is a directory. Quorate passes over directories there. */
 const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";

@@ -5,8 +5,8 @@
  *
  * 2. Write `REVERTING`. From then on no member starts here, and each attempt completes step 3.
  *
- * 3. Behind the fence, put etcd's files in place, and move Quorate's to the name in `REVERTING`. Delete the fence, then `REVERTING`.
- * Each part can be repeated, even after etcd has started.
+ * 3. Behind the fence, put etcd's files in place, and move Quorate's to the name in `REVERTING`. Delete the fence, then
+ * `REVERTING`. Each part can be repeated, even after etcd has started.
  */
 import { existsSync, lchownSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Reads and writes, by field number, the few protobuf messages that only etcd's files contain. They have only numbers and bytes. */
+/** Reads and writes, by field number, the few protobuf messages that only etcd's files contain: all numbers and bytes. */
 import { Reader } from "../../src/api/reader.ts";
 import { openWriter } from "../../src/api/writer.ts";
 import { EMPTY } from "../../src/base/bytes.ts";

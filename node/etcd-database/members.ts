@@ -21,6 +21,8 @@ export interface StoredMembers {
   readonly appliedIndex: number;
 }
 
+export type MemberLog = Pick<EtcdLog, "entries" | "snapshot" | "hasAllEntries">;
+
 interface Change extends EtcdEntry {
   readonly kind: number;
   readonly member: Member;
@@ -33,7 +35,7 @@ export function isFreshlyRestored({ entries, lastIndex, snapshot }: EtcdLog): bo
 }
 
 /** The members after the entry `index`, which is not before `appliedIndex`. Throws if a record is invalid. */
-export function membersAt(stored: StoredMembers, log: EtcdLog, index: number): Members {
+export function membersAt(stored: StoredMembers, log: MemberLog, index: number): Members {
   const changes = log.entries.filter(({ type }) => type === EntryType.confChange).map(changeOf);
   const present = appliedMembers(
     stored.present.map(([key, value]) => memberOf(idOf(key), value.toString())),
@@ -51,10 +53,10 @@ export function membersAt(stored: StoredMembers, log: EtcdLog, index: number): M
 }
 
 /**
- * Up to 3.5, etcd does not rely on the members in its database, which may lack some and have others that are long gone. So the WAL
- * decides where it can. Its later additions alone prove nothing, since they may have failed.
+ * Up to 3.5, etcd does not rely on the members in its database, which may lack some and have others that are long gone. So the
+ * WAL decides where it can. Its later additions alone prove nothing, since they may have failed.
  */
-function appliedMembers(stored: Member[], log: EtcdLog, applied: readonly Change[]): Member[] {
+function appliedMembers(stored: Member[], log: MemberLog, applied: readonly Change[]): Member[] {
   const base = log.snapshot !== null && log.snapshot.ids.length > 0 ? log.snapshot : null;
   if (base === null && (!log.hasAllEntries || applied.length === 0)) return stored;
   const since = applied.filter(({ index }) => index > (base?.index ?? 0));

@@ -69,8 +69,8 @@ export async function openStoppedEtcd(
 }
 
 /**
- * etcd locks its last WAL file with fcntl, which Node cannot call. LevelDB takes such a lock on the file LOCK in its directory, and
- * follows a link there.
+ * etcd locks its last WAL file with fcntl, which Node cannot call. LevelDB takes such a lock on the file LOCK in its directory,
+ * and follows a link there.
  */
 async function lockFile(
   path: string,

@@ -1,7 +1,7 @@
 /**
- * etcd's WAL. A file is a series of frames: 8 bytes little-endian, of which the lower 7 are the length of a `walpb.Record`, then the
- * record, padded to a multiple of 8 bytes. Zeros follow the last frame. The CRC of a record covers its data and those of all records
- * before it, across files.
+ * etcd's WAL. A file is a series of frames: 8 bytes little-endian, of which the lower 7 are the length of a `walpb.Record`, then
+ * the record, padded to a multiple of 8 bytes. Zeros follow the last frame. The CRC of a record covers its data and those of all
+ * records before it, across files.
  */
 import { existsSync, readdirSync } from "node:fs";
 import type { FileHandle } from "node:fs/promises";

@@ -163,7 +163,7 @@ describe("entries that are only in etcd's WAL", () => {
 describe("the end of etcd's WAL", () => {
   const LAST = "z".repeat(3000);
 
-  /** Two writes, then a crash. `damage` gets the WAL, and where the value of the second one begins, and returns what is left of it. */
+  /** Two writes, then a crash. `damage` gets the WAL and the offset of the second value, and returns what is left. */
   async function crashed(damage: (wal: Buffer, at: number) => Buffer): Promise<Site> {
     const site = await Site.open();
     const kill = await startForgetful(site);

@@ -223,7 +223,7 @@ describe("a directory that Quorate has created", () => {
   });
 });
 
-describe("data that were restored into DIR/quorate, as the first releases advised", () => {
+describe("data that were restored into DIR/quorate, as release 743dfa22 advised", () => {
   it("are served, and etcd's older ones no longer, with a warning if etcd has run since", async () => {
     await using site = await copyOfOriginal();
     const inner = `--data-dir=${join(site.member.dataDir, "quorate")}`;

@@ -37,6 +37,7 @@ it("a full disk is a clear error in both directions, and loses nothing", async (
     rmSync(ballast);
     await site.start("quorate");
     await site.member.stop("SIGTERM");
+    rmSync(join(dataDir, "member", "RESERVE"), { force: true }); // it would be enough
     leave(MIB);
     const { code, stderr } = await run([...commandOf("quorate"), "revert", ...site.directories]);
     assert.equal(code, 1);
