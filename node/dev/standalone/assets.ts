@@ -39,7 +39,7 @@ const ON_DEMAND: Plugin = {
   setup(bundler) {
     bundler.onResolve({ filter: /^[^.]/ }, ({ path, kind, namespace }) => {
       if (namespace === "on-demand") return { path, external: true };
-      return kind === "dynamic-import" && PACKAGES.includes(path)
+      return kind.startsWith("dynamic") && PACKAGES.includes(path)
         ? { path, namespace: "on-demand" }
         : null;
     });

@@ -35,8 +35,7 @@ const scripts = await bundleScripts();
 const program = buildExecutable(node.program, target.cpu, {
   main: scripts.assets.get(LOADER) ?? "",
   assets: new Map<string, string | Buffer>([...scripts.assets, ...Object.entries(addons)]),
-  // Node keeps quiet about deprecated calls of packages only while they are in node_modules.
-  nodeFlags: [...V8_FLAGS, NO_WARNINGS, "--no-deprecation"],
+  nodeFlags: [...V8_FLAGS, NO_WARNINGS],
 });
 const licenses = [
   `Node.js\n\n${node.license.toString()}`,
