@@ -37,7 +37,7 @@ const mutation = mutant === null ? null : (MUTANTS[mutant] ?? null);
 const needs = parts ?? (mutation === null ? null : (mutation.needs ?? []));
 /** Members of the release before serve an older version, and apply entries by its rules. */
 const OLDER_VERSION = {
-  file: "node/runtime/version.ts",
+  file: "src/base/version.ts",
   find: "export const ETCD_VERSION = ",
   replace: 'export const ETCD_VERSION = "3.6.0"; export const NEXT_VERSION = ',
 };
