@@ -96,7 +96,9 @@ export function removeFence(wal: string): void {
 }
 
 /** For a member that serves from DIR/quorate: keeps etcd from serving the older data in DIR. Never throws. */
-export function fenceMigrated({ dataDir, walDir }: Config, logger: Logger): void {
+export function fenceMigrated({ dataDir, walDir, follow }: Config, logger: Logger): void {
+  // In a live migration, that etcd is still in use until the switch, which freezes it.
+  if (follow.endpoints.length > 0) return;
   const outer = (path: string | null): string | null =>
     path !== null && basename(resolve(path)) === MIGRATED ? dirname(resolve(path)) : null;
   const root = outer(dataDir);

@@ -248,4 +248,20 @@ describe("data that were restored into DIR/quorate, as release 743dfa22 advised"
     assert.match(site.log, /may have accepted writes that this member lacks/);
     assert.equal(await site.tryStart("etcd"), false);
   });
+
+  it("leave etcd alone while they follow it", async () => {
+    await using site = await copyOfOriginal();
+    const inner = `--data-dir=${join(site.member.dataDir, "quorate")}`;
+    await quorate(
+      "snapshot",
+      "restore",
+      backup,
+      ...restoreFlags(site.member),
+      inner,
+      "--follow=etcd",
+    );
+    await site.start("quorate", inner, `--follow-endpoints=${original.member.clientUrl}`);
+    await site.member.stop("SIGTERM");
+    assert.equal(await site.tryStart("etcd"), true);
+  });
 });
