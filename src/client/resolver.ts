@@ -26,7 +26,8 @@ const SCHEME = "quorate";
 const STAND_IN = "name.invalid";
 /** grpc-js asks again after each connection that fails, and at once if the lookup has failed. */
 const BETWEEN_LOOKUPS_MS = 1_000;
-let isRegistered = false;
+/** A bundle can contain several copies of grpc-js, each with its own resolvers. */
+const registered = new WeakSet<Experimental>();
 
 /**
  * The options of a channel to `host:port`. grpc-js gives its target to node:http2 as a URL, which must not have a name that ends
@@ -45,8 +46,8 @@ function suitsHttp2(authority: string): boolean {
 
 /** The target for `host:port`. An IPv6 address is in brackets, and a zone follows `%25` as in URLs, or `%`. */
 export function grpcTarget(grpc: Experimental, host: string, port: number): string {
-  if (!isRegistered) register(grpc);
-  isRegistered = true;
+  if (!registered.has(grpc)) register(grpc);
+  registered.add(grpc);
   return `${SCHEME}:${host}:${port}`;
 }
 
