@@ -8,7 +8,15 @@
  * 3. Behind the fence, put etcd's files in place, and move Quorate's to the name in `REVERTING`. Delete the fence, then
  * `REVERTING`. Each part can be repeated, even after etcd has started.
  */
-import { existsSync, lchownSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import {
+  existsSync,
+  lchownSync,
+  lstatSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
@@ -20,6 +28,7 @@ import { EtcdExport } from "../etcd-database/export.ts";
 import { buildSnapFile } from "../etcd-database/snap-file.ts";
 import { buildWalFile, ETCD_WAL_ENTRY, FIRST_WAL_FILE, walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir, LOG_FILE, MEMBER_ENTRY } from "../storage/data-dir.ts";
+import { readPeers } from "../storage/peers-file.ts";
 import { replayLog } from "../storage/replay-log.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import {
@@ -36,11 +45,13 @@ import { quietOptions } from "./quiet-options.ts";
 
 /** The directory for etcd's new files, below both the member's directory and that of the WAL. */
 const NEW_FILES = "reverting";
+const KEPT = "kept-quorate";
 
 /** Resolves with the name under which Quorate's files are kept. Rejects with "configuration" if the member runs, or has peers. */
 export async function revert(config: Config, signal: AbortSignal): Promise<string> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
   await using held = new AsyncDisposableStack();
+  held.defer(() => giveToOwner(dataDir));
   let kept = dataDir.readText("REVERTING")?.trim() ?? null;
   if (kept !== null) held.adopt(await takeLock(dataDir), (lock) => lock.close());
   else {
@@ -50,6 +61,8 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
       throw new QuorateError("configuration", `--data-dir=${dataDir.root} ${text}`);
     }
     refuseTwoStores(dataDir);
+    // Opening the member counts as a start without --force-new-cluster, after which that flag would take it out of its cluster.
+    if (readPeers(dataDir).length > 0) throw oneOfSeveral(dataDir);
     const { options, failed } = quietOptions(config);
     const opened = held.adopt(await openMember(options), ({ unlock }) => unlock());
     try {
@@ -61,7 +74,7 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
       await opened.machine.close();
       await opened.wal.close();
     }
-    kept = freeName(dataDir, "kept-quorate");
+    kept = freeName(dataDir, KEPT);
     dataDir.writeText("REVERTING", kept);
   }
   finish(dataDir, kept);
@@ -95,7 +108,7 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
   const [name, bytes] = buildSnapFile(position, self);
   await replaceFile(join(snap, name), (file) => file.writeFile(bytes));
   await replaceFile(join(log, FIRST_WAL_FILE), (file) => file.writeFile(buildWalFile(position)));
-  for (const directory of [snap, log]) giveToOwner(directory, dataDir.member);
+  giveToOwner(dataDir);
 }
 
 /** Step 3. */
@@ -131,18 +144,32 @@ function dropNewFiles({ member, wal }: DataDir): void {
     rmSync(join(directory, NEW_FILES), { recursive: true, force: true });
 }
 
-/** An administrator runs the command as root, but etcd usually runs as the user that owns `like`. */
-function giveToOwner(directory: string, like: string): void {
-  if (process.getuid?.() !== 0) return;
-  const { uid, gid } = statSync(like);
-  for (const name of ["", ...readdirSync(directory)]) lchownSync(join(directory, name), uid, gid);
+/** An administrator runs the command as root, but etcd usually runs as the directory's owner. So does Quorate after a failure. */
+function giveToOwner({ member, wal }: DataDir): void {
+  const owner = process.getuid?.() === 0 ? statSync(member, { throwIfNoEntry: false }) : undefined;
+  if (owner === undefined || owner.uid === 0) return;
+  const give = (directory: string, isGiven: (name: string) => boolean): void => {
+    for (const name of existsSync(directory) ? readdirSync(directory).filter(isGiven) : []) {
+      const path = join(directory, name);
+      const found = lstatSync(path, { throwIfNoEntry: false });
+      if (found?.uid === 0) lchownSync(path, owner.uid, owner.gid);
+      if (found?.isDirectory() === true) give(path, () => true);
+    }
+  };
+  const isNew = (name: string): boolean => name === NEW_FILES || name.startsWith(KEPT);
+  give(member, (name) => isNew(name) || (MEMBER_ENTRY.test(name) && name !== "wal"));
+  give(wal, (name) => isNew(name) || LOG_FILE.test(name));
 }
 
 function soleMember({ dataDir, identity, machine }: Opened): Member {
   const [self, other] = machine.members.list();
   if (self?.id === identity.memberId && other === undefined) return self;
-  throw new QuorateError(
+  throw oneOfSeveral(dataDir);
+}
+
+function oneOfSeveral({ root }: DataDir): QuorateError {
+  return new QuorateError(
     "configuration",
-    `${dataDir.root} belongs to one member of a larger cluster: run "quorate snapshot save", and restore that file for each member with etcd's own etcdutl`,
+    `${root} belongs to one member of a larger cluster: run "quorate snapshot save", and restore that file for each member with etcd's own etcdutl`,
   );
 }

@@ -204,6 +204,14 @@ describe("one member of a larger etcd cluster", () => {
     await site.start("quorate", "--force-new-cluster");
     await site.put("later", "yes");
     assert.equal(await etcdctl(site.member, "get", "kept"), "kept\nyes\n");
+
+    // Opened like a start without the flag, the member would leave its new cluster at the next start with it.
+    await site.call("Cluster/MemberAdd", { peerURLs: ["http://127.0.0.1:1"], isLearner: true });
+    await site.member.stop("SIGTERM");
+    const files = site.files();
+    const { stderr } = await run([...commandOf("quorate"), "revert", ...site.directories]);
+    assert.match(stderr, /one member of a larger cluster/);
+    assert.deepEqual(site.files(), files);
   });
 });
 
