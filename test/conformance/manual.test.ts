@@ -1,7 +1,7 @@
 // @needs shells
 /**
  * Types the commands of README.md and of the pages in docs/, as a new user would: in a copy of the checkout, on terminals, page
- * after page in the order of README's table. The pages about Kubernetes have a test of their own.
+ * after page in the order of README's table. The pages about Kubernetes and kubeadm have their own tests.
  *
  * - Each command must succeed, also within loops and functions, unless its comment announces an `Error: …`. That text must
  *   appear, and so must the output that a comment shows as `{…}`.
@@ -28,11 +28,13 @@ import { homedir, tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { ROOT } from "../conventions/scan.ts";
-import { PAGES as KUBERNETES_PAGES } from "../support/kubernetes-pages.ts";
+import { KUBEADM_PAGE, PAGES } from "../support/kubernetes-pages.ts";
 import { type CodeBlock, codeBlocks, sectionOf } from "../support/markdown.ts";
 import { tool } from "../support/tools.ts";
 import { Namespace } from "./support/namespace.ts";
 import { Shell, writeHome } from "./support/shell.ts";
+
+const KUBERNETES_PAGES = [...PAGES, KUBEADM_PAGE];
 
 /** How the commands begin that are not typed here, and why. */
 const LEFT_OUT: Readonly<Record<string, string>> = {

@@ -14,6 +14,9 @@ export const PAGES: readonly string[] = [
   "docs/kubernetes-gitops.md",
 ];
 
+/** test/kubeadm types this one. */
+export const KUBEADM_PAGE = "docs/kubeadm.md";
+
 export const TEXT: string = PAGES.map((path) => readFileSync(join(ROOT, path), "utf8")).join("\n");
 
 /** The blocks of shell commands on these pages. */
