@@ -33,10 +33,17 @@ export function databaseOf(dataDir: DataDir): string {
  * empty store or behind Quorate's, or Quorate's behind etcd's.
  */
 export function needsAdoption(dataDir: DataDir): boolean {
-  if (dataDir.readText("ADOPTING") !== null) return true;
-  if (dataDir.readText("REVERTING") !== null) return false; // opening the member says what to do
   const { root, member, wal } = dataDir;
   const [hasDatabase, hasWal] = [existsSync(databaseOf(dataDir)), hasEtcdWal(wal)];
+  const kept = dataDir.readText("ADOPTING")?.trim();
+  if (kept !== undefined) {
+    if (hasWal || existsSync(join(member, kept))) return true;
+    // A new attempt would delete the log there, which may be that of another member.
+    throw refusal(
+      `the adoption of ${root} was interrupted, and ${wal} has no WAL: set --wal-dir as it was for etcd`,
+    );
+  }
+  if (dataDir.readText("REVERTING") !== null) return false; // opening the member says what to do
   if (dataDir.hasMember || dataDir.readText("RUNS") !== null || dataDir.hasLog) {
     refuseTwoStores(dataDir);
     return false;

@@ -1,6 +1,6 @@
 /** A member starts on the directories of the real etcd and etcdutl, or says why not. The two never serve from one directory. */
 import assert from "node:assert/strict";
-import { cpSync, renameSync, rmSync } from "node:fs";
+import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 
@@ -178,6 +178,15 @@ describe("the directory of a single etcd", () => {
     assert.match(await site.refusal(), /has no WAL: set --wal-dir as it was for etcd/);
     const apart = [`--data-dir=${join(site.folder, "new")}`, `--wal-dir=${wal}`];
     assert.match(await site.refusal(...apart), /set --data-dir as it was for etcd/);
+  });
+
+  it("is refused with the log of another member, also after an interrupted adoption", async () => {
+    await using site = await copyOfOriginal();
+    const other = join(site.folder, "other");
+    await quorate("snapshot", "restore", backup, `--data-dir=${other}`);
+    writeFileSync(join(site.member.dataDir, "member", "ADOPTING"), "kept-etcd.1\n");
+    const message = await site.refusal(`--wal-dir=${join(other, "member", "wal")}`);
+    assert.match(message, /set --wal-dir as it was for etcd/);
   });
 
   it("is not hidden by an empty store, unless --data-dir names another directory", async () => {
