@@ -20,7 +20,7 @@ const PROTECTING =
 const OF_SERVICE = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_.+)?)?)$/;
 const ON = /^(1|t|true|y|yes|on)$/i;
 const OFF = /^(0|f|false|n|no|off|)$/i;
-/** With more, ETCD_CONF_FILE would be a misspelling of ETCD_CERT_FILE. */
+/** With more, ETCD_CONF_FILE would be a misspelling of ETCD_CERT_FILE. Short names allow fewer, for ETCD_CORES. */
 const TYPOS_MAX = 2;
 const ENABLE_AUTH =
   "remove it, and run 'etcdctl user add root' and 'etcdctl auth enable' once before others can reach the member, unless authentication is already on";
@@ -45,7 +45,7 @@ export function unreadVariable(
     problem: `${name} asks for authentication, but does not turn it on`,
     remedy: ENABLE_AUTH,
   };
-  if (name === "ALLOW_NONE_AUTHENTICATION") return ON.test(text) ? null : asksForAuth;
+  if (name === "ALLOW_NONE_AUTHENTICATION") return OFF.test(text) ? asksForAuth : null;
   const written = flagOfVariable(name)?.replace(/^cfg-/, "");
   if (written === undefined) return null;
   if (/^root-(pass|pwd)/.test(written)) return asksForAuth;
@@ -64,14 +64,16 @@ export function unreadVariable(
   return isOn(values, "auto-tls") ? null : unreadSetting(name, "cert-file", null, values, file);
 }
 
-/** The same for a setting that stands for `flag`. `wanted` is null if its value is not known. */
+/** The same for a setting that stands for the flag `meant`. `wanted` is null if its value is not known. */
 export function unreadSetting(
   setting: string,
-  flag: string,
+  meant: string,
   wanted: string | null,
   values: Values,
   file: string | null,
 ): Unread | null {
+  // These two have no effect, so they must not be the remedy. Health checks often keep their own files under such names.
+  const flag = meant.replace(/^client-(?=(cert|key)-file$)/, "");
   if (!PROTECTING.test(flag) || isInEffect(flag, wanted, values)) return null;
   const remedy =
     file === null
@@ -99,7 +101,8 @@ function meantBy(written: string): string | null {
   const exact = names.find((name) => FLAG_NAMES.has(name));
   if (exact !== undefined) return currentName(ACCEPTED_FLAGS, exact);
   const nearest = nearestFlag(written);
-  return editDistance(written, nearest) <= Math.min(TYPOS_MAX, nearest.length / 4) ? nearest : null;
+  const typosMax = Math.min(TYPOS_MAX, (nearest.length - 1) / 4);
+  return editDistance(written, nearest) <= typosMax ? nearest : null;
 }
 
 function isInEffect(flag: string, wanted: string | null, values: Values): boolean {
