@@ -47,7 +47,8 @@ function describe(problem: FlagProblem): string {
   if (problem.kind === "invalid") {
     const { name, flag, text } = problem;
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
-    return `invalid argument ${quote(text)} for ${quote(shown)} flag: ${valueError(flag, text)}`;
+    const reason = valueError(flag, text) ?? `must be ${problem.expected}`;
+    return `invalid argument ${quote(text)} for ${quote(shown)} flag: ${reason}`;
   }
   const { kind, argument } = problem;
   if (kind === "valueMissing") return `flag needs an argument: ${argument}`;
@@ -56,7 +57,9 @@ function describe(problem: FlagProblem): string {
     : `unknown shorthand flag: '${argument.charAt(1)}' in ${argument}`;
 }
 
+/** Null if Go would have read the text. */
 function valueError({ kind }: Flag, text: string): string | null {
+  if (kind === "text") return null;
   if (kind === "integer") return integerError(text);
   if (kind === "boolean") return `strconv.ParseBool: parsing ${quote(text)}: invalid syntax`;
   return `time: ${/^\d+$/.test(text) ? "missing unit in" : "invalid"} duration ${quote(text)}`;

@@ -179,6 +179,12 @@ describe("parseLine", () => {
       assert.throws(() => parseLine(known, words), { message, code: 1 });
   });
 
+  it("says what a value must be if Go would have read it", () => {
+    const table = { by: flag.choice(["size"], "size", ""), top: flag.integer(1, "", { min: 0 }) };
+    assert.throws(() => parseLine(table, ["--by=x"]), /"--by" flag: must be one of: size$/);
+    assert.throws(() => parseLine(table, ["--top=-1"]), /"--top" flag: must be at least 0$/);
+  });
+
   it("finds the command after flags with values", () => {
     const { word, rest } = takeWord(known, ["-w", "json", "--prefix", "get", "k", "-w", "x"]);
     assert.deepEqual([word, rest], ["get", ["-w", "json", "--prefix", "k", "-w", "x"]]);
