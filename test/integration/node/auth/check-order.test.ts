@@ -61,6 +61,14 @@ describe("while authentication is on", () => {
     assert.deepEqual((await member.ask(rita, KV.range, empty)).kvs, []);
   });
 
+  it("a range that ends before it begins needs permission on its first key", async () => {
+    const rita = bearer(await member.token("rita", "rita"));
+    const own = rangeRequest({ key: KEY, rangeEnd: Buffer.from("a") });
+    assert.deepEqual((await member.ask(rita, KV.range, own)).kvs, []);
+    const other = rangeRequest({ key: Buffer.from("z"), rangeEnd: KEY });
+    await assert.rejects(member.ask(rita, KV.range, other), { code: "permissionDenied" });
+  });
+
   it("LeaseLeases needs permission on the keys of all leases", async () => {
     const root = await member.asRoot();
     await member.ask(root, Lease.leaseGrant, { id: 7n, ttl: 1000 });
