@@ -62,16 +62,18 @@ async function upgrade(imageTag: string): Promise<void> {
   await assertMembers(ALL);
 }
 
-/** The new image is missing, so its pod never starts. */
+/** The new member exits at its start, because of a flag that it does not know. */
 async function failToUpgrade(): Promise<void> {
   const { image } = FIRST;
-  const file = await FIRST.write("upgrade.yaml", {
+  const flag = { op: "add", path: "/spec/containers/0/command/-", value: "--no-such-flag" };
+  await FIRST.write("etcd+json.yaml", [flag]);
+  const file = await FIRST.write("upgrade.conf", {
     apiVersion: "kubeadm.k8s.io/v1beta4",
     kind: "UpgradeConfiguration",
-    node: { ignorePreflightErrors: [...IGNORED_CHECKS, "ImagePull"] },
-    timeouts: { upgradeManifests: "45s" },
+    node: { ignorePreflightErrors: IGNORED_CHECKS, patches: { directory: "." } },
+    timeouts: { upgradeManifests: "60s" },
   });
-  const edit = editorFor({ ...LOCAL, imageTag: "99.0.0" });
+  const edit = await release("99.0.0");
   await assert.rejects(
     typeOn(FIRST, `${edit}\n${EDIT}\nkubeadm upgrade node --config ${file}`),
     /Etcd was rolled back and is now available/,
@@ -100,6 +102,7 @@ async function renewCertificates(machine: Machine): Promise<void> {
 async function reset(machine: Machine): Promise<void> {
   assert.doesNotMatch(await machine.sh("kubeadm reset --force 2>&1"), /Failed to/);
   assert.equal(await machine.sh("ls -A /var/lib/etcd"), "");
+  await typeOn(FIRST, `kubectl --server=https://$IP:6443 delete node ${machine.name}`);
 }
 
 /** What was written before the backup must be back after `restore`, and what was written after it must be gone. */

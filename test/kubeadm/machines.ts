@@ -23,12 +23,13 @@ const BUILT = { controlPlane: "localhost/control-plane:1", etcd: "localhost/etcd
 export const REPOSITORY = "registry.example/team";
 export const QUORATE: string = `${REPOSITORY}/etcd:${QUORATE_VERSION}`;
 
-/** The machine may have swap or cgroup v1, and the cluster has no CoreDNS. */
+/** The machine may have swap or cgroup v1, the cluster has no CoreDNS, and the pause image does not end a Job. */
 export const IGNORED_CHECKS: readonly string[] = [
   "SystemVerification",
   "Swap",
   "CoreDNSUnsupportedPlugins",
   "CoreDNSMigration",
+  "CreateJob",
 ];
 
 const KUBELET = {
