@@ -70,14 +70,20 @@ async function failToUpgrade(): Promise<void> {
   const file = await FIRST.write("upgrade.conf", {
     apiVersion: "kubeadm.k8s.io/v1beta4",
     kind: "UpgradeConfiguration",
-    node: { ignorePreflightErrors: IGNORED_CHECKS, patches: { directory: "." } },
-    timeouts: { upgradeManifests: "60s" },
+    node: { ignorePreflightErrors: IGNORED_CHECKS, patches: { directory: FIRST.pathOf("") } },
+    // The kubelet needs about two minutes to start a pod while its API server has no store.
+    timeouts: { upgradeManifests: "3m" },
   });
   const edit = await release("99.0.0");
-  await assert.rejects(
-    typeOn(FIRST, `${edit}\n${EDIT}\nkubeadm upgrade node --config ${file}`),
-    /Etcd was rolled back and is now available/,
-  );
+  await Promise.all([
+    assert.rejects(
+      typeOn(FIRST, `${edit}\n${EDIT}\nkubeadm upgrade node --config ${file}`),
+      /Etcd was rolled back and is now available/,
+    ),
+    FIRST.sh(
+      "until grep -r no-such-flag /var/log/pods/*_etcd-*; do [ $SECONDS -lt 240 ]; sleep 1; done",
+    ),
+  ]);
   assert.equal(FIRST.image, image);
   await typeOn(FIRST, `${editorFor({ ...LOCAL, imageTag: image.split(":")[1] })}\n${EDIT}`);
 }
