@@ -71,7 +71,7 @@ async function failToUpgrade(): Promise<void> {
     apiVersion: "kubeadm.k8s.io/v1beta4",
     kind: "UpgradeConfiguration",
     node: { ignorePreflightErrors: IGNORED_CHECKS, patches: { directory: FIRST.pathOf("") } },
-    // The kubelet needs about two minutes to start a pod while its API server has no store.
+    // The kubelet needs about a minute to start a pod while its API server has no store.
     timeouts: { upgradeManifests: "3m" },
   });
   const edit = await release("99.0.0");
@@ -106,7 +106,8 @@ async function renewCertificates(machine: Machine): Promise<void> {
 }
 
 async function reset(machine: Machine): Promise<void> {
-  assert.doesNotMatch(await machine.sh("kubeadm reset --force 2>&1"), /Failed to/);
+  // kubeadm deletes the directory while the member stops, and tries again if that has written a file meanwhile.
+  assert.doesNotMatch(await machine.sh("kubeadm reset --force 2>&1"), /Failed to remove/);
   assert.equal(await machine.sh("ls -A /var/lib/etcd"), "");
   await typeOn(FIRST, `kubectl --server=https://$IP:6443 delete node ${machine.name}`);
 }
