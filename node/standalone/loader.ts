@@ -9,10 +9,12 @@ const fs = process.getBuiltinModule("node:fs");
 const { createRequire, isBuiltin, registerHooks } = process.getBuiltinModule("node:module");
 const { getAsset, getAssetKeys } = process.getBuiltinModule("node:sea");
 const { pathToFileURL } = process.getBuiltinModule("node:url");
-const { isMainThread } = process.getBuiltinModule("node:worker_threads");
+const threads = process.getBuiltinModule("node:worker_threads");
 
+// Each thread finds its own `process.execPath`, which differs once an installer has replaced or moved the file.
+if (threads.isMainThread) threads.setEnvironmentData("program", process.execPath);
 /** A folder below a file, in which nothing can be created. */
-const FOLDER = `${pathToFileURL(process.execPath).href}/bin/`;
+const FOLDER = `${pathToFileURL(threads.getEnvironmentData("program") as string).href}/bin/`;
 const DESCRIPTORS = "/proc/self/fd";
 const ASSETS = new Set(getAssetKeys());
 
@@ -59,4 +61,4 @@ registerHooks({
   },
 });
 
-if (isMainThread) createRequire(FOLDER)(START);
+if (threads.isMainThread) createRequire(FOLDER)(START);

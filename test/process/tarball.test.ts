@@ -141,6 +141,12 @@ describe("three members from the tarball", () => {
     assert.match(await page.text(), /\.uplot/);
   });
 
+  it("start threads after an installer has replaced their file", async () => {
+    cpSync(pathOf("etcd"), `${pathOf("etcd")}.new`);
+    renameSync(`${pathOf("etcd")}.new`, pathOf("etcd"));
+    assert.equal(await ctl(cluster.member(0), "user", "add", "bob:secret"), "User bob created\n");
+  });
+
   it("restart in place to rebuild a damaged store", async () => {
     const member = cluster.member(2);
     const written = await withClient(member, (client) => putMany(client, "k", 300, 200));
@@ -153,6 +159,33 @@ describe("three members from the tarball", () => {
     );
     await member.awaitHealthy();
     assert.deepEqual(await withClient(member, readAll), written);
+  });
+
+  it("are followed by a cluster that also calls its own peers", async () => {
+    const snapshot = join(folder, "followed.db");
+    await ctl(cluster.member(0), "snapshot", "save", snapshot);
+    await using standby = await Cluster.prepare({
+      product: "quorate",
+      members: 2,
+      command: bare("etcd"),
+    });
+    for (const member of standby.members) {
+      const identity = [
+        `--name=${member.name}`,
+        `--data-dir=${member.dataDir}`,
+        `--initial-cluster=${standby.initialCluster}`,
+        `--initial-advertise-peer-urls=${member.peerUrl}`,
+      ];
+      await succeed(
+        bare("etcdutl", "snapshot", "restore", snapshot, "--follow=quorate", ...identity),
+      );
+      member.start(standby.initialCluster, "new", [
+        `--follow-endpoints=${cluster.member(0).clientUrl}`,
+      ]);
+    }
+    await until("the data were compared", 30_000, () =>
+      standby.members.some((member) => logOf(member).includes("data match the followed cluster")),
+    );
   });
 
   it("save a snapshot that etcdutl restores, for a member with a configuration file and traces", async () => {
