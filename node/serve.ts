@@ -91,7 +91,7 @@ export async function serve(options: ServeOptions): Promise<Running> {
       ? (await import("./boot/adopt.ts")).adopt(config, logger, prepare)
       : prepare());
     const running = await start(options, tls);
-    fenceMigrated(config, logger);
+    await fenceMigrated(config, logger);
     return running;
   } catch (error) {
     await first?.undo();

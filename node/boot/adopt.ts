@@ -35,6 +35,7 @@ import { applyEntry } from "../storage/replay-log.ts";
 import { StoreWriter } from "../storage/store-writer.ts";
 import {
   databaseOf,
+  ETCD_LOCK,
   freeName,
   needsAdoption,
   raiseFence,
@@ -53,8 +54,6 @@ import { quietOptions } from "./quiet-options.ts";
 
 /** Below the directory of the WAL. Opening a log deletes files that end like some of etcd's, so it is created apart from them. */
 const NEW_LOG = "adopting";
-/** Below the member's directory. */
-const ETCD_LOCK = "ETCD-LOCK";
 /** Entries are applied by its rules, which are etcd's own. Earlier cluster versions select those of Quorate's first releases. */
 const RULES_VERSION = "3.7.0";
 const NOTE = `Quorate has adopted this data directory. This file keeps etcd from starting on it.

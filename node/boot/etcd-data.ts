@@ -19,6 +19,8 @@ import { DataDir } from "../storage/data-dir.ts";
 const MIGRATED = "quorate";
 /** etcd opens every WAL file up to the last one, and fails if that is a directory. Quorate passes over directories there. */
 const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
+/** A directory that exists while a member holds etcd's lock. */
+export const ETCD_LOCK = "ETCD-LOCK";
 
 export function snapOf({ member }: DataDir): string {
   return join(member, "snap");
@@ -103,7 +105,10 @@ export function removeFence(wal: string): void {
 }
 
 /** For a member that serves from DIR/quorate: keeps etcd from serving the older data in DIR. Never throws. */
-export function fenceMigrated({ dataDir, walDir, follow }: Config, logger: Logger): void {
+export async function fenceMigrated(
+  { dataDir, walDir, follow }: Config,
+  logger: Logger,
+): Promise<void> {
   // In a live migration, that etcd is still in use until the switch, which freezes it.
   if (follow.endpoints.length > 0) return;
   const outer = (path: string | null): string | null =>
@@ -114,6 +119,10 @@ export function fenceMigrated({ dataDir, walDir, follow }: Config, logger: Logge
   if (!existsSync(databaseOf(etcd)) || !hasEtcdWal(etcd.wal)) return;
   const fence = join(etcd.wal, FENCE);
   try {
+    // An etcd that runs is still in use, as during a rehearsal. It must not fail at its next restart.
+    const { lockWal } = await import("../etcd-database/stopped-etcd.ts");
+    await using held = new AsyncDisposableStack();
+    await lockWal({ wal: etcd.wal, lock: join(dataDir, ETCD_LOCK) }, held);
     const changedMs = (path: string): number => statSync(path).mtimeMs;
     const migratedMs = changedMs(new DataDir(dataDir, walDir).identityPath);
     if (walFilesOf(etcd.wal).some((name) => changedMs(join(etcd.wal, name)) > migratedMs))

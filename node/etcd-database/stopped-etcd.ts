@@ -68,6 +68,14 @@ export async function openStoppedEtcd(
   return { database, log, appliedIndex, pending, members, isComplete };
 }
 
+/** No etcd can start on the WAL until `held` is disposed of. Rejects with "configuration" if one runs. */
+export function lockWal(
+  { wal, lock }: Omit<EtcdPaths, "database">,
+  held: AsyncDisposableStack,
+): Promise<void> {
+  return lockFile(join(wal, walFilesOf(wal).at(-1) ?? ""), lock, held);
+}
+
 /**
  * etcd locks its last WAL file with fcntl, which Node cannot call. LevelDB takes such a lock on the file LOCK in its directory,
  * and follows a link there.

@@ -266,6 +266,19 @@ describe("data that were restored into DIR/quorate, as release 743dfa22 advised"
     assert.equal(await site.tryStart("etcd"), false);
   });
 
+  it("leave an etcd alone that is running, as in a rehearsal", async () => {
+    await using production = await Site.open();
+    await production.start("etcd");
+    await using site = await Site.open();
+    const inner = `--data-dir=${join(production.member.dataDir, "quorate")}`;
+    await quorate("snapshot", "restore", backup, ...restoreFlags(site.member), inner);
+    await site.start("quorate", inner);
+    await site.member.stop("SIGTERM");
+    await production.member.stop("SIGTERM");
+    assert.equal(await production.tryStart("etcd"), true);
+    assert.match(site.log, /etcd is running/);
+  });
+
   it("leave etcd alone while they follow it", async () => {
     await using site = await copyOfOriginal();
     const inner = `--data-dir=${join(site.member.dataDir, "quorate")}`;
