@@ -1,4 +1,4 @@
-/** `balancer.ts ADDRESS SERVER…`: the control plane's endpoint. It passes each connection to the next API server that is ready. */
+/** `balancer.ts ADDRESS SERVER…`: the control plane's endpoint. It passes each connection to the next ready API server. */
 import { get } from "node:https";
 import { connect, createServer } from "node:net";
 import { pipeline } from "node:stream";

@@ -1,6 +1,6 @@
 // @needs quiet, kubelets, etcd, control-plane, nodes, kubeadm
 // @long 2
-/** Real kubeadm with real kubelets, and the commands of docs/kubeadm.md. The short form has two nodes, and the long form three. */
+/** Real kubeadm with real kubelets, and the commands of docs/kubeadm.md. The short form has two nodes, the long form three. */
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { it } from "node:test";

@@ -95,7 +95,7 @@ export class Machine {
     return parse(manifest).spec.containers[0].image;
   }
 
-  /** Runs commands, which must all succeed, and resolves with their output. `etcdctl` and `etcdutl` are those of Quorate's image. */
+  /** Resolves with the output of commands, which must all succeed. `etcdctl` and `etcdutl` are those of Quorate's image. */
   sh(commands: string): Promise<string> {
     const setup = "PATH=/run/image/usr/local/bin:$PATH; export NODE_COMPILE_CACHE=/run/compiled";
     return script("machine", "run", this.number, "bash", "-ec", `${setup}\n${commands}`);
