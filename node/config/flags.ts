@@ -31,6 +31,12 @@ const ON_USE = { checkedOnUse: true };
 
 /** Null if the flag is not set, or empty. */
 const directory = (help: string) => map(text(null, help), (path) => path || null);
+/** Without a default, and null for an empty value too. */
+const unset = <Value>(flag: Flag<Value>): Flag<Value | null> => ({
+  ...flag,
+  default: null,
+  read: (given, reading) => (given === "" ? null : flag.read(given, reading)),
+});
 
 const MEMBER = {
   name: owned(text("default", "name of this member"), "name"),
@@ -44,7 +50,7 @@ const MEMBER = {
   ),
   "listen-metrics-urls": owned(urls("", "additional URLs for /metrics and the health checks"), "listenMetricsUrls"),
   "socket-reuse-port": free(
-    boolean(false, "let listeners share a port (SO_REUSEPORT), also with other programs of the same user"),
+    unset(boolean(false, "let listeners share a port (SO_REUSEPORT), also with other programs of the same user")),
     "reusePort",
   ),
   "heartbeat-interval": owned(integer(100, "milliseconds between a leader's heartbeats", { min: 1 }), "heartbeatMs"),

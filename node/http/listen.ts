@@ -42,7 +42,7 @@ export async function listenAll(
     const allowPlaintext = plain || credentials.settings.allowPlaintext;
     const alone: Listen = async (at) =>
       await server.listen(at, secure ? credentials.listenerOptions(server, allowPlaintext) : null);
-    const listen = reusePort && !isUnix(url) ? sharing(alone) : alone;
+    const listen = reusePort === true && !isUnix(url) ? sharing(alone) : alone;
     try {
       if (isUnix(url)) {
         removeSocket(label);
