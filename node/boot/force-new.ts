@@ -72,7 +72,6 @@ export async function forceNew(parts: ForceParts, options: ForceOptions | null):
     }
   }
   if (request !== null) await finish(parts, request);
-  noteFlag(parts.dataDir, options);
 }
 
 /**

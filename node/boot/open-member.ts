@@ -86,6 +86,8 @@ export interface OpenOptions {
   readonly force: ForceOptions | null;
   /** Called before steps that take long. */
   readonly onStage: (stage: string) => void;
+  /** A command opens the data, which does not count as a start without --force-new-cluster. */
+  readonly isCommand?: true;
   /** For commands, which cannot wait for disk space as a running member does. */
   readonly onLogFull?: () => void;
   /** The disk or the data failed, so the process must end. */
@@ -368,6 +370,7 @@ async function forceIfAsked(options: OpenOptions, dataDir: DataDir): Promise<voi
   const openState = (path: string, identity: Identity): Promise<StateMachine> =>
     openStateMachine(options, path, identity);
   await forceNew({ config, dataDir, logger, onStage, openLog, openState }, force);
+  if (options.isCommand !== true) noteFlag(dataDir, force);
 }
 
 /** Replaces damaged data by a snapshot of a peer, before the member is opened. */

@@ -21,6 +21,7 @@ export function quietOptions(config: Config): {
     },
     bootstrap: null,
     force: null,
+    isCommand: true,
     onStage: () => {},
     stats: new MemberStats(),
     onLogFull: () => onFatal(new Error("no space left for the write-ahead log")),

@@ -61,7 +61,7 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
       throw new QuorateError("configuration", `--data-dir=${dataDir.root} ${text}`);
     }
     refuseTwoStores(dataDir);
-    // Opening the member counts as a start without --force-new-cluster, after which that flag would take it out of its cluster.
+    // Opening the member would change its files.
     if (readPeers(dataDir).length > 0) throw oneOfSeveral(dataDir);
     const { options, failed } = quietOptions(config);
     const opened = held.adopt(await openMember(options), ({ unlock }) => unlock());

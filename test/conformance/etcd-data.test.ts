@@ -221,6 +221,12 @@ describe("one member of a larger etcd cluster", () => {
     const { stderr } = await run([...commandOf("quorate"), "revert", ...site.directories]);
     assert.match(stderr, /one member of a larger cluster/);
     assert.deepEqual(site.files(), files);
+
+    // The same goes for the commands that do open it. Some units defragment before each start.
+    await quorate("ctl", "defrag", ...site.directories);
+    await quorate("hashkv", ...site.directories);
+    await site.start("quorate", "--force-new-cluster");
+    assert.match(await etcdctl(site.member, "member", "list"), /127\.0\.0\.1:1\b/);
   });
 });
 
