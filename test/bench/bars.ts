@@ -11,6 +11,8 @@ export interface Bar {
    */
   readonly check?: number;
   readonly isCost?: true;
+  /** A cost whose bounds are ratios to etcd's. */
+  readonly isRelative?: true;
 }
 
 export const KEYS = 60_000;
@@ -32,6 +34,38 @@ export const PHASES: Readonly<Record<string, Bar & { readonly row: string }>> = 
   heartbeat: { row: "node heartbeats", check: 0.9 },
 };
 
+export const DAY_KEYS = 20_000;
+
+/** A floor and a goal. */
+type Bounds = readonly [number, number];
+
+/** The phases of an ordinary day, and the bounds for the p99 of a write and for the members' CPU time. */
+export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: Bounds }>> = {
+  "day-50": { title: "50 writes a second", p99: [0.75, 0.5], cpu: [0.8, 0.5] },
+  "day-500": { title: "500 writes a second", p99: [0.6, 0.3], cpu: [0.8, 0.5] },
+  "day-list": { title: "200 beside lists", p99: [0.5, 0.25] },
+  "day-upkeep": { title: "200 beside upkeep", p99: [0.04, 0.015] },
+  "day-idle": { title: "idle", cpu: [1, 0.5] },
+};
+export const DAY_FIGURES = {
+  p50: "median of a write, ms",
+  p99: "p99 of a write, ms",
+  get: "p99 of a get, ms",
+  watch: "p99 from a write to its watchers, ms",
+  cpu: "CPU, % of a core",
+} as const;
+
+function dayBars(): (readonly [string, Bar])[] {
+  return Object.values(DAY).flatMap(({ title, ...bounds }) =>
+    (["p99", "cpu"] as const).flatMap((figure) => {
+      if (bounds[figure] === undefined) return [];
+      const [floor, goal] = bounds[figure];
+      const bar: Bar = { floor, goal, isCost: true, isRelative: true };
+      return [[`${title}: ${DAY_FIGURES[figure]}`, bar] as const];
+    }),
+  );
+}
+
 export const DISK_ROW = "bytes written to disk per byte of value";
 export const MEMORY_ROW = "anonymous memory at the end, MiB";
 /** Precedes the name of a small-value workload that the main table runs on three members. */
@@ -40,6 +74,7 @@ export const THREE_MEMBERS = "three members: ";
 /** By the name of the row. */
 export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...Object.values(PHASES).map((bar) => [bar.row, bar] as const),
+  ...dayBars(),
   [DISK_ROW, { floor: 3, goal: 2, check: 5, isCost: true }],
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
   [`${THREE_MEMBERS}put, 1 client`, { floor: 1, goal: 1.3, check: 0.55 }],

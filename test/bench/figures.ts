@@ -4,6 +4,11 @@ import { type Bar, misses } from "./bars.ts";
 export type Side = "a" | "b";
 export const SIDES: readonly Side[] = ["a", "b"];
 
+/** The sides take turns going first. */
+export function sidesInTurn(round: number): readonly Side[] {
+  return round % 2 === 0 ? SIDES : SIDES.toReversed();
+}
+
 /** The values of one figure: for each side, one from each round. */
 type Values = Record<Side, number[]>;
 
@@ -49,8 +54,9 @@ export class Figures {
     add(this.#others, figure, side, value);
   }
 
-  /** What a bar judges: for a workload, the ratio of a's rate to b's; otherwise a's own figure. NaN if it was not measured. */
+  /** What a bar judges: for a workload, the ratio of a's rate to b's; otherwise a's own figure, or its ratio. NaN if it was not measured. */
   figureOf(row: string): number {
+    if (this.#bars?.get(row)?.isRelative) return ratio(this.#others.get(row));
     const rate = this.#workloads.get(row)?.get(PER_SECOND);
     return rate === undefined ? median(this.#others.get(row)?.a ?? []) : ratio(rate);
   }

@@ -12,6 +12,9 @@ export interface Phase {
   readonly seconds: number;
   readonly perSecond: number;
   readonly p99Ms: number;
+  readonly p50Ms: number;
+  readonly getP99Ms?: number;
+  readonly watchP99Ms?: number;
   readonly valueBytes: number;
   readonly clientCpuSeconds: number;
   readonly serverCpuSeconds: number;

@@ -2,7 +2,7 @@
 import { availableParallelism } from "node:os";
 import { DISK_ROW, MEMORY_ROW, PHASES } from "./bars.ts";
 import { type Setting, startCluster, targetOf } from "./comparison.ts";
-import { type Figures, type Side, SIDES } from "./figures.ts";
+import { type Figures, type Side, sidesInTurn } from "./figures.ts";
 import { MIB, type Phase, runPhases } from "./kubeload.ts";
 
 const POD_WRITES = new Set(["create", "update", "update-compacting"]);
@@ -18,7 +18,7 @@ export async function compareLoad(
 ): Promise<void> {
   for (let round = 0; round < rounds; round++) {
     const both: Phase[] = [];
-    for (const side of round % 2 === 0 ? SIDES : SIDES.toReversed())
+    for (const side of sidesInTurn(round))
       both.push(...(await measureSide(figures, setting, side, flags, round)));
     for (const [name, { row }] of Object.entries(PHASES)) {
       const rates = both.filter(({ phase }) => phase === name).map(clientLimit);

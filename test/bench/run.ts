@@ -21,6 +21,7 @@ import { Pki } from "../support/tls.ts";
 import { BARS, KEYS, THREE_MEMBERS } from "./bars.ts";
 import { failures, measureChecked } from "./check.ts";
 import { Comparison, type Setting } from "./comparison.ts";
+import { compareDay } from "./day.ts";
 import { Figures } from "./figures.ts";
 import { durableWriteSeconds, EchoServer, watchSteal } from "./limits.ts";
 import { compareLoad } from "./load.ts";
@@ -62,6 +63,12 @@ const secure = { tls: new Pki(folder), httpApart: true };
 
 const DISK_DELAY_MS = 2;
 const TABLES: Readonly<Record<string, Table>> = {
+  day: {
+    title: "An ordinary day of three members with mutual TLS",
+    hasFloors: true,
+    measure: (figures) =>
+      compareDay(figures, { members: 3, ...secure }, rounds, Number(values.seconds ?? 15)),
+  },
   plain: {
     title: `One member without TLS, ${values.keys} keys`,
     hasFloors: true,

@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,11 +31,13 @@ var (
 	certFile  = flag.String("cert", "", "client certificate")
 	keyFile   = flag.String("key", "", "key of the client certificate")
 	keys      = flag.Int("keys", 60_000, "number of pods; there are five node leases for three pods")
+	valueKiB  = flag.String("value-kib", "2,10", "least and greatest size of a pod")
+	sample    = flag.Int("sample", 0, "updates, gets, deletes and lists of a namespace touch only about so many keys; 0 is all")
 	callers   = flag.Int("callers", 50, "concurrent writes or gets")
-	names     = flag.String("phases", allPhases, "phases to run, in this order; there is also soak")
+	names     = flag.String("phases", allPhases, "phases to run, in this order; there are also soak and those of a day")
 	pids      = flag.String("pids", "", "process IDs of the servers, to report their CPU time, disk writes and memory")
 	readTime  = flag.Duration("read-time", time.Second, "a phase that reads is repeated for at least this long")
-	interval  = flag.Duration("interval", time.Minute, "length of one soak phase")
+	interval  = flag.Duration("interval", time.Minute, "length of a soak phase, and of each phase of a day")
 	rate      = flag.Int("rate", 0, "updates a second in a soak phase; 0 is as many as possible")
 )
 
@@ -61,10 +65,12 @@ func main() {
 		"list": {list, pods}, "keys-only": {keysOnly, pods}, "range-stream": {rangeStream, pods}, "catch-up": {catchUp, pods},
 		"update-compacting": {updateCompacting, pods}, "snapshot": {snapshot, pods}, "delete": {deleteHalf, pods},
 		"heartbeat-create": {create, leases}, "heartbeat": {heartbeat, leases}, "soak": {soak, pods},
+		"day-50": {day(50, nothing), pods}, "day-500": {day(500, nothing), pods}, "day-list": {day(200, listEachSecond), pods},
+		"day-upkeep": {day(200, upkeep), pods}, "day-idle": {day(0, nothing), pods},
 	}
 	for _, name := range split(*names) {
 		if phases[name].run == nil {
-			fail("no phase %s; there are %s and soak", name, allPhases)
+			fail("no phase %s; there are %v", name, slices.Sorted(maps.Keys(phases)))
 		}
 	}
 	go failWhenStuck()
@@ -135,6 +141,14 @@ func upTo(count int) []int {
 func shuffled(numbers []int) []int {
 	random.Shuffle(len(numbers), func(i, j int) { numbers[i], numbers[j] = numbers[j], numbers[i] })
 	return numbers
+}
+
+// sampled takes the first -sample numbers.
+func sampled(numbers []int) []int {
+	if *sample == 0 {
+		return numbers
+	}
+	return numbers[:min(*sample, len(numbers))]
 }
 
 func half(numbers []int) []int { return numbers[:(len(numbers)+1)/2] }

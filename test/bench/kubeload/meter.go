@@ -21,10 +21,14 @@ type result struct {
 	PerSecond int     `json:"perSecond"`
 	// Of one request: a transaction, a get, a page, a whole stream.
 	P99Ms             float64 `json:"p99Ms"`
+	P50Ms             float64 `json:"p50Ms"`
 	ValueBytes        int     `json:"valueBytes"`
 	ClientCPUSeconds  float64 `json:"clientCpuSeconds"`
 	ServerCPUSeconds  float64 `json:"serverCpuSeconds"`
 	CompactionSeconds float64 `json:"compactionSeconds,omitempty"`
+	// In a day, P99Ms is that of the writes. These are of the gets, and of the time from sending a write until a watcher has it.
+	GetP99Ms   float64 `json:"getP99Ms,omitempty"`
+	WatchP99Ms float64 `json:"watchP99Ms,omitempty"`
 	// Since the servers started, so that writes between phases count too.
 	DiskBytes int `json:"diskBytes"`
 	// At the end of the phase.
@@ -63,11 +67,18 @@ func (m *meter) stop() result {
 	r.ClientCPUSeconds += clientCPUSeconds()
 	r.ServerCPUSeconds += serverCPUSeconds()
 	r.PerSecond = int(float64(r.Count) / r.Seconds)
-	slices.Sort(m.latencies)
-	r.P99Ms = m.latencies[len(m.latencies)*99/100].Seconds() * 1000
+	r.P99Ms, r.P50Ms = m.percentileMs(99), m.percentileMs(50)
 	r.DiskBytes = serverSum("io", "\nwrite_bytes:", 0)
 	r.AnonymousBytes = serverSum("status", "\nRssAnon:", 0) << 10
 	return r
+}
+
+func (m *meter) percentileMs(percent int) float64 {
+	if len(m.latencies) == 0 {
+		return 0
+	}
+	slices.Sort(m.latencies)
+	return m.latencies[len(m.latencies)*percent/100].Seconds() * 1000
 }
 
 func clientCPUSeconds() float64 {

@@ -29,7 +29,7 @@ func expectKeys(what string, got, want int) {
 }
 
 func get(r *resource) result {
-	indexes := shuffled(r.existing())
+	indexes := sampled(shuffled(r.existing()))
 	return repeated(func(m *meter) {
 		inParallel(*callers, len(indexes), func(i int) {
 			key, sent := r.objects[indexes[i]].key, time.Now()
@@ -49,8 +49,11 @@ func listNamespace(r *resource) result {
 		sizes[index%namespaces]++
 	}
 	order := shuffled(upTo(namespaces))
+	if *sample > 0 {
+		order = order[:min(namespaces, max(listCallers, *sample/max(1, sizes[0])))]
+	}
 	return repeated(func(m *meter) {
-		inParallel(listCallers, namespaces, func(i int) {
+		inParallel(listCallers, len(order), func(i int) {
 			prefix, sent := r.namespace(order[i]), time.Now()
 			kvs := must(client.Get(background, prefix, clientv3.WithPrefix())).Kvs
 			m.note(sent, len(kvs), r.checkCurrent(kvs))

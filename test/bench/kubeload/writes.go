@@ -40,7 +40,9 @@ type watcher struct {
 	valueBytes chan int
 }
 
-func (r *resource) watch(after int64) watcher {
+func (r *resource) watch(after int64) watcher { return r.watchWith(client, after, func([]byte) {}) }
+
+func (r *resource) watchWith(client *clientv3.Client, after int64, onEvent func(key []byte)) watcher {
 	ctx, cancel := context.WithCancel(background)
 	responses := client.Watch(ctx, r.prefix, clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithRev(after+1))
 	w := watcher{cancel, make(chan int64), make(chan int)}
@@ -55,6 +57,7 @@ func (r *resource) watch(after int64) watcher {
 				}
 				for _, event := range response.Events {
 					seen++
+					onEvent(event.Kv.Key)
 					size += r.checkEvent(event, seen)
 				}
 				progress.Add(1)
@@ -106,12 +109,12 @@ func (r *resource) writeEach(indexes []int, deletes bool) result {
 }
 
 func create(r *resource) result     { return r.writeEach(shuffled(upTo(len(r.objects))), false) }
-func update(r *resource) result     { return r.writeEach(shuffled(r.existing()), false) }
+func update(r *resource) result     { return r.writeEach(sampled(shuffled(r.existing())), false) }
 func heartbeat(r *resource) result  { return r.writeEach(r.existing(), false) }
-func deleteHalf(r *resource) result { return r.writeEach(half(shuffled(r.existing())), true) }
+func deleteHalf(r *resource) result { return r.writeEach(sampled(half(shuffled(r.existing()))), true) }
 
 func updateCompacting(r *resource) result {
-	indexes := half(shuffled(r.existing()))
+	indexes := sampled(half(shuffled(r.existing())))
 	return compacting(func() result { return r.writeEach(indexes, false) })
 }
 
