@@ -26,11 +26,16 @@ export interface Phase {
 export const MIB: number = 2 ** 20;
 
 /** Yields each phase as it ends. Throws if a request fails or an answer is wrong, which the program explains on stderr. */
-export async function* runPhases(target: Target, flags: readonly string[]): AsyncGenerator<Phase> {
+export async function* runPhases(
+  target: Target,
+  flags: readonly string[],
+  signal?: AbortSignal,
+): AsyncGenerator<Phase> {
   const { endpoints, pids, clientFlags } = target;
   const words = [`--endpoints=${endpoints}`, `--pids=${pids.join(",")}`, ...clientFlags, ...flags];
   const child = spawn(tool("kubeload"), words, { stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(child, "close");
+  signal?.addEventListener("abort", () => child.kill());
   try {
     for await (const line of createInterface(child.stdout)) yield JSON.parse(line) as Phase;
     const [code] = await closed;

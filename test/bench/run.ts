@@ -4,6 +4,7 @@
  *   npm run bench -- [TABLE…] [--rounds 3] [--keys 60000] [--json FILE] [--a quorate] [--b etcd]
  *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
  *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--jobs 1] [--b none] [--logs FOLDER] [--json FILE]
+ *   npm run bench -- size [--keys 600000] [--value-kib 2,10] [--memory-mib 1024] [--seconds 240] [--b none] [--json FILE]
  *   npm run bench -- --check
  *
  * The tables are in `TABLES`; the default is all but `small`. The exit code is 1 if a floor is missed. `--b ../other` compares
@@ -11,6 +12,8 @@
  *
  * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.
  * `--jobs` measures several rows at the same time; each needs about a third of a core.
+ *
+ * `size` runs by itself too, and needs root. `--seconds` is the time limit of each of its steps.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -26,6 +29,7 @@ import { Figures } from "./figures.ts";
 import { durableWriteSeconds, EchoServer, watchSteal } from "./limits.ts";
 import { compareLoad } from "./load.ts";
 import { compareSick } from "./sick.ts";
+import { compareSize } from "./size.ts";
 import { compareSmall, workloadsWithBars } from "./small-values.ts";
 
 interface Table {
@@ -38,7 +42,9 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     rounds: { type: "string" },
-    keys: { type: "string", default: `${KEYS}` },
+    keys: { type: "string" },
+    "value-kib": { type: "string" },
+    "memory-mib": { type: "string" },
     nodes: { type: "string", default: "1" },
     only: { type: "string", default: "" },
     seconds: { type: "string" },
@@ -52,6 +58,7 @@ const { values, positionals } = parseArgs({
   },
 });
 const sides = { a: values.a, b: values.b };
+const keys = Number(values.keys ?? KEYS);
 const isSick = positionals.join() === "sick";
 const rounds = Number(values.rounds ?? (isSick ? 1 : 3));
 const folder = mkdtempSync(join(tmpdir(), "bench-"));
@@ -70,7 +77,7 @@ const TABLES: Readonly<Record<string, Table>> = {
       compareDay(figures, { members: 3, ...secure }, rounds, Number(values.seconds ?? 15)),
   },
   plain: {
-    title: `One member without TLS, ${values.keys} keys`,
+    title: `One member without TLS, ${keys} keys`,
     hasFloors: true,
     async measure(figures) {
       await load(figures, { members: 1 });
@@ -83,16 +90,16 @@ const TABLES: Readonly<Record<string, Table>> = {
     },
   },
   one: {
-    title: `One member with mutual TLS, ${values.keys} keys`,
+    title: `One member with mutual TLS, ${keys} keys`,
     hasFloors: true,
     measure: (figures) => load(figures, { members: 1, ...secure }),
   },
   three: {
-    title: `Three members with mutual TLS, ${values.keys} keys`,
+    title: `Three members with mutual TLS, ${keys} keys`,
     measure: (figures) => load(figures, { members: 3, ...secure }),
   },
   slow: {
-    title: `Three members with mutual TLS, ${values.keys} keys, ${DISK_DELAY_MS} ms added to each durable write`,
+    title: `Three members with mutual TLS, ${keys} keys, ${DISK_DELAY_MS} ms added to each durable write`,
     async measure(figures) {
       const wrapper = [await buildSlowDisk(folder), `${DISK_DELAY_MS * 1000}`];
       await load(figures, { members: 3, ...secure, wrapper });
@@ -108,7 +115,7 @@ const TABLES: Readonly<Record<string, Table>> = {
 };
 
 function load(figures: Figures, setting: Setting): Promise<void> {
-  return compareLoad(figures, setting, rounds, [`--keys=${values.keys}`]);
+  return compareLoad(figures, setting, rounds, [`--keys=${keys}`]);
 }
 
 /** Returns the complaints. */
@@ -118,7 +125,9 @@ async function printTables(names: readonly string[]): Promise<string[]> {
   for (const name of names) {
     const table = TABLES[name];
     if (table === undefined)
-      return [`no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick by itself`];
+      return [
+        `no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick or size by itself`,
+      ];
     console.error(`== ${table.title}`);
     const figures = new Figures(sides, table.hasFloors ? BARS : null);
     const stolenShare = watchSteal();
@@ -146,8 +155,15 @@ console.log(
 );
 const names =
   positionals.length > 0 ? positionals : Object.keys(TABLES).filter((name) => name !== "small");
-const sick = (): Promise<string[]> =>
-  compareSick({ ...values, sides, rounds, tls: secure.tls, interrupted: interruption.signal });
-const complaints = await (values.check ? check() : isSick ? sick() : printTables(names));
+const options = { ...values, sides, rounds, tls: secure.tls, interrupted: interruption.signal };
+
+/** Returns the complaints. */
+function measure(): Promise<string[]> {
+  if (values.check) return check();
+  if (isSick) return compareSick(options);
+  return positionals.join() === "size" ? compareSize(options) : printTables(names);
+}
+
+const complaints = await measure();
 for (const complaint of complaints) console.error(complaint);
 if (complaints.length > 0) process.exitCode = 1;

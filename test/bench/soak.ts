@@ -1,14 +1,13 @@
 /**
- * One member under the load of `npm run bench`, larger or for longer. The exit code is 1 if a figure grows more than it may.
+ * One member under the load of `npm run bench`, for longer. The exit code is 1 if a figure grows more than it may.
  *
- *   npm run bench:soak -- size [--keys 60000] [--times 10] [--memory-mib 1024]
- *   npm run bench:soak -- time [--keys 60000] [--minutes 30] [--rate UPDATES_PER_SECOND] [--memory-mib 1024]
+ *   npm run bench:soak -- [--keys 60000] [--minutes 30] [--rate UPDATES_PER_SECOND] [--memory-mib 1024]
  *
- * `size` runs the whole load twice, the second time with more keys. `time` updates, and compacts once a minute. The memory limit
- * needs root; 0 is none. `--side` is `quorate`, `etcd`, or another checkout. `--minute-seconds` shortens the minutes.
+ * It updates, and compacts once a minute. The memory limit needs root; 0 is none. `--side` is `quorate`, `etcd`, or another
+ * checkout. `--minute-seconds` shortens the minutes.
  */
 import { parseArgs } from "node:util";
-import { KEYS, PHASES } from "./bars.ts";
+import { KEYS } from "./bars.ts";
 import { startCluster, targetOf } from "./comparison.ts";
 import { median, toLine, toTable } from "./figures.ts";
 import { MIB, type Phase, runPhases } from "./kubeload.ts";
@@ -31,11 +30,9 @@ interface Sample extends Phase {
   readonly diskMiB: number;
 }
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
+const { values } = parseArgs({
   options: {
     keys: { type: "string", default: `${KEYS}` },
-    times: { type: "string", default: "10" },
     minutes: { type: "string", default: "30" },
     "minute-seconds": { type: "string", default: "60" },
     rate: { type: "string", default: "0" },
@@ -69,27 +66,6 @@ async function sample(flags: readonly string[]): Promise<Sample[]> {
     await cluster.stop();
   }
   return samples;
-}
-
-async function growWithSize(): Promise<void> {
-  const many = keys * Number(values.times);
-  const [small, large] = [await sample([`--keys=${keys}`]), await sample([`--keys=${many}`])];
-  const times = Object.entries(PHASES).map(([name, { row }]): Growth => {
-    const perKey = (samples: readonly Sample[]): number =>
-      1e6 / (samples.find(({ phase }) => phase === name)?.perSecond ?? Number.NaN);
-    return { row: `${row}, µs per key`, kind: "time", before: perKey(small), after: perKey(large) };
-  });
-  const peak = (row: string, bytes: (sample: Sample) => number): Growth => ({
-    row: `most ${row}, bytes per key`,
-    kind: "space",
-    before: Math.max(...small.map(bytes)) / keys,
-    after: Math.max(...large.map(bytes)) / many,
-  });
-  judge(`${keys} keys`, `${many} keys`, [
-    ...times,
-    peak("anonymous memory", (each) => each.anonymousBytes),
-    peak("disk space", (each) => each.diskMiB * MIB),
-  ]);
 }
 
 async function growWithTime(): Promise<void> {
@@ -131,6 +107,4 @@ function judge(first: string, second: string, growths: readonly Growth[]): void 
 
 // Ctrl-C also ends the member and the client. This process stays, to remove the files and the control group.
 process.on("SIGINT", () => {});
-if (positionals[0] === "size") await growWithSize();
-else if (positionals[0] === "time") await growWithTime();
-else throw new Error("say what grows: size or time");
+await growWithTime();
