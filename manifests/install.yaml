@@ -101,8 +101,7 @@ spec:
               description: "What to save, and where to. Cannot be changed: create another QuorateBackup."
               properties:
                 activeDeadlineSeconds:
-                  default: 900
-                  description: How long the backup may take.
+                  description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
                   format: int32
                   maximum: 86400
                   minimum: 30
@@ -471,8 +470,7 @@ spec:
                       description: Spec of the backups.
                       properties:
                         activeDeadlineSeconds:
-                          default: 900
-                          description: How long the backup may take.
+                          description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
                           format: int32
                           maximum: 86400
                           minimum: 30

@@ -196,8 +196,7 @@ spec:
                   format: int32
                   minimum: 30
                   maximum: 86400
-                  description: How long the backup may take.
-                  default: 900
+                  description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
               description: "What to save, and where to. Cannot be changed: create another QuorateBackup."
               x-kubernetes-validations:
                 - rule: self == oldSelf

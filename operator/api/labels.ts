@@ -57,6 +57,12 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     means: '"voter" or "learner".',
   },
   {
+    name: "quorate.io/surge",
+    kind: "label",
+    on: "pod of a surge member",
+    means: '"true". From layout v2 on, such a pod does not count when members are spread.',
+  },
+  {
     name: "quorate.io/backup",
     kind: "label",
     on: "Jobs of backups and their pods, VolumeSnapshots",

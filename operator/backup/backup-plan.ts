@@ -2,6 +2,7 @@
 import { timeText } from "../../src/base/time-text.ts";
 import { withBackupDefaults, withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedBackupSpec, QuorateCluster } from "../api/gen/types.ts";
+import { quantityOf } from "../api/quantity.ts";
 import { serverNamesOf } from "../cluster/model/certificates.ts";
 import { isOwned } from "../cluster/model/drift.ts";
 import { isTerminating } from "../cluster/model/kube-types.ts";
@@ -18,6 +19,7 @@ import {
   pulledAs,
   statusOf,
 } from "./observed-backup.ts";
+import { deadlineSecondsOf } from "./deadline.ts";
 import { type SourceMember, buildBackupJob } from "./jobs/job.ts";
 import { CLAIM_ROOT } from "./jobs/storage.ts";
 import { FILE_FINALIZER } from "./names.ts";
@@ -64,8 +66,9 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
   if (blocked !== null || cluster === null || place === null) {
     const [reason, message] = blocked ?? ["NotReady", "the cluster or the store does not exist"];
     const created = Date.parse(backup.metadata.creationTimestamp ?? "");
-    return now - created > spec.activeDeadlineSeconds * 1000
-      ? failed(facts, reason, `could not begin within ${spec.activeDeadlineSeconds} s: ${message}`)
+    const seconds = deadlineSecondsOf(spec);
+    return now - created > seconds * 1000
+      ? failed(facts, reason, `could not begin within ${seconds} s: ${message}`)
       : waiting(facts, reason, message);
   }
   const template = jobTemplateOf(cluster, cluster.spec.podTemplate);
@@ -82,6 +85,7 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
         tls?.client.names === "ExtraNames" ? serverNamesOf(cluster.metadata, { tls }) : [],
       members: membersOf(cluster, facts.access),
       version: cluster.status?.version ?? null,
+      sizeBytes: quantityOf(cluster.status?.dbSize ?? 0),
     },
     image: pulledAs(image, cluster),
     template,

@@ -3,6 +3,7 @@ import { type ClusterCondition, condition } from "../api/conditions.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateBackupSchedule } from "../api/gen/types.ts";
 import { Schedule } from "./cron.ts";
+import { deadlineSecondsOf } from "./deadline.ts";
 import { SCHEDULE_LABEL } from "./names.ts";
 
 /**
@@ -69,8 +70,9 @@ function overdueOf(
     ...successes.map(({ metadata }) => Date.parse(metadata.creationTimestamp ?? "")),
   );
   const due = nextOf(spec.schedule, spec.timeZone, lastAt);
+  const bytes = Math.max(0, ...backups.map(({ status }) => status?.sizeBytes ?? 0));
   const graceMs =
-    (spec.startingDeadlineSeconds + spec.backupTemplate.spec.activeDeadlineSeconds) * 1000;
+    (spec.startingDeadlineSeconds + deadlineSecondsOf(spec.backupTemplate.spec, bytes)) * 1000;
   // A backup that falls due during hibernation is made afterwards.
   if (due === null || now <= Math.max(due, awakeSince) + graceMs) return null;
   const since = successes.length === 0 ? "its creation" : new Date(lastAt).toISOString();

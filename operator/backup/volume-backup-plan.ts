@@ -14,6 +14,7 @@ import {
   isOf,
   restoreBytes,
 } from "./volume-snapshot.ts";
+import { deadlineSecondsOf } from "./deadline.ts";
 
 /** The member whose volume is copied. It had every write acknowledged before it was read. */
 export interface VolumeSource {
@@ -105,7 +106,7 @@ function planStart(facts: ObservedVolumeBackup): VolumeDecision {
 /** The deadline is for the part that needs the member. How long the storage then copies depends on the size alone. */
 function planWait(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeDecision {
   const { backup, now } = facts;
-  const { activeDeadlineSeconds } = withBackupDefaults(backup.spec);
+  const activeDeadlineSeconds = deadlineSecondsOf(backup.spec);
   const { creationTime } = snapshot.status ?? {};
   const problem = errorText(snapshot);
   const startedAt = backup.status?.startedAt ?? timeText(now);
@@ -166,7 +167,7 @@ function waiting(
   message: string,
 ): VolumeDecision {
   const { backup, now } = facts;
-  const { activeDeadlineSeconds } = withBackupDefaults(backup.spec);
+  const activeDeadlineSeconds = deadlineSecondsOf(backup.spec);
   const created = Date.parse(backup.metadata.creationTimestamp ?? "");
   if (now - created > activeDeadlineSeconds * 1000)
     return failed(facts, reason, `could not begin within ${activeDeadlineSeconds} s: ${message}`);

@@ -78,6 +78,7 @@ export function clusterController(restores: BackupPorts): ControllerDefinition {
         recorder,
         gauges,
         setbacks: new Map(),
+        unhealthyTimes: new Map(),
         defaults: {
           version: ownTag(config, version),
           repository: config.repository,

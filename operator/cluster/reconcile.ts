@@ -8,6 +8,7 @@ import type { Reconcile } from "../kube/runner.ts";
 import { act } from "./act/act.ts";
 import type { Action, Setback } from "./model/action.ts";
 import { type Failure, Setbacks, partsOf } from "./model/setbacks.ts";
+import { UnhealthyTimes } from "./model/unhealthy-times.ts";
 import { alarmLookout } from "./observe/alarm-lookout.ts";
 import type { ObservedState } from "./model/observed-state.ts";
 import { type Observation as Observed, type Observer, observe } from "./observe/observe.ts";
@@ -24,6 +25,8 @@ export interface ClusterReconciler extends Observer {
   readonly gauges: BackupGauges;
   /** By `namespace/name` of the cluster. */
   readonly setbacks: Map<string, Setbacks>;
+  /** By the same key. */
+  readonly unhealthyTimes: Map<string, UnhealthyTimes>;
   /** Called before each action. */
   readonly onAction?: (cluster: ObjectRef, action: Action) => void;
 }
@@ -42,12 +45,16 @@ export async function reconcileCluster(
   if (cluster === null) {
     admins.forget(key);
     reconciler.setbacks.delete(key);
+    reconciler.unhealthyTimes.delete(key);
     reconciler.gauges.cluster(ref, null);
     return { afterMs: null };
   }
   const setbacks = reconciler.setbacks.get(key) ?? new Setbacks();
   reconciler.setbacks.set(key, setbacks);
-  const { observed, admin } = await observe(reconciler, cluster);
+  const unhealthyTimes = reconciler.unhealthyTimes.get(key) ?? new UnhealthyTimes();
+  reconciler.unhealthyTimes.set(key, unhealthyTimes);
+  const { observed: read, admin } = await observe(reconciler, cluster);
+  const observed = unhealthyTimes.addTo(read);
   reconciler.gauges.cluster(ref, backupsOf(observed));
   setbacks.begin(observed);
   const planned = planWithinBudget(observed, (action) => setbacks.admit(observed, action));

@@ -18,6 +18,7 @@ import type {
 import type { Action } from "../../operator/cluster/model/action.ts";
 import type { Journal } from "../../operator/cluster/model/journal.ts";
 import { type ClusterReconciler, reconcileCluster } from "../../operator/cluster/reconcile.ts";
+import { NEWEST_LAYOUT } from "../../operator/cluster/objects/layout.ts";
 import { CONFIG_MAP } from "../../operator/kube/resources.ts";
 import type { ConfigMap } from "../../operator/cluster/model/kube-types.ts";
 import { CLUSTER_RULES, NAMESPACED_RULES } from "../../operator/deploy/rbac.ts";
@@ -79,6 +80,8 @@ export class Sandbox {
   readonly gauges: BackupMetrics = new BackupMetrics(this.registry);
   /** Called before each action is carried out. */
   onAction: (action: Action) => void = () => {};
+  /** Called around each call to a member, unless the reconciler has a hook of its own. */
+  onCall: AdminHook = async () => {};
   /** How far the operator's clock is ahead of Kubernetes' clock. */
   clockAheadMs = 0;
 
@@ -165,7 +168,7 @@ export class Sandbox {
     return this.cluster.status?.conditions?.find((each) => each.type === type)?.status;
   }
 
-  reconciler(hook: AdminHook = async () => {}): ClusterReconciler {
+  reconciler(hook: AdminHook = (call, when) => this.onCall(call, when)): ClusterReconciler {
     return {
       kube: this.api.operator,
       admins: new ModelAdmins(this.world, hook),
@@ -174,7 +177,7 @@ export class Sandbox {
         version: VERSION,
         repository: "example.org/quorate",
         image: `example.org/quorate:${VERSION}`,
-        layoutRevision: "v1",
+        layoutRevision: NEWEST_LAYOUT,
         clusterDomain: "cluster.local",
         namespace: "quorate-system",
       },
@@ -185,6 +188,7 @@ export class Sandbox {
       },
       gauges: this.gauges,
       setbacks: new Map(),
+      unhealthyTimes: new Map(),
       onAction: (_ref, action) => {
         this.actions.push(action);
         this.onAction(action);

@@ -76,6 +76,8 @@ export class World {
   readonly cluster: string;
   /** Pods without a network connection. */
   readonly cut: Set<string> = new Set();
+  /** Learners that hear their leader, but apply nothing because its snapshot is still on the way. */
+  readonly receiving: Set<string> = new Set();
   /** Why pods on full nodes cannot be resized, by name: `Infeasible` or `Deferred`. */
   readonly tight: Map<string, string> = new Map();
   /** UIDs of pods on machines that are off. Nothing confirms that such a pod has stopped. */
@@ -358,7 +360,7 @@ export class World {
     for (const lineage of this.lineages.values()) {
       const running = this.running(lineage);
       lineage.elect(running);
-      lineage.replicate(running);
+      lineage.replicate(running.filter(({ pod }) => !this.receiving.has(pod)));
       this.#announceNames(lineage, running);
     }
   }

@@ -1261,7 +1261,7 @@ export interface QuorateBackupSpec {
   readonly verify?: boolean;
   /** What happens to the stored file or VolumeSnapshot when this object is deleted. */
   readonly deletionPolicy?: "Retain" | "Delete";
-  /** How long the backup may take. */
+  /** How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy. */
   readonly activeDeadlineSeconds?: number;
 }
 
@@ -1278,8 +1278,8 @@ export interface DefaultedBackupSpec {
   readonly verify: boolean;
   /** What happens to the stored file or VolumeSnapshot when this object is deleted. */
   readonly deletionPolicy: "Retain" | "Delete";
-  /** How long the backup may take. */
-  readonly activeDeadlineSeconds: number;
+  /** How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy. */
+  readonly activeDeadlineSeconds?: number;
 }
 
 /** The state of the backup. */

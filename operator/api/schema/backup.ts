@@ -81,11 +81,13 @@ export function backupSpec(doc: string): ObjectNode {
         ["Retain", "Delete"],
         { value: "Retain" },
       ),
-      activeDeadlineSeconds: int32("How long the backup may take.", {
-        value: 900,
-        minimum: 30,
-        maximum: 86400,
-      }),
+      activeDeadlineSeconds: int32(
+        "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy.",
+        {
+          minimum: 30,
+          maximum: 86400,
+        },
+      ),
     },
     { required: true },
   );

@@ -13,6 +13,7 @@ import { EXIT_PERMANENT } from "../../../src/backup/transfer/result.ts";
 import { PASSWORDS_KEY } from "../../cluster/model/passwords.ts";
 import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 import { attachStorage } from "./storage.ts";
+import { deadlineSecondsOf } from "../deadline.ts";
 
 export interface TransferImage {
   /** Image name with its tag. */
@@ -56,6 +57,8 @@ export interface SourceCluster extends ClusterKey {
   /** Whether members accept the operator's client certificate as root; otherwise they may require the password. */
   readonly certificateIsRoot: boolean;
   readonly members: readonly SourceMember[];
+  /** Of the database; absent if it is not known. */
+  readonly sizeBytes?: number;
   /** Names of which each member's certificate has one; empty: the names in its URL. */
   readonly serverNames: readonly string[];
   /** Version of the members; null if unknown. */
@@ -104,7 +107,7 @@ export function buildBackupJob(input: BackupJobInput): Job {
   const connection = connectionTo(cluster);
   return buildJob({
     ...commonOf(input, "backup"),
-    deadlineSeconds: spec.activeDeadlineSeconds,
+    deadlineSeconds: deadlineSecondsOf(spec, cluster.sizeBytes),
     args: [
       "backup",
       ...identityArguments(backup, spec),

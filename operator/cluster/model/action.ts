@@ -58,8 +58,8 @@ export type Action =
       readonly kind: "labelPod";
       readonly name: string;
       readonly uid: string;
-      readonly labels: Readonly<Record<string, string>>;
-      /** Null removes an annotation. */
+      /** Null removes a label or an annotation. */
+      readonly labels: Readonly<Record<string, string | null>>;
       readonly annotations: Readonly<Record<string, string | null>>;
     }
   /** The owner, or labels and annotations from the spec, on objects that are not applied again when these change. */

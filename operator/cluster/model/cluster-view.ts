@@ -1,9 +1,10 @@
 /** The observed state by member: its pod, claim and entry in the member list, whether it is healthy, and which one leads. */
-import type { BootFile, BootReport } from "../../../src/api/boot.ts";
+import { type BootFile, type BootReport, isSidelined } from "../../../src/api/boot.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { MemberEntry, MemberState } from "../../members/port.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { type ObservedState, valueOf, isFollowing, isOutdatedReplica } from "./observed-state.ts";
+import { copySeconds } from "./copy-time.ts";
 import { isFrozen } from "./freeze.ts";
 import type { Journal } from "./journal.ts";
 import {
@@ -37,6 +38,8 @@ import {
 
 /** A member may be this many log entries behind and still count as healthy, or be promoted. */
 const LAG_MAX = 1_000;
+/** Longer than an election, a few calls that time out, and the probes that make a pod ready again. */
+const DOWN_AFTER_MS = 60_000;
 
 /** One ordinal of the StatefulSet, with its pod, claim and member. */
 export interface MemberSlot {
@@ -221,6 +224,19 @@ export function healthyVoters(view: ClusterView, without: string | null = null):
   return view.slots.filter(({ isHealthy, name }) => isHealthy && name !== without).length;
 }
 
+/**
+ * Whether this voter is healthy, or may only seem unhealthy. `isHealthy` is one observation: enough to hold up an action, but not
+ * to give up a copy of the data.
+ */
+export function mayServe({ observed, journal }: ClusterView, slot: MemberSlot): boolean {
+  const { member, pod, boot, name } = slot;
+  if (slot.isHealthy) return true;
+  if (member?.isLearner !== false || isFencedByUser(journal, name)) return false;
+  if (pod === null || isTerminating(pod) || isDown(slot)) return false;
+  if (boot !== null && (boot.phase !== "Running" || isSidelined(boot.reason))) return false;
+  return (observed.unhealthyMs?.get(member.id) ?? 0) < DOWN_AFTER_MS;
+}
+
 /** operator-2: whether the healthy voters that remain are a quorum without this one. */
 export function canRemove(view: ClusterView, slot: MemberSlot): boolean {
   if (view.memberList === null) return false;
@@ -241,6 +257,17 @@ export function isCaughtUp(view: ClusterView, slot: MemberSlot): boolean {
   const { leader } = view;
   if (slot.state === null || leader === null || leader.state === null) return false;
   return slot.state.appliedIndex + LAG_MAX >= leader.state.raftIndex;
+}
+
+/** Time on top of a limit, for a member that opens its data or receives them from its leader; 0 for any other. */
+export function catchUpMs({ slots, leader }: ClusterView, { boot, member }: MemberSlot): number {
+  if (boot === null) return 0;
+  // After a restore the log is short, however much a learner has to copy.
+  const isBehind =
+    member?.isLearner === true ||
+    (boot.appliedIndex ?? 0) + LAG_MAX < (leader?.state?.raftIndex ?? 0);
+  if (boot.phase !== "Starting" && (boot.leader === null || !isBehind)) return 0;
+  return 1_000 * copySeconds(Math.max(...slots.map(({ state }) => state?.dbSize ?? 0)));
 }
 
 export function slotOf(view: ClusterView, name: string): MemberSlot | null {

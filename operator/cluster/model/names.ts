@@ -3,6 +3,7 @@ import { digestOf } from "../../base/digest.ts";
 import { FIELD_MANAGER } from "../../kube/resources.ts";
 
 export const ROLE_LABEL = "quorate.io/role";
+export const SURGE_LABEL = "quorate.io/surge";
 export const CLUSTER_LABEL = "quorate.io/cluster";
 /** On pods, from the StatefulSet controller: the revision of the template that they match. */
 export const REVISION_LABEL = "controller-revision-hash";

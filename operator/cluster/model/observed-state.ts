@@ -84,6 +84,8 @@ export interface ObservedState {
   readonly claims: ReadonlyMap<string, Claim>;
   /** By pod name. */
   readonly members: ReadonlyMap<string, ObservedMember>;
+  /** For how long each unhealthy voter has been so, by member ID. Absent: it is not known to have been so before. */
+  readonly unhealthyMs?: ReadonlyMap<string, number>;
   readonly memberList: Read<readonly MemberEntry[]>;
   readonly alarms: Read<readonly RaisedAlarm[]>;
   /** Claims with a volume on a node that does not exist any more. */

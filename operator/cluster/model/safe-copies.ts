@@ -3,7 +3,7 @@
  * Kubernetes keeps it only until its pod stops, and its deletion cannot be canceled.
  */
 import { type Wait, wait } from "./action.ts";
-import type { ClusterView, MemberSlot } from "./cluster-view.ts";
+import { type ClusterView, type MemberSlot, mayServe } from "./cluster-view.ts";
 import { isTerminating } from "./kube-types.ts";
 
 /** The fewest voters of which one can go while two copies remain. */
@@ -44,7 +44,7 @@ export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | nu
   const { voters, journal } = view;
   const isDeleted = isOnDeletedClaim(view, slot);
   // The member list cannot be read without both of two voters, whatever else this one has failed to answer.
-  if (!slot.isHealthy && !(isDeleted && voters.length <= 2)) return null;
+  if (!mayServe(view, slot) && !(isDeleted && voters.length <= 2)) return null;
   const size = isDeleted ? Math.max(journal.size, VOTERS_WITH_SPARE) : journal.size;
   const needed = Math.max(2, Math.min(size, neededMembers(view)));
   if (voters.length >= needed) return null;

@@ -8,7 +8,7 @@ import {
   revised,
   withBootFile,
 } from "./journal.ts";
-import type { ClusterView } from "./cluster-view.ts";
+import { type ClusterView, type MemberSlot, catchUpMs } from "./cluster-view.ts";
 
 /** A step that takes longer is reported as stalled. It continues all the same. */
 export const STEP_MS = 600_000;
@@ -83,6 +83,22 @@ export function proceed<One extends Operation>(
     ...changes,
   };
   return write(view, { ...beside, operation: next });
+}
+
+/**
+ * Moves the deadline while the member that the operation waits for catches up; null if it stays. It does so when half of the time
+ * is left, so that the operation does not depend on a single observation.
+ */
+export function extendDeadline(
+  view: ClusterView,
+  operation: Operation,
+  slot: MemberSlot,
+): Action | null {
+  const { now } = view.observed;
+  const createdAt = Date.parse(slot.pod?.metadata.creationTimestamp ?? operation.startedAt);
+  const since = Math.max(createdAt, Date.parse(operation.startedAt));
+  if (stepMs(view, operation) < STEP_MS / 2 || now - since >= catchUpMs(view, slot)) return null;
+  return write(view, { operation: { ...operation, deadline: deadline(now) } });
 }
 
 export function finish(

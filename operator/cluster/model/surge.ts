@@ -4,7 +4,7 @@
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import type { Action } from "./action.ts";
-import { type ClusterView, type MemberSlot, healthyVoters, quorumOf } from "./cluster-view.ts";
+import { type ClusterView, type MemberSlot, mayServe, quorumOf } from "./cluster-view.ts";
 import { unreadySince } from "./kube-types.ts";
 import { valueOf } from "./observed-state.ts";
 import { write } from "./step.ts";
@@ -17,8 +17,9 @@ export function beginSurge(view: ClusterView): Action | null {
   if (spec.replicas !== size || voters.length !== size) return null;
   // A claim that was retained after a scale-in is the user's.
   if (slots.some(({ ordinal }) => ordinal === size)) return null;
-  if (healthyVoters(view) < quorumOf(size + 1) || valueOf(observed.alarms)?.length !== 0)
-    return null;
+  // What this reconcile has failed to read is no reason to do without it: its join waits, and is given up if that lasts.
+  if (slots.filter((slot) => mayServe(view, slot)).length < quorumOf(size + 1)) return null;
+  if ((valueOf(observed.alarms) ?? []).length > 0) return null;
   // Without the right to read nodes, `displacedMember` would not see that two members end up in one zone.
   if (observed.readyNodes.size === 0 && spec.scheduling.zones !== "Ignored") return null;
   const since = new Date(observed.now).toISOString();
@@ -48,8 +49,9 @@ export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
 }
 
 /**
- * The scheduler counts the surge member when it spreads pods. So it may put a replacement into the zone or onto the node of
- * another member, where its volume would keep it for good. Returns such a replacement; null if there is none.
+ * With layout v1, the scheduler counts the surge member when it spreads pods, and with any layout that one may fill a node. So a
+ * replacement may get into the zone or onto the node of another member, where its volume would keep it for good. Returns such a
+ * replacement; null if there is none.
  */
 export function displacedMember(view: ClusterView, surge: MemberSlot): MemberSlot | null {
   const { hosts, zones } = view.spec.scheduling;

@@ -3,8 +3,9 @@
  * restarts no pod.
  */
 
-export const LAYOUTS: ReadonlySet<string> = new Set(["v1"]);
-export const NEWEST_LAYOUT = "v1";
+/** In v2, the rules that spread members over nodes and zones leave out a surge member. */
+export const LAYOUTS: ReadonlySet<string> = new Set(["v1", "v2"]);
+export const NEWEST_LAYOUT = "v2";
 
 /** The volume's mount point. Members use a folder on it, since a file system may have entries of its own at its root. */
 export const DATA_DIR = "/var/lib/quorate";

@@ -134,7 +134,7 @@ export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object 
     terminationGracePeriodSeconds: GRACE_SECONDS,
     securityContext: podSecurity(pinned.assignsIds === true),
     ...(spec.image.pullSecrets === undefined ? {} : { imagePullSecrets: spec.image.pullSecrets }),
-    ...schedulingOf(name, spec.scheduling),
+    ...schedulingOf(name, spec.scheduling, pinned.layoutRevision),
     containers: [buildContainer(key, spec, pinned)],
     volumes: [
       { name: "boot", configMap: { name: clusterNames(name).boot, optional: true } },

@@ -9,7 +9,7 @@ import { withBootFile, type Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { awaitReplacement, neededMembers } from "../model/safe-copies.ts";
 import { wipe } from "./wipe.ts";
-import { finish, isLate, proceed, revoked, write } from "../model/step.ts";
+import { extendDeadline, finish, isLate, proceed, revoked, write } from "../model/step.ts";
 import { advertisedBy } from "../model/transport.ts";
 import {
   type MemberSlot,
@@ -35,6 +35,8 @@ export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMe
     const boot = revoked(view, slot.name);
     return finish(view, "Done", `${slot.name} is a voter`, { boot });
   }
+  const extension = slot?.member == null ? null : extendDeadline(view, operation, slot);
+  if (extension !== null) return extension;
   const reason = reasonToAbandon(view, operation);
   if (reason !== null) return proceed(view, operation, { step: "Abandon", abandoned: reason });
   if (slot?.member == null)

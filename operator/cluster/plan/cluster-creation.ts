@@ -8,6 +8,7 @@ import type { Journal, PinnedSettings } from "../model/journal.ts";
 import { type StatefulSet, isTerminating } from "../model/kube-types.ts";
 import { CONTAINER, COPY_ANNOTATION, claimOrdinalOf } from "../model/names.ts";
 import { hasImageIds } from "../objects/pod-security.ts";
+import { layoutOf } from "../objects/scheduling.ts";
 import { ROTATE_ANNOTATION } from "./ca-rotation.ts";
 import { firstRestore, firstSource } from "./restore.ts";
 import { type OperationStart, started } from "../model/step.ts";
@@ -81,10 +82,13 @@ function planUnfinishedCopy({ claims }: ObservedState): Action | null {
 function initialSettings(observed: ObservedState): PinnedSettings {
   const { cluster, defaults, served } = observed;
   const assignsIds = served.has(SECURITY_CONTEXT_CONSTRAINTS.kind);
+  // The loss of the journal must restart no member.
+  const existing = observed.statefulSet?.spec.template ?? [...observed.pods.values()][0];
+  const layout = existing === undefined ? defaults.layoutRevision : layoutOf(existing);
   return {
     version: wantedTag(specOf(cluster), defaults, null) ?? defaults.version,
     repository: defaults.repository,
-    layoutRevision: cluster.spec.layoutRevision ?? defaults.layoutRevision,
+    layoutRevision: cluster.spec.layoutRevision ?? layout,
     clusterDomain: defaults.clusterDomain,
     transport: existingTransport(observed) ?? wantedTransport(specOf(cluster)),
     ...(assignsIds && !hasImageIds(observed.statefulSet) ? { assignsIds } : {}),

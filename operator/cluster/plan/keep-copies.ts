@@ -1,7 +1,7 @@
 /** Enforces operator-13 on the steps of all operations, and reports the claims of voters that are being deleted. */
 import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, stalled, wait } from "../model/action.ts";
-import { type ClusterView, quorumOf, slotOf } from "../model/cluster-view.ts";
+import { type ClusterView, mayServe, quorumOf, slotOf } from "../model/cluster-view.ts";
 import type { Operation } from "../model/journal.ts";
 import {
   awaitReplacement,
@@ -40,7 +40,7 @@ function objectionTo(view: ClusterView, operation: Operation, step: Action): str
   if (operation.type !== "ReplaceMember") return unsafeWithout(view, slot);
   if (operation.reason === "Diverged") return null;
   // A member that is down may be the reason why no other one can be replaced.
-  const unsafe = slot.isHealthy ? unsafeWithout(view, slot) : null;
+  const unsafe = mayServe(view, slot) ? unsafeWithout(view, slot) : null;
   return unsafe ?? awaitReplacement(view, slot)?.message ?? null;
 }
 

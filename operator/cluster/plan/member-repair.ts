@@ -14,7 +14,9 @@ import {
   canRestart,
   isFencedByUser,
   isOutdated,
+  catchUpMs,
   containerOf,
+  mayServe,
 } from "../model/cluster-view.ts";
 import { type MemberReplacement, isDiskInDoubt } from "../model/journal.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -69,7 +71,8 @@ export function beginReplacement(
   reason: MemberReplacement,
   task: string | null,
 ): Action {
-  const surge = slot.isHealthy && reason !== "Diverged" ? beginSurge(view) : null;
+  const hasData = reason === "Asked" || reason === "ClaimDeleted";
+  const surge = hasData && mayServe(view, slot) ? beginSurge(view) : null;
   if (surge !== null) return surge;
   return begin(
     view,
@@ -132,7 +135,8 @@ function planPodRecreationStart(view: ClusterView): Action | null {
     if (pod === null || member === null || isTerminating(pod) || pod.spec?.nodeName === undefined)
       continue;
     const since = isBeingRestored(pod) ? null : unreadySince(pod);
-    if (since === null || observed.now - since < afterMs || isOomKilled(pod)) continue;
+    if (since === null || isOomKilled(pod)) continue;
+    if (observed.now - since < afterMs + catchUpMs(view, slot)) continue;
     if (keepsFailedTemplate(view, slot) || isFencedByUser(journal, slot.name)) continue;
     if (isOnDeletedClaim(view, slot) || hasOtherHistory(slot)) continue;
     const done = journal.recreates[slot.name]?.count ?? 0;

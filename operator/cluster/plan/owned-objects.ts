@@ -14,9 +14,10 @@ import type { Resource } from "../../kube/api.ts";
 import { routeProblems } from "../objects/listeners.ts";
 import { desiredObjects, desiredStatefulSet } from "../objects/objects.ts";
 import { belongsTo, changedField, differs, isOwned, withAssignedFamily } from "../model/drift.ts";
-import { BOOT_ANNOTATION, ROLE_LABEL, clusterNames } from "../model/names.ts";
+import { BOOT_ANNOTATION, ROLE_LABEL, SURGE_LABEL, clusterNames } from "../model/names.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { isOnDeletedClaim } from "../model/safe-copies.ts";
+import { isSurge } from "../model/surge.ts";
 import { deleteDown } from "./pod-diagnosis.ts";
 import { keepsFailedTemplate } from "./rollout-rollback.ts";
 import {
@@ -123,14 +124,20 @@ export function planStatefulSetReplicas({ observed, journal }: ClusterView): Act
 
 /** The role is a label of the metrics. The digest of the boot file makes the kubelet refresh the volume at once. */
 export function planPodLabels(view: ClusterView): readonly Action[] {
-  return view.slots.flatMap(({ pod, member, name }): Action[] => {
+  return view.slots.flatMap((slot): Action[] => {
+    const { pod, member, name } = slot;
     if (pod === null || isTerminating(pod)) return [];
     const role = member !== null && !member.isLearner ? "voter" : "learner";
     const digest = digestOf(bootFileOf(view, name));
     const isRoleKnown = view.memberList !== null;
     const hasRole = !isRoleKnown || pod.metadata.labels?.[ROLE_LABEL] === role;
-    if (hasRole && pod.metadata.annotations?.[BOOT_ANNOTATION] === digest) return [];
-    const labels = isRoleKnown ? { [ROLE_LABEL]: role } : {};
+    const surge = isSurge(view, slot) ? "true" : null;
+    const hasSurge = (pod.metadata.labels?.[SURGE_LABEL] ?? null) === surge;
+    if (hasRole && hasSurge && pod.metadata.annotations?.[BOOT_ANNOTATION] === digest) return [];
+    const labels = {
+      ...(isRoleKnown ? { [ROLE_LABEL]: role } : {}),
+      ...(hasSurge ? {} : { [SURGE_LABEL]: surge }),
+    };
     const annotations = { [BOOT_ANNOTATION]: digest };
     return [{ kind: "labelPod", name, uid: pod.metadata.uid ?? "", labels, annotations }];
   });

@@ -95,7 +95,7 @@ import {
 } from "./owned-objects.ts";
 import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./version-skew.ts";
-import { type ClusterView, buildView, slotOf } from "../model/cluster-view.ts";
+import { type ClusterView, buildView, mayServe, slotOf } from "../model/cluster-view.ts";
 import { planRestoreTimeout } from "./restore-cancel.ts";
 import { planImageFallback } from "./restore-fallback.ts";
 import { planHeldJob, planLeftoverJobs } from "./restore-job.ts";
@@ -312,7 +312,7 @@ function heldFor({ view, held }: Walk, action: Action): Wait | null {
 function replacesSoundMember(view: ClusterView, operation: Operation): boolean {
   if (operation.type !== "ReplaceMember" || operation.reason !== "Asked") return false;
   const slot = slotOf(view, operation.member);
-  return slot?.isHealthy === true && !isOnDeletedClaim(view, slot);
+  return slot !== null && mayServe(view, slot) && !isOnDeletedClaim(view, slot);
 }
 
 /** The result of a decision; null also if its action is left out. */

@@ -5,7 +5,7 @@
 import { hasTrait } from "../../api/operations.ts";
 import type { Action, Wait } from "../model/action.ts";
 import { type Operation, finished } from "../model/journal.ts";
-import { isLate, proceed } from "../model/step.ts";
+import { STEP_MS, isLate, proceed } from "../model/step.ts";
 import { type ClusterView, slotOf } from "../model/cluster-view.ts";
 import { planCorruptionRepairStart } from "./corruption-repair.ts";
 import { planHibernationStart } from "./hibernation.ts";
@@ -110,9 +110,10 @@ export function canAbandon(view: ClusterView, operation: Operation): boolean {
       // A removal cannot be undone once the member has left the list.
       return slotOf(view, operation.member)?.member != null;
     case "AddMember": {
-      // A learner that makes progress will be promoted soon.
+      // A learner that makes progress will be promoted soon. One that got a later deadline must not hold up repairs for longer.
+      const isSlow = view.observed.now - Date.parse(operation.startedAt) > STEP_MS;
       const isLearner = slotOf(view, operation.member)?.member != null;
-      return operation.abandoned === null && (!isLearner || isLate(view, operation));
+      return operation.abandoned === null && (!isLearner || isSlow || isLate(view, operation));
     }
     default:
       return true;

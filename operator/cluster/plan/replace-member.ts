@@ -8,6 +8,7 @@ import {
   type MemberSlot,
   type ClusterView,
   canRemove,
+  mayServe,
   slotOf,
   quorumOf,
 } from "../model/cluster-view.ts";
@@ -44,7 +45,7 @@ function remove(
   }
   // A member with a deleted claim may still be healthy, until its pod stops.
   const isServing =
-    operation.reason === "Asked" || (operation.reason === "ClaimDeleted" && slot.isHealthy);
+    operation.reason === "Asked" || (operation.reason === "ClaimDeleted" && mayServe(view, slot));
   if (isServing && isBackupReading(view.observed))
     return wait("AwaitBackup", "a backup reads from a member");
   if (operation.reason === "Asked" && view.leader?.name === slot.name) {

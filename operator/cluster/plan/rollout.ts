@@ -9,7 +9,7 @@ import { isFreeze } from "../model/freeze.ts";
 import { isBackupReading } from "../model/observed-state.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { begin, finish, proceed } from "../model/step.ts";
+import { begin, extendDeadline, finish, proceed } from "../model/step.ts";
 import {
   type MemberSlot,
   type ClusterView,
@@ -167,6 +167,8 @@ function planCurrentPod(
     if (operation.seenAt !== null)
       return proceed(view, operation, { step: "AwaitParticipating", seenAt: null });
     const why = `${slot.name} was restarted and is not healthy: ${describePod(view, slot)}`;
+    const extension = extendDeadline(view, operation, slot);
+    if (extension !== null) return extension;
     const mayRecover = isInTime(view, operation) && !isFaulty(slot);
     // A failed node says nothing about the template.
     if (mayRecover || isOnSilentNode(view, slot)) return wait("AwaitParticipating", why);

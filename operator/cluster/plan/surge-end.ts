@@ -40,11 +40,10 @@ function isUseful(view: ClusterView, { since }: Surge, slot: MemberSlot): boolea
     const isDone = view.voters.length >= view.journal.size && !hasReplacementsLeft(view);
     return !isDone && !isInTheWay(view, slot);
   }
-  return (
-    hasReplacementsLeft(view) &&
-    unscheduledMs(view, slot) < SCHEDULING_MS &&
-    view.observed.now - Date.parse(since) < START_MS
-  );
+  const isInTime =
+    unscheduledMs(view, slot) < SCHEDULING_MS && view.observed.now - Date.parse(since) < START_MS;
+  // A learner has the deadline of its join.
+  return hasReplacementsLeft(view) && (slot.member !== null || isInTime);
 }
 
 function hasReplacementsLeft(view: ClusterView): boolean {

@@ -309,8 +309,7 @@ spec:
                           format: int32
                           minimum: 30
                           maximum: 86400
-                          description: How long the backup may take.
-                          default: 900
+                          description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
                       description: Spec of the backups.
                   description: The backup that is created each time.
               description: When to back up, and what to keep.

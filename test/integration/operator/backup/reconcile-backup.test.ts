@@ -229,6 +229,20 @@ describe("a QuorateBackup", () => {
     assert.notEqual(await sandbox.job("kv-1-backup"), null);
   });
 
+  it("gets more time for a large database, unless its spec has a deadline", async () => {
+    const sandbox = new BackupSandbox();
+    await sandbox.furnish();
+    sandbox.api.setStatus(QUORATE_CLUSTER, at("kv"), { dbSize: "30G" });
+    for (const [name, spec, seconds] of [
+      ["kv-1", {}, 3_900],
+      ["kv-2", { activeDeadlineSeconds: 900 }, 900],
+    ] as const) {
+      await sandbox.makeBackup(name, spec);
+      await sandbox.settle(at(name));
+      assert.equal((await sandbox.job(`${name}-backup`))?.spec.activeDeadlineSeconds, seconds);
+    }
+  });
+
   it("fails if it cannot begin within its deadline", async () => {
     const sandbox = new BackupSandbox();
     await sandbox.makeBackup("kv-1", { activeDeadlineSeconds: 60 });

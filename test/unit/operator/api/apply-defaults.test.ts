@@ -84,7 +84,6 @@ describe("the defaults of the other resources", () => {
       compression: "Gzip",
       verify: true,
       deletionPolicy: "Retain",
-      activeDeadlineSeconds: 900,
     });
   });
 

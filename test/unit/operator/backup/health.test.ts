@@ -57,6 +57,13 @@ describe("backupHealth", () => {
       "2026-01-03T02:10:00Z",
       "True Complete",
     ],
+    [
+      "a large database, whose next backup takes long",
+      [{ ...old, status: { ...old.status, sizeBytes: 30e9 } }],
+      [NIGHTLY],
+      "2026-01-03T03:00:00Z",
+      "True Complete",
+    ],
     ["a success that is too old", [old], [NIGHTLY], "2026-01-03T03:00:00Z", "False Overdue"],
     [
       "an old success and a suspended schedule",

@@ -176,6 +176,8 @@ function baseState(cluster: QuorateCluster, document: Journal): ObservedState {
     claims: new Map(),
     members: new Map(),
     memberList: known([]),
+    // A member that a test makes unhealthy has been so for long.
+    unhealthyMs: new Map(Array.from({ length: document.size }, (_, at) => [idOf(at), 3_600_000])),
     alarms: known([]),
     strandedClaims: new Set(),
     refusedClaimChanges: new Map(),

@@ -134,7 +134,6 @@ describe("a command of the plugin for the operator", () => {
     assert.deepEqual((made as QuorateBackup).spec, {
       clusterRef: { name: "kv" },
       destination: { storeRef: { name: "s3" }, path: "a/" },
-      activeDeadlineSeconds: 900,
       compression: "Gzip",
       deletionPolicy: "Retain",
       source: "PreferFollower",

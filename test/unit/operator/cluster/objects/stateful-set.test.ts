@@ -32,7 +32,7 @@ interface Template {
 
 const DOMAIN = "k8s.example.test";
 
-function template(podTemplate?: PodTemplateSpec, replicas = 3): Template {
+function template(podTemplate?: PodTemplateSpec, replicas = 3, layoutRevision = "v1"): Template {
   const cluster: QuorateCluster = {
     apiVersion: "quorate.io/v1alpha1",
     kind: "QuorateCluster",
@@ -49,7 +49,7 @@ function template(podTemplate?: PodTemplateSpec, replicas = 3): Template {
     pinned: {
       version: "1.4.2",
       repository: "example.org/quorate",
-      layoutRevision: "v1",
+      layoutRevision,
       clusterDomain: DOMAIN,
       transport: "Tls",
     },
@@ -90,6 +90,11 @@ describe("a member's pod", () => {
 
   it("is always the same for layout v1, since a change would restart every member", () => {
     assert.equal(digestOf(template()), "c9e4bf278da30a07", "another template is another layout");
+  });
+
+  it("is always the same for layout v2", () => {
+    const made = template(undefined, 3, "v2");
+    assert.equal(digestOf(made), "10840de62a3ca2e4", "another template is another layout");
   });
 
   it("advertises names in the cluster's DNS domain", () => {
