@@ -102,6 +102,10 @@ const OPTIONS = {
   maxOpenFiles: 1000,
 } as const;
 
+/** Once the size of the files has stayed the same so many times, only one in `IDLE_REPEATS` calls measures it. */
+const STEADY_REPEATS = 4;
+const IDLE_REPEATS = 20;
+
 export class LevelBackend implements Records {
   readonly #level: Level;
   readonly #directory: string;
@@ -110,6 +114,8 @@ export class LevelBackend implements Records {
   readonly #lookup: TableLookup;
   readonly #flusher: Flusher;
   readonly #gate = new WriteGate();
+  /** The size of the files after so many writes, and how many calls of `fileBytes` have found neither changed. */
+  #measured = { bytes: 0, writes: 0, repeats: 0 };
   #committing = false;
   #closed: Promise<void> | null = null;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
@@ -343,7 +349,18 @@ export class LevelBackend implements Records {
     return verifyFiles(this.#directory, pause);
   }
 
+  /** An idle store is measured seldom, because each file costs a wake-up. A merge can still change its size without a write. */
   async fileBytes(): Promise<number> {
+    const { writes } = this.#gate;
+    const last = this.#measured;
+    const repeats = last.writes === writes ? ++last.repeats : 0;
+    if (repeats > STEADY_REPEATS && repeats % IDLE_REPEATS !== 0) return last.bytes;
+    const bytes = await this.#measureFiles();
+    this.#measured = { bytes, writes, repeats: bytes === last.bytes ? repeats : 0 };
+    return bytes;
+  }
+
+  async #measureFiles(): Promise<number> {
     const names = await withStorageErrors("list the store", async () => readdir(this.#directory));
     const own = names.filter((name) => !VALUE_FILE.test(name) && !name.endsWith(DRAFT));
     const sizes = await Promise.all(own.map(async (name) => sizeOf(join(this.#directory, name))));

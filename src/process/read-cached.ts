@@ -1,4 +1,4 @@
-/** Reads from the page cache without waiting for the disk: `preadv2` with `RWF_NOWAIT`, for which Node has no function. */
+/** Reads from the page cache without waiting for the disk, and tells Linux what to keep there. Node has no functions for that. */
 import { constants as flags } from "node:fs";
 import { constants } from "node:os";
 import { type CFunction, type Koffi, loadKoffi } from "../base/koffi.ts";
@@ -8,6 +8,9 @@ export type CachedRead = "read" | "missed" | "unknown";
 
 const RWF_NOWAIT = 8;
 const F_SETFL = 4;
+const POSIX_FADV = { random: 1, sequential: 2, dontNeed: 4 } as const;
+const PROT_READ = 1;
+const MAP_SHARED = 1;
 /** A seccomp filter that does not know the call answers EPERM. */
 const UNSUPPORTED = [constants.errno.EOPNOTSUPP, constants.errno.ENOSYS, constants.errno.EPERM];
 /** A `struct iovec` of a 64-bit system: address and length. */
@@ -17,6 +20,11 @@ interface Library {
   readonly koffi: Koffi;
   readonly preadv2: CFunction;
   readonly fcntl: CFunction;
+  readonly fadvise: CFunction;
+  readonly mmap: CFunction;
+  readonly mincore: CFunction;
+  readonly munmap: CFunction;
+  readonly pageBytes: number;
 }
 
 let library: Library | null | undefined;
@@ -37,11 +45,39 @@ export function readCached(fd: number, into: Uint8Array, position: number): Cach
 
 /**
  * Call it after opening a file, without O_APPEND or O_DIRECT. Even a cached read would otherwise wait for the file system's
- * journal, to update the time of the last access. Only the owner of a file may turn that off.
+ * journal, to update the time of the last access. Only the owner of a file may turn that off. It also ends reading ahead,
+ * since Linux takes a read that follows a few cached pages for a part of a sequence.
  */
 export function prepareCachedReads(fd: number): void {
   load();
   library?.fcntl(fd, F_SETFL, flags.O_NOATIME);
+  advise(fd, "random");
+}
+
+/** Only advice, which changes nothing in the file. A `length` of 0 reaches to its end. */
+export function advise(fd: number, advice: keyof typeof POSIX_FADV, from = 0, length = 0): void {
+  load();
+  library?.fadvise(fd, from, length, POSIX_FADV[advice]);
+}
+
+/** The parts [from, end) of the first `size` bytes that are not in the page cache, in order. None if the system cannot tell. */
+export function uncachedParts(fd: number, size: number): { from: number; end: number }[] {
+  load();
+  if (!library) return [];
+  const { mmap, mincore, munmap, pageBytes } = library;
+  const address = mmap(0, size, PROT_READ, MAP_SHARED, fd, 0);
+  if (address === -1) return [];
+  const pages = new Uint8Array(Math.ceil(size / pageBytes));
+  const isKnown = mincore(address, size, pages) === 0;
+  munmap(address, size);
+  const parts: { from: number; end: number }[] = [];
+  for (let page = 0; isKnown && page < pages.length; page++) {
+    if (((pages[page] as number) & 1) === 1) continue;
+    const [last, from] = [parts.at(-1), page * pageBytes];
+    if (last?.end === from) last.end += pageBytes;
+    else parts.push({ from, end: from + pageBytes });
+  }
+  return parts;
 }
 
 function load(): void {
@@ -51,8 +87,16 @@ function load(): void {
   try {
     const koffi = loadKoffi();
     const libc = koffi.load(null);
-    const preadv2 = libc.func("long preadv2(int, const void *, int, int64_t, int)");
-    library = { koffi, preadv2, fcntl: libc.func("int fcntl(int, int, int)") };
+    library = {
+      koffi,
+      preadv2: libc.func("long preadv2(int, const void *, int, int64_t, int)"),
+      fcntl: libc.func("int fcntl(int, int, int)"),
+      fadvise: libc.func("int posix_fadvise(int, int64_t, int64_t, int)"),
+      mmap: libc.func("intptr_t mmap(intptr_t, size_t, int, int, int, int64_t)"),
+      mincore: libc.func("int mincore(intptr_t, size_t, void *)"),
+      munmap: libc.func("int munmap(intptr_t, size_t)"),
+      pageBytes: libc.func("int getpagesize()")(),
+    };
   } catch {
     // koffi is optional, and not every C library has preadv2.
   }

@@ -15,6 +15,11 @@ export class WriteGate {
   readonly #snapshots = new Map<Release, number>();
   #writes = 0;
 
+  /** The number of writes that have ended. */
+  get writes(): number {
+    return this.#writes;
+  }
+
   /** Registers a snapshot that was just taken. Call the returned function once it is released. */
   register(release: Release): () => void {
     this.#snapshots.set(release, this.#writes);

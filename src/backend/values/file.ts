@@ -21,6 +21,7 @@ import {
   SALT_BYTES,
   TRAILER_BYTES,
 } from "./file-index.ts";
+import { FileScan } from "./file-scan.ts";
 import { PUT_KEY_BYTES } from "./summary.ts";
 
 /** Size of one read of many records: less than a millisecond of work. */
@@ -202,8 +203,10 @@ export class ValueFile {
   async *verify(): AsyncGenerator<number, void> {
     const { index, isSealed } = this;
     const { count } = index;
+    using scan = this.beginScan();
     for (let from = 0, end = 0; from < count; from = end) {
       const origin = index.offsetOf(from);
+      scan.reach(origin);
       while (end < count && index.offsetOf(end) - origin < CHUNK_BYTES) end++;
       const bytes = await this.#readRecords(from, end);
       for (let at = from; at < end; at++) {
@@ -220,6 +223,11 @@ export class ValueFile {
     if (!isSealed) return;
     const stored = await readAt(this.#handle, index.bytes, index.encodedBytes);
     if (!equalBytes(stored, index.encode(this.#salt))) throw this.#damaged("its index has changed");
+  }
+
+  /** For reads of most records in their order. The file must be held until the result is disposed. */
+  beginScan(): FileScan {
+    return new FileScan(this.#handle, this.bytes);
   }
 
   /** Keeps the file open, even if it is deleted, until the result is disposed. */

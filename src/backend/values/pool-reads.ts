@@ -1,9 +1,10 @@
-/** Runs the reads that wait for the disk in libuv's thread pool, a few at a time. */
+/** Limits the reads that wait for the disk: in the queue of the device, and in libuv's thread pool. */
 
 /** Half of a member's threads. Reads that hang leave the others to its log lines, its name lookups, and its commits. */
-export const POOL_READS = 4;
+const POOL_READS = 4;
 /** Each miss puts a request into the queue of the device. If that were full, the next attempt would block the event loop. */
 const MISSES_MAX = 16;
+export const WAVE_MISSES = 12;
 
 class Slots {
   /** Oldest first. Each is called when it gets a slot. */
@@ -19,7 +20,7 @@ class Slots {
   }
 
   /** Runs `task` in a slot, unless it has had to wait for one and `tryNow` then succeeds. */
-  async run(task: () => Promise<void>, tryNow: () => boolean): Promise<void> {
+  async run(task: () => Promise<void>, tryNow: () => boolean = () => false): Promise<void> {
     const mustWait = this.isFull;
     if (mustWait) await new Promise<void>((resolve) => this.#waiting.add(resolve));
     else this.#free--;
@@ -36,6 +37,7 @@ class Slots {
 
 export class PoolReads {
   readonly #misses = new Slots(MISSES_MAX);
+  readonly #waves = new Slots(1);
   readonly #threads = new Slots(POOL_READS);
 
   /** If so, even a read that may be cached has to wait for its turn. */
@@ -43,8 +45,18 @@ export class PoolReads {
     return this.#misses.isFull;
   }
 
-  /** If the read has had to wait, its bytes may have arrived in the page cache, so `tryNow` goes first. */
-  run(read: () => Promise<void>, tryNow: () => boolean): Promise<void> {
-    return this.#misses.run(() => this.#threads.run(read, tryNow), tryNow);
+  /** Runs a task that misses the page cache once. */
+  runMiss(task: () => Promise<void>): Promise<void> {
+    return this.#misses.run(task);
+  }
+
+  /** Runs a task that misses it up to `WAVE_MISSES` times. These take turns with each other, so a get waits for no list. */
+  runWave(task: () => Promise<void>): Promise<void> {
+    return this.#misses.run(() => this.#waves.run(task));
+  }
+
+  /** If the read has had to wait for a thread, its bytes may have arrived in the page cache, so `tryNow` goes first. */
+  runRead(read: () => Promise<void>, tryNow: () => boolean): Promise<void> {
+    return this.#threads.run(read, tryNow);
   }
 }

@@ -10,12 +10,14 @@ import { CacheGuess } from "./cache-guess.ts";
 import { recordKeyAt } from "./file-index.ts";
 import type { ValueFile } from "./file.ts";
 import { findIn, type Place, type ValueFiles } from "./files.ts";
-import { POOL_READS, PoolReads } from "./pool-reads.ts";
+import { PoolReads, WAVE_MISSES } from "./pool-reads.ts";
 import { roomFor, Run } from "./run.ts";
 
 const SLICE_MS = 3;
 /** A batch stays in the processor's cache until it is checked. */
 const BATCH_BYTES = 256 * 1024;
+/** About a millisecond of work, if all of it turns out to be cached. */
+const WAVE_BYTES = 512 * 1024;
 
 type Files = readonly ValueFile[];
 
@@ -71,26 +73,31 @@ export class ValueReader {
       await nextTurn();
       untilMs = performance.now() + SLICE_MS;
     }
-    let next = batch.end;
-    if (next === reads.length) return;
-    const work = async (): Promise<void> => {
-      while (next < reads.length) {
-        const run = this.#runAt(reads, next, files);
-        if (run === null) this.#readConverted(reads[next++] as ValueRead);
-        else {
-          const hasMissed = next === batch.end;
-          next += run.count;
-          if (!hasMissed && this.#tryRead(run.place, run.room)) run.finish();
-          else await this.#readInPool(run);
+    if (batch.end === reads.length) return;
+    // In the order of the files, neighbors share a read whatever the order of their keys.
+    const late = reads.slice(batch.end).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
+    const isLone = late.length === 1;
+    const wasTried = isLone && !this.#pool.isFull;
+    let next = 0;
+    // A failed attempt has Linux fetch the bytes, so the disk works on all misses of a wave at once.
+    const wave = (): Promise<void> => {
+      const missed: Run[] = [];
+      for (
+        let bytes = 0;
+        next < late.length && missed.length < WAVE_MISSES && bytes < WAVE_BYTES;
+      ) {
+        const run = this.#runAt(late, next, files);
+        if (run === null) {
+          this.#readConverted(late[next++] as ValueRead);
+          break;
         }
-        if (next === reads.length || performance.now() < untilMs) continue;
-        await nextTurn();
-        untilMs = performance.now() + SLICE_MS;
+        next += run.count;
+        bytes += run.bytes;
+        if (wasTried || !this.#finishIfCached(run)) missed.push(run);
       }
+      return this.#collect(missed);
     };
-    if (next === reads.length - 1) return await work();
-    const results = await Promise.allSettled(Array.from({ length: POOL_READS }, work));
-    for (const result of results) if (result.status === "rejected") throw result.reason;
+    while (next < late.length) await (isLone ? this.#pool.runMiss(wave) : this.#pool.runWave(wave));
   }
 
   /** Fills `room` from `place` on, unless that would wait for the disk. */
@@ -105,12 +112,30 @@ export class ValueReader {
     return this.#guess.tryRead(room.length, () => file.readSync(at, room));
   }
 
+  #finishIfCached(run: Run): boolean {
+    const isCached = this.#readCached(run.place, run.room);
+    if (isCached) run.finish();
+    return isCached;
+  }
+
+  /** A fast disk answers within a turn of a busy event loop, which saves the trip to the pool. */
+  async #collect(missed: readonly Run[]): Promise<void> {
+    // The files may be rewritten meanwhile.
+    const holds = missed.map(({ place }) => place.file.hold());
+    try {
+      await nextTurn();
+      const slow = missed.filter((run) => !this.#finishIfCached(run));
+      const results = await Promise.allSettled(slow.map((run) => this.#readInPool(run)));
+      for (const result of results) if (result.status === "rejected") throw result.reason;
+    } finally {
+      await Promise.all(holds.map((hold) => hold[Symbol.asyncDispose]()));
+    }
+  }
+
   async #readInPool(run: Run): Promise<void> {
     const { place, room } = run;
-    // The file may be rewritten while the read waits for a thread.
-    await using _ = place.file.hold();
     const read = (): Promise<void> => place.file.read(place.at, room);
-    await this.#pool.run(
+    await this.#pool.runRead(
       () => this.#guess?.measure(read) ?? read(),
       () => this.#readCached(place, room),
     );

@@ -37,12 +37,14 @@ export class Run {
     this.#numbers = [at];
     const { index } = file;
     const origin = index.offsetOf(at);
+    // A bad sector in a dead record must not fail the live ones around it.
+    const gapBytesMax = file.isFaulty ? 0 : GAP_BYTES_MAX;
     let last = at;
     for (let next = at + 1; next < index.count; next++) {
       const read = reads[from + this.count];
       if (read === undefined || index.offsetOf(next + 1) - origin > RUN_BYTES_MAX) break;
       const order = index.compare(next, read.main, read.sub);
-      if (order > 0 || index.offsetOf(next) - index.offsetOf(last + 1) > GAP_BYTES_MAX) break;
+      if (order > 0 || index.offsetOf(next) - index.offsetOf(last + 1) > gapBytesMax) break;
       if (order === 0) this.#numbers.push((last = next));
     }
     this.bytes = index.offsetOf(last) - origin + index.sizeOf(last);

@@ -8,7 +8,8 @@ import type {
   ValueRead,
 } from "../backend.ts";
 import { CHUNK_BYTES, type ValueFile } from "./file.ts";
-import { type Place, placeOf } from "./files.ts";
+import type { FileScan } from "./file-scan.ts";
+import { findIn, type Place, placeOf } from "./files.ts";
 import type { ValueReader } from "./reader.ts";
 import { summaryOf } from "./summary.ts";
 
@@ -20,6 +21,7 @@ export class ValueView implements BackendView {
   readonly #view: RecordsView;
   readonly #reader: ValueReader;
   readonly #files: readonly ValueFile[];
+  readonly #pass = new Pass();
   #holds: readonly AsyncDisposable[];
 
   constructor(view: RecordsView, files: readonly ValueFile[], reader: ValueReader) {
@@ -32,7 +34,9 @@ export class ValueView implements BackendView {
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
     const rows = this.#view.iterate(from, end, options);
-    return options.fromTables === true ? rows : new ValueIterator(rows, this.#files, options);
+    return options.fromTables === true
+      ? rows
+      : new ValueIterator(rows, this.#files, options, this.#pass);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
@@ -45,12 +49,15 @@ export class ValueView implements BackendView {
   }
 
   readMany(reads: readonly ValueRead[]): Promise<void> {
+    const [first] = reads;
+    if (first !== undefined) this.#pass.reach(findIn(this.#files, first.main, first.sub));
     return this.#reader.readMany(reads, this.#files);
   }
 
   async close(): Promise<void> {
     const holds = this.#holds;
     this.#holds = [];
+    this.#pass.end();
     try {
       await Promise.all([this.#view.close(), ...holds.map((hold) => hold[Symbol.asyncDispose]())]);
     } finally {
@@ -59,15 +66,42 @@ export class ValueView implements BackendView {
   }
 }
 
+/** A view is read in the order of its revisions, so it scans one file after the other. */
+class Pass {
+  #file: ValueFile | null = null;
+  #scan: FileScan | null = null;
+
+  /** Call it with the first record of each read. */
+  reach(place: Place | null): void {
+    if (place === null) return;
+    const { file, at } = place;
+    if (file !== this.#file) this.end();
+    this.#file = file;
+    (this.#scan ??= file.beginScan()).reach(file.index.offsetOf(at));
+  }
+
+  end(): void {
+    this.#scan?.[Symbol.dispose]();
+    this.#scan = null;
+  }
+}
+
 class ValueIterator implements BackendIterator {
   readonly #rows: BackendIterator;
   readonly #files: readonly ValueFile[];
   readonly #options: IterateOptions;
+  readonly #pass: Pass;
   /** A few summaries stand for many bytes, so LevelDB may return more rows than one call takes. */
   #ahead: readonly BackendRow[] = [];
   #taken = 0;
 
-  constructor(rows: BackendIterator, files: readonly ValueFile[], options: IterateOptions) {
+  constructor(
+    rows: BackendIterator,
+    files: readonly ValueFile[],
+    options: IterateOptions,
+    pass: Pass,
+  ) {
+    this.#pass = pass;
     this.#rows = rows;
     this.#files = files;
     this.#options = options;
@@ -88,7 +122,9 @@ class ValueIterator implements BackendIterator {
       if (resolves && place !== null) bytes += place.file.index.sizeOf(place.at);
     }
     const rows = this.#ahead.slice(from, this.#taken);
-    if (!resolves || places.every((place) => place === null)) return rows;
+    const first = places.find((place) => place !== null);
+    if (!resolves || first === undefined) return rows;
+    this.#pass.reach(first);
     const whole = await readPlaces(places);
     return rows.map(([key, value], at) => [key, whole[at] ?? value]);
   }

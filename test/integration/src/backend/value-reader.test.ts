@@ -1,14 +1,17 @@
 /** `Values.readMany`, on the event loop and in the thread pool. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
 import type { Values } from "../../../../src/backend/backend.ts";
 import { toRecordValue } from "../../../../src/backend/record.ts";
 import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
 import type { Key } from "../../../../src/base/bytes.ts";
 import { encodeRecord } from "../../../../src/mvcc/record.ts";
+import { failReads } from "../../../support/bad-sector.ts";
 import { failCachedReads } from "../../../support/cached-reads.ts";
 import { openValueFiles, type ValueFiles } from "../../../support/value-files.ts";
 
@@ -104,21 +107,58 @@ describe("reads of value files", () => {
       return "EAGAIN";
     });
     const reading = Promise.all(MAINS.map((main) => assertReads(files.above.values, [main])));
+    assert.equal(requested.size, 16);
+    await nextTurn();
     const inPool = process.getActiveResourcesInfo().filter((name) => name === "FSReqPromise");
     assert.ok(inPool.length >= 4 && inPool.length < 8, `${inPool.length} calls, commits included`);
-    assert.equal(requested.size, 16);
     await reading;
   });
 
-  it("ask the page cache once before they go to the pool", async () => {
+  it("ask the disk for many records of a list at once, and leave room for a get beside any number of such waves", async () => {
     await using files = await filled();
-    let attempts = 0;
-    using _ = failCachedReads(() => {
-      attempts++;
+    const { values } = files.above;
+    const requested = new Set<string>();
+    using _ = failCachedReads((fd, from) => {
+      if (from < 100) return null;
+      requested.add(`${fd} ${from}`);
       return "EAGAIN";
     });
-    await assertReads(files.above.values, [1]);
-    assert.equal(attempts, 1);
+    const scattered = MAINS.filter((main) => main > 20 && main % 8 === 7);
+    const lists = Array.from({ length: 8 }, () => assertReads(values, scattered));
+    assert.equal(requested.size, 12);
+    assert.ok(readsAtOnce(values));
+    await Promise.all(lists);
+  });
+
+  it("need no thread if the disk answers within a turn of the event loop", async (t) => {
+    await using files = await filled();
+    await using handle = await open(import.meta.filename);
+    const inPool = t.mock.method(Object.getPrototypeOf(handle) as FileHandle, "read");
+    for (const mains of [[5], [5, 30, 70]]) {
+      let hasArrived = false;
+      using _ = failCachedReads(() => (hasArrived ? null : "EAGAIN"));
+      setImmediate(() => (hasArrived = true));
+      await assertReads(files.above.values, mains);
+    }
+    assert.equal(inPool.mock.callCount(), 0);
+  });
+
+  it("share a read among neighbors on the disk, whatever the order of the list", async (t) => {
+    await using files = await filled();
+    await using handle = await open(import.meta.filename);
+    const inPool = t.mock.method(Object.getPrototypeOf(handle) as FileHandle, "read");
+    using _ = failCachedReads(() => "EAGAIN");
+    await assertReads(files.above.values, [9, 2, 7, 4, 5, 6, 3, 8, 1]);
+    assert.equal(inPool.mock.callCount(), 1);
+  });
+
+  it("go around a bad sector between their records, once they have met it", async () => {
+    await using files = await filled();
+    const path = join(files.directory, readdirSync(files.directory).toSorted()[0] ?? "");
+    const offset = readFileSync(path).indexOf("<30>");
+    using _ = await failReads(() => ({ path, offset }));
+    await assert.rejects(assertReads(files.above.values, [30]));
+    await assertReads(files.above.values, [31, 29]);
   });
 
   it("do not update the time of the last access, which would wait for the journal", async () => {
@@ -202,10 +242,12 @@ describe("reads of value files on a file system that cannot tell what is cached"
       nowMs += 10_000;
       assert.ok(!readsAtOnce(values), `round ${round}`);
       const reading = assertReads(values, [2]);
+      await nextTurn();
       nowMs += 500;
       await reading;
     }
     const hanging = assertReads(values, [2]);
+    await nextTurn();
     nowMs += 600_000;
     assert.ok(!readsAtOnce(values), "a read hangs");
     await hanging;

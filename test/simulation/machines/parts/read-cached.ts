@@ -15,3 +15,9 @@ export function readCached(fd: number, into: Uint8Array, position: number): Cach
 }
 
 export function prepareCachedReads(): void {}
+
+export function advise(): void {}
+
+export function uncachedParts(): never[] {
+  return [];
+}

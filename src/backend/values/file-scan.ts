@@ -1,0 +1,40 @@
+/**
+ * One pass over a file, from front to back. Linux reads ahead meanwhile, and the pages that the pass has fetched leave the page
+ * cache behind it. A backup would otherwise replace all that clients read with what nothing reads again.
+ */
+import { advise, uncachedParts } from "../../process/read-cached.ts";
+
+/** Linux caches a file in aligned blocks of up to this size, and drops only whole ones. That takes a fraction of a millisecond. */
+const STEP_BYTES = 2 * 1024 * 1024;
+
+export class FileScan implements Disposable {
+  readonly #handle: { readonly fd: number };
+  /** What was not cached at the beginning, and is not dropped yet. The first part of the file comes last. */
+  readonly #fetched: { from: number; end: number }[];
+
+  constructor(handle: { readonly fd: number }, size: number) {
+    this.#handle = handle;
+    this.#fetched = uncachedParts(handle.fd, size).toReversed();
+    advise(handle.fd, "sequential");
+  }
+
+  /** Says that the bytes before `offset` are not needed any more. */
+  reach(offset: number): void {
+    this.#dropBefore(offset - (offset % STEP_BYTES));
+  }
+
+  [Symbol.dispose](): void {
+    advise(this.#handle.fd, "random");
+    this.#dropBefore(Number.POSITIVE_INFINITY);
+  }
+
+  #dropBefore(offset: number): void {
+    const parts = this.#fetched;
+    for (let part = parts.at(-1); part !== undefined && part.from < offset; part = parts.at(-1)) {
+      const end = Math.min(part.end, offset);
+      advise(this.#handle.fd, "dontNeed", part.from, end - part.from);
+      part.from = end;
+      if (end === part.end) parts.pop();
+    }
+  }
+}
