@@ -8,27 +8,55 @@
  * The stream is cut at any byte into chunks, each with its offset and CRC-32. The last one has the SHA-256 of the whole. A
  * change needs a new `SNAPSHOT_FORMAT`.
  */
+import { takeBuffer } from "../../src/base/buffer-pool.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { BackendOperation, BackendRow } from "../../src/backend/backend.ts";
+import type { BackendOperation, BackendRow, ValueRead } from "../../src/backend/backend.ts";
+import { checkRecord, CRC_BYTES } from "../../src/backend/record.ts";
+import { positionOf } from "../../src/backend/values/file-index.ts";
+import { summaryOf } from "../../src/backend/values/summary.ts";
 
 export const SNAPSHOT_FORMAT = 1;
 const ROW_HEAD_BYTES = 8;
 /** Far larger than any stored row, because requests are limited. */
 const ROW_BYTES_MAX = 1024 * 1024 * 1024;
 
-export function packRows(rows: readonly BackendRow[]): Buffer {
-  let size = 0;
-  for (const [key, value] of rows) size += ROW_HEAD_BYTES + key.length + value.length;
-  const bytes = Buffer.allocUnsafeSlow(size);
-  let at = 0;
-  for (const [key, value] of rows) {
-    at = bytes.writeUInt32LE(key.length, at);
-    at = bytes.writeUInt32LE(value.length, at);
-    bytes.set(key, at);
-    bytes.set(value, at + key.length);
-    at += key.length + value.length;
+/** What a row takes in the stream. A summary counts as the record that it stands for. */
+export function packedBytesOf([key, value]: BackendRow): number {
+  const summary = summaryOf(key, value);
+  return ROW_HEAD_BYTES + key.length + (summary === null ? value.length : summary.size + CRC_BYTES);
+}
+
+/**
+ * Packs rows into a buffer for `giveBuffer`. `read` fetches the records of summaries. Rejects with "corruption" if a record is
+ * damaged: the peer would reject every attempt, and this member would not learn that it is the damaged one.
+ */
+export async function packRows(
+  rows: readonly BackendRow[],
+  read: (reads: readonly ValueRead[]) => Promise<void>,
+): Promise<Buffer> {
+  const sizes = rows.map(packedBytesOf);
+  const bytes = takeBuffer(sizes.reduce((sum, size) => sum + size, 0));
+  const reads: ValueRead[] = [];
+  const packed: BackendRow[] = [];
+  let end = 0;
+  for (const [row, [key, value]] of rows.entries()) {
+    const from = end;
+    const at = from + ROW_HEAD_BYTES + key.length;
+    end += sizes[row] as number;
+    bytes.writeUInt32LE(key.length, from);
+    bytes.writeUInt32LE(end - at, from + 4);
+    bytes.set(key, from + ROW_HEAD_BYTES);
+    packed.push([key, bytes.subarray(at, end)]);
+    const summary = summaryOf(key, value);
+    if (summary === null) bytes.set(value, at);
+    else {
+      reads.push({ ...positionOf(key), into: bytes, at });
+      bytes.writeUInt32LE(summary.crc, end - CRC_BYTES);
+    }
   }
-  return bytes;
+  if (reads.length > 0) await read(reads);
+  for (const [key, value] of packed) checkRecord(key, value);
+  return bytes.subarray(0, end);
 }
 
 /** Reads rows from chunks. */
@@ -40,9 +68,12 @@ export class RowUnpacker {
     return this.#rest.length;
   }
 
-  /** The rows that `chunk` completes, as views of a private copy. */
+  /** The rows that `chunk` completes, which may be views of it. */
   add(chunk: Uint8Array): BackendOperation[] {
-    const bytes = Buffer.concat([this.#rest, chunk]);
+    const bytes =
+      this.#rest.length === 0
+        ? Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
+        : Buffer.concat([this.#rest, chunk]);
     const rows: BackendOperation[] = [];
     let at = 0;
     while (bytes.length - at >= ROW_HEAD_BYTES) {
@@ -64,7 +95,7 @@ export class RowUnpacker {
       });
       at = valueAt + valueBytes;
     }
-    this.#rest = bytes.subarray(at);
+    this.#rest = Buffer.from(bytes.subarray(at));
     return rows;
   }
 }

@@ -2,7 +2,8 @@
 import { createHash, type Hash } from "node:crypto";
 import { checkRecord } from "../../src/backend/record.ts";
 import { isLarge } from "../../src/backend/values/summary.ts";
-import { equalBytes, copyBytes } from "../../src/base/bytes.ts";
+import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
+import { equalBytes } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -78,8 +79,14 @@ export class SnapshotReceiver {
   }
 
   onMessage(message: Uint8Array): void {
-    const bytes = copyBytes(message);
-    this.#then(() => this.#take(decodeSnapshotChunk(bytes)));
+    const bytes = takeBuffer(message.length).subarray(0, message.length);
+    bytes.set(message);
+    this.#then(async () => {
+      const chunk = decodeSnapshotChunk(bytes);
+      await this.#take(chunk);
+      // Only the header is kept.
+      if (chunk.header === null) giveBuffer(bytes);
+    });
   }
 
   /** Continues on another stream, and tells the sender where. */

@@ -1,27 +1,30 @@
 /** Sends a snapshot of the store to one peer, as fast as the peer can write it to disk. */
 import { createHash, type Hash } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { decodeSnapshotReply, encodeSnapshotChunk, snapshotChunk } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
-import type { BackendIterator, BackendView } from "../../src/backend/backend.ts";
-import { checkRecord } from "../../src/backend/record.ts";
+import type { BackendIterator, BackendRow, BackendView } from "../../src/backend/backend.ts";
+import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";
-import { packRows } from "./snapshot-format.ts";
+import { packedBytesOf, packRows } from "./snapshot-format.ts";
 
-const CHUNK_ROWS = 2_000;
-const CHUNK_BYTES = 128 * 1024;
+/** Limits of one read of the store. */
+const READ_ROWS = 2_000;
+const READ_BYTES = 128 * 1024;
+/** About a millisecond of work. With its other fields, a chunk fits a buffer of 256 KiB. */
+const CHUNK_BYTES = 255 * 1024;
 /** Bytes that were sent, and that the peer has not acknowledged yet. */
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 /** Before its last reply, a member that installs a snapshot reads all of its keys. */
 const INSTALL_SECONDS_MAX = 600;
 const RESUME_AFTER_MS = 200;
 
-/** Writes a chunk to a stream that this member opened, or to one that the peer opened. `chunk` must not change afterwards. */
+/** Writes a chunk to a stream that this member opened, or to one that the peer opened. `chunk` is valid until the peer has it. */
 export type SnapshotPipe = (chunk: Buffer) => void;
 
 /**
@@ -94,6 +97,8 @@ export class SnapshotSender {
   #unacknowledged: Unacknowledged[] = [];
   #offset = 0;
   #acknowledged = 0;
+  /** Chunks before this offset were written to a stream that has broken, and that may still refer to them. */
+  #reusableFrom = 0;
   #isResumable = false;
   /** From the break of a stream until the peer has said where the next one continues. */
   #isBroken = false;
@@ -116,9 +121,9 @@ export class SnapshotSender {
 
   /** Resolves with the bytes sent, once the peer has all of them on disk. */
   async run(view: BackendView): Promise<number> {
-    const rows = view.iterate(Buffer.alloc(0), null);
+    const rows = view.iterate(Buffer.alloc(0), null, { summaries: true });
     try {
-      await this.#sendRows(rows);
+      for await (const chunk of chunksOf(rows)) await this.#sendRows(chunk, view);
       this.#send(snapshotChunk({ offset: this.#offset, last: true, digest: this.#hash.digest() }));
       this.#hasSentAll = true;
       await this.#until(() => this.#complete);
@@ -136,6 +141,8 @@ export class SnapshotSender {
       return;
     }
     this.#acknowledged = Math.max(this.#acknowledged, reply.offset);
+    for (const { offset, bytes } of this.#unacknowledged)
+      if (offset < reply.offset && offset >= this.#reusableFrom) giveBuffer(bytes);
     this.#unacknowledged = this.#unacknowledged.filter(({ offset }) => offset >= reply.offset);
     this.#isResumable = reply.resumable;
     this.#complete ||= reply.complete;
@@ -151,6 +158,7 @@ export class SnapshotSender {
     // Further attempts that fail are no progress, and must not restart the deadline.
     else if (!this.#isBroken) this.#wake();
     this.#isBroken = true;
+    this.#reusableFrom = this.#offset;
     return this.#failure === null;
   }
 
@@ -159,21 +167,15 @@ export class SnapshotSender {
     this.#wake();
   }
 
-  async #sendRows(rows: BackendIterator): Promise<void> {
-    for (;;) {
-      const began = performance.now();
-      const slice = await rows.next(CHUNK_ROWS, CHUNK_BYTES);
-      if (slice.length === 0) return;
-      // The peer would reject every attempt, and this member would not learn that it is the damaged one.
-      for (const [key, value] of slice) checkRecord(key, value);
-      const data = packRows(slice);
-      this.#hash.update(data);
-      this.#send(snapshotChunk({ offset: this.#offset, data, checksum: crc32(data) }));
-      this.#offset += data.length;
-      // Sleeps as long as reading took, so that half of the time is left for client requests.
-      await sleep(performance.now() - began);
-      await this.#until(() => this.#offset - this.#acknowledged <= IN_FLIGHT_BYTES_MAX);
-    }
+  async #sendRows(rows: readonly BackendRow[], view: BackendView): Promise<void> {
+    const data = await packRows(rows, (reads) => view.readMany(reads));
+    this.#hash.update(data);
+    this.#send(snapshotChunk({ offset: this.#offset, data, checksum: crc32(data) }));
+    this.#offset += data.length;
+    giveBuffer(data);
+    // Client requests get a turn after each chunk.
+    await nextTurn();
+    await this.#until(() => this.#offset - this.#acknowledged <= IN_FLIGHT_BYTES_MAX);
   }
 
   #send(chunk: SnapshotChunk): void {
@@ -200,6 +202,28 @@ export class SnapshotSender {
   }
 }
 
+/** The rows of each chunk. Only a single row makes one larger than `CHUNK_BYTES`. */
+async function* chunksOf(rows: BackendIterator): AsyncGenerator<readonly BackendRow[]> {
+  for (;;) {
+    const slice = await rows.next(READ_ROWS, READ_BYTES);
+    if (slice.length === 0) return;
+    let [from, bytes] = [0, 0];
+    for (const [at, row] of slice.entries()) {
+      const more = packedBytesOf(row);
+      if (at > from && bytes + more > CHUNK_BYTES) {
+        yield slice.slice(from, at);
+        [from, bytes] = [at, 0];
+      }
+      bytes += more;
+    }
+    yield slice.slice(from);
+  }
+}
+
+/** New memory for each chunk would make V8 collect all garbage several times a second. */
 function encode(chunk: SnapshotChunk): Buffer {
-  return Buffer.from(encodeSnapshotChunk(chunk));
+  const encoded = encodeSnapshotChunk(chunk);
+  const bytes = takeBuffer(encoded.length).subarray(0, encoded.length);
+  bytes.set(encoded);
+  return bytes;
 }

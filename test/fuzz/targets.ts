@@ -53,6 +53,7 @@ import {
 import { encodeFields, HpackDecoder } from "../../src/grpc/hpack.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";
 import type { Router } from "../../src/grpc/service.ts";
+import { toRecordValue } from "../../src/backend/record.ts";
 import { encodeRecord, RecordReader } from "../../src/mvcc/record.ts";
 import type { Key } from "../../src/base/bytes.ts";
 import type { Index, MemberId, Term } from "../../src/raft/types.ts";
@@ -122,7 +123,10 @@ export const TARGETS: Readonly<Record<string, Target>> = {
     errors: [QuorateError],
   },
   "snapshot rows": {
-    samples: () => Promise.resolve([packRows([[Buffer.from("key"), RECORD]])]),
+    samples: async () => {
+      const key = Buffer.from("key");
+      return [await packRows([[key, toRecordValue(key, RECORD)]], async () => {})];
+    },
     parse: (bytes) => void new RowUnpacker().add(bytes),
     errors: [QuorateError],
   },

@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { peerDialer } from "../../../../node/peer/dialer.ts";
@@ -17,11 +19,15 @@ import { snapshotHeader, snapshotReply } from "../../../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../../../src/api/gen/peer.ts";
 import type { Backend, BackendRow } from "../../../../src/backend/backend.ts";
 import { CRC_BYTES, toRecordValue } from "../../../../src/backend/record.ts";
+import { recordKeyAt } from "../../../../src/backend/values/file-index.ts";
+import type { Key } from "../../../../src/base/bytes.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { defaultLimits } from "../../../../src/grpc/limits.ts";
 import { GrpcServer } from "../../../../src/grpc/server.ts";
+import { encodeRecord } from "../../../../src/mvcc/record.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { until } from "../../../support/tools.ts";
+import { openValueFiles } from "../../../support/value-files.ts";
 
 const MIB = 1024 * 1024;
 const ROWS = 192;
@@ -37,7 +43,11 @@ await source.commit(
 );
 
 async function rowsOf(backend: Backend): Promise<readonly BackendRow[]> {
-  return await backend.view().iterate(Buffer.alloc(0), null).next(ROWS, Infinity);
+  const view = backend.view();
+  return await view
+    .iterate(Buffer.alloc(0), null)
+    .next(ROWS, Infinity)
+    .finally(() => view.close());
 }
 
 function headerOf(term: number): SnapshotHeader {
@@ -80,7 +90,7 @@ interface Trouble {
 interface Receiver {
   readonly target: Target;
   /** Sends the snapshot over connections that each have the trouble. Resolves with the number of connections. */
-  readonly send: (term: number, trouble?: Trouble) => Promise<number>;
+  readonly send: (term: number, trouble?: Trouble, from?: Backend) => Promise<number>;
 }
 
 async function receiver(context: TestContext): Promise<Receiver> {
@@ -100,7 +110,7 @@ async function receiver(context: TestContext): Promise<Receiver> {
     tls.close();
     await server.close();
   });
-  const send = async (term: number, trouble?: Trouble): Promise<number> => {
+  const send = async (term: number, trouble?: Trouble, from: Backend = source): Promise<number> => {
     let connections = 0;
     const proxy = createServer((near) => {
       connections++;
@@ -109,10 +119,12 @@ async function receiver(context: TestContext): Promise<Receiver> {
     await once(proxy.listen(0, "127.0.0.1"), "listening");
     const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
     const client = peerDialer(tls)([url], "transfer");
+    const view = from.view();
     try {
-      await sendSnapshot(() => client, headerOf(term), source.view(), context.signal);
+      await sendSnapshot(() => client, headerOf(term), view, context.signal);
       return connections;
     } finally {
+      await view.close();
       client.close();
       proxy.close();
     }
@@ -151,6 +163,26 @@ describe("a snapshot transfer", () => {
     assert.ok((await send(1, { kind: "breaks", bytes: 6 * MIB })) > 2);
     assert.deepEqual(target.events, ["open 1", "install 1"]);
     assert.deepEqual(await rowsOf(target.installed), await rowsOf(source));
+  });
+
+  it("brings the records of value files whole, and ends at a damaged one", async (context) => {
+    const { target, send } = await receiver(context);
+    await using files = await openValueFiles(MIB);
+    const puts = Array.from({ length: ROWS }, (_, at) => {
+      const fields = { key: "key" as Key, create: 1, mod: at + 1, version: at + 1, lease: 0n };
+      const value = randomBytes(at === 100 ? MIB : at % 3 === 0 ? 100 : 100_000);
+      const key = recordKeyAt(at + 1, 0);
+      return { type: "put" as const, key, value: toRecordValue(key, encodeRecord(fields, value)) };
+    });
+    for (const put of puts) await files.above.commit([put]);
+    await send(1, { kind: "breaks", bytes: 6 * MIB }, files.above);
+    assert.deepEqual(
+      await rowsOf(target.installed),
+      puts.map(({ key, value }) => [key, value]),
+    );
+    const path = join(files.directory, "000003.values");
+    writeFileSync(path, readFileSync(path).fill(0, 5_000, 6_000));
+    await assert.rejects(send(2, undefined, files.above), { code: "corruption" });
   });
 
   it("gives way to that of a newer leader, which begins once the old store is deleted", async (context) => {
