@@ -5,7 +5,7 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { dropFromCache } from "../../node/storage/page-cache.ts";
+import { advise } from "../../src/process/read-cached.ts";
 import { type Fields, MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import type { Pki } from "../support/tls.ts";
@@ -276,7 +276,7 @@ export class SizeTrial {
     await this.#withSameLeader(() => this.#time(TIMES.backup, save));
     // The restore must not profit from memory outside its limit.
     await using handle = await open(file);
-    await dropFromCache(handle.fd, (await handle.stat()).size);
+    advise(handle.fd, "dontNeed");
   }
 
   async #restore(file: string, signal: AbortSignal): Promise<void> {
