@@ -158,7 +158,7 @@ describe("reads of value files", () => {
     const offset = readFileSync(path).indexOf("<30>");
     using _ = await failReads(() => ({ path, offset }));
     await assert.rejects(assertReads(files.above.values, [30]));
-    await assertReads(files.above.values, [31, 29]);
+    await assertReads(files.above.values, [29, 31]);
   });
 
   it("do not update the time of the last access, which would wait for the journal", async () => {
