@@ -2,6 +2,9 @@
  * Linearizable reads (Ongaro's thesis, section 6.4). A read is confirmed at a commit index once a quorum has shown, after the
  * read arrived, that it knows no newer leader. All reads of a turn form one batch with a context that is never reused. Once a
  * quorum has echoed this context or a newer one, the batch and all older ones are confirmed.
+ *
+ * A follower's request shows the same as its echo would: it was sent after the read arrived, and in the leader's term. So with
+ * three voters, the leader answers it without asking another member.
  */
 import type {
   RequestedReads,
@@ -15,7 +18,6 @@ import { reachesLeader } from "./core.ts";
 import type { HeartbeatReply, ReadIndexMessage, ReadIndexReply } from "./message.ts";
 import { quorumReached } from "./suspension.ts";
 import type { Index } from "./types.ts";
-import { isVoter } from "./membership.ts";
 
 /** A read that is not confirmed after this many election timeouts fails. By then the client has stopped waiting. */
 const READ_TIMEOUTS_MAX = 5;
@@ -79,13 +81,15 @@ export function repeatReadRequests(core: Core): void {
  */
 export function batchReads(core: Core, leader: LeaderRole): void {
   if (leader.newReads.length === 0 || core.log.committed < leader.termStart) return;
-  const reads = leader.newReads;
-  leader.newReads = [];
   const index = core.log.committed;
-  if (core.membership.voters.length === 1 && isVoter(core.membership, core.id)) {
-    for (const one of reads) confirm(core, one, index);
-    return;
+  const reads: PendingRead[] = [];
+  for (const one of leader.newReads) {
+    const hasQuorum = quorumReached(core, leader, 1, ({ id }) => Number(id === one.from)) > 0;
+    if (hasQuorum) confirm(core, one, index);
+    else reads.push(one);
   }
+  leader.newReads = [];
+  if (reads.length === 0) return;
   leader.lastReadContext++;
   leader.readBatches.push({ context: leader.lastReadContext, index, reads });
   leader.heartbeatDue = true;

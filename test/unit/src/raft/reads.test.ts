@@ -23,8 +23,8 @@ describe("a linearizable read", () => {
 
   it("is not confirmed by replies from before it arrived (raft-12)", () => {
     // The duplicate of a confirmed read arrives late at a leader that is cut off, after a newer read. Old replies must confirm
-    // neither.
-    const cluster = new Cluster(3);
+    // neither. With three voters, the request would need no replies.
+    const cluster = new Cluster(5);
     cluster.elect(1);
     const leader = cluster.at(1);
     const asked: Message = {
@@ -37,9 +37,9 @@ describe("a linearizable read", () => {
     leader.receive(asked);
     leader.settle();
     cluster.deliver(cluster.collect());
-    for (const number of [2, 3]) cluster.at(number).settle();
+    for (const number of [2, 3, 4, 5]) cluster.at(number).settle();
     const echoes = cluster.collect().filter(isReply);
-    assert.equal(echoes.length, 2);
+    assert.equal(echoes.length, 4);
     cluster.deliver(echoes);
     leader.settle();
     const answers = leader.outbox.splice(0).filter((message) => message.kind === "readIndexReply");
@@ -60,6 +60,55 @@ describe("a linearizable read", () => {
     assert.deepEqual(leader.reads, []);
     const wrong = leader.outbox.filter((message) => message.kind === "readIndexReply");
     assert.deepEqual(wrong, []);
+  });
+
+  /** What leader 1 sends in answer to a read on this member. */
+  function answersTo(cluster: Cluster, number: number): string[] {
+    cluster.at(number).raft.step({ kind: "read", request: 1 });
+    cluster.at(number).settle();
+    cluster.deliver(cluster.collect());
+    return cluster
+      .at(1)
+      .takeReady()
+      .send.map(({ kind }) => kind);
+  }
+
+  it("needs no heartbeats if the follower that asks and the leader are a quorum", () => {
+    const cluster = new Cluster(3);
+    cluster.elect(1);
+    assert.deepEqual(answersTo(cluster, 2), ["readIndexReply"]);
+  });
+
+  it("needs heartbeats if a learner or a suspended member asks (raft-23, raft-26)", () => {
+    const withLearner = new Cluster(3, {}, 1);
+    withLearner.elect(1);
+    assert.deepEqual(answersTo(withLearner, 4), ["heartbeat", "heartbeat", "heartbeat"]);
+    const cluster = new Cluster(3);
+    cluster.elect(1);
+    cluster.at(1).raft.step({ kind: "suspension", member: id(2), isSuspended: true });
+    cluster.settle();
+    assert.deepEqual(answersTo(cluster, 2), ["heartbeat", "heartbeat"]);
+  });
+
+  it("is not confirmed by the late request for another read (raft-12)", () => {
+    const cluster = new Cluster(3);
+    cluster.elect(1);
+    const [leader, follower] = [cluster.at(1), cluster.at(3)];
+    follower.raft.step({ kind: "read", request: 1 });
+    follower.settle();
+    const late = follower.outbox.splice(0);
+    cluster.isolate(1);
+    cluster.elect(2);
+    cluster.at(2).propose("newer");
+    cluster.settle();
+    assert.equal(leader.status.role, "leader");
+    leader.raft.step({ kind: "read", request: 5 });
+    for (const message of late) leader.receive(message);
+    leader.settle();
+    assert.deepEqual(leader.reads, []);
+    for (const message of leader.outbox.filter(({ to }) => to === id(3))) follower.receive(message);
+    follower.settle();
+    assert.deepEqual([follower.reads, follower.readsLost], [[], [1]]);
   });
 
   it("is reported lost, once, if the leader changes in the turn that confirms it (raft-13)", () => {
@@ -186,10 +235,6 @@ describe("a linearizable read", () => {
     follower.raft.step({ kind: "read", request: 8 });
     follower.settle();
     cluster.deliver(cluster.collect()); // asked
-    cluster.at(1).settle();
-    cluster.deliver(cluster.collect()); // heartbeats
-    cluster.at(3).settle();
-    cluster.deliver(cluster.collect()); // the echo
     cluster.at(1).settle();
     cluster.deliver(cluster.collect()); // confirmed, and not yet handed out
     const later = (follower.status.term + 1) as typeof follower.status.term;
