@@ -1,6 +1,7 @@
 /**
  * The deadlines of all calls of a server, in one timing wheel: adding and removing one is a few pointer writes, and one timer
- * serves all. A deadline fires up to 10 ms late, never early.
+ * serves all. It sleeps until the first deadline, so calls that end in time cause no wake-ups. A deadline fires up to 10 ms late,
+ * never early.
  */
 import type { TurnClock } from "./clock.ts";
 
@@ -24,6 +25,8 @@ export class DeadlineWheel {
   /** The next slot to check. */
   #cursor = 0;
   #timer: NodeJS.Timeout | null = null;
+  /** The slot for which the timer is set. No entry is due before it. */
+  #wakeSlot = Number.POSITIVE_INFINITY;
 
   constructor(clock: TurnClock) {
     this.#clock = clock;
@@ -36,10 +39,7 @@ export class DeadlineWheel {
   /** Calls `entry.onDeadline` after `afterMs`, unless it leaves before. The entry must not be in the wheel yet. */
   enter(entry: DeadlineEntry, afterMs: number): void {
     const now = this.#clock.now();
-    if (this.#count === 0) {
-      this.#cursor = Math.floor(now / SLOT_MS);
-      this.#timer ??= setInterval(() => this.#tick(), SLOT_MS).unref();
-    }
+    if (this.#count === 0) this.#cursor = Math.floor(now / SLOT_MS);
     this.#count++;
     const slot = Math.max(Math.ceil((now + afterMs) / SLOT_MS), this.#cursor);
     const index = slot & MASK;
@@ -49,6 +49,7 @@ export class DeadlineWheel {
     entry.deadlinePrevious = null;
     if (head !== null) head.deadlinePrevious = entry;
     this.#heads[index] = entry;
+    this.#wakeBy(slot, now);
   }
 
   /** Removes an entry, which must be in the wheel. */
@@ -64,18 +65,32 @@ export class DeadlineWheel {
   }
 
   close(): void {
-    if (this.#timer !== null) clearInterval(this.#timer);
+    if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
+    this.#wakeSlot = Number.POSITIVE_INFINITY;
+  }
+
+  /** The timer waits for one round of the wheel at most, so it cannot overflow. */
+  #wakeBy(slot: number, nowMs: number): void {
+    if (slot >= this.#wakeSlot) return;
+    this.close();
+    this.#wakeSlot = Math.min(slot, this.#cursor + SLOTS);
+    const delayMs = Math.max(1, Math.ceil(this.#wakeSlot * SLOT_MS - nowMs));
+    this.#timer = setTimeout(() => this.#tick(), delayMs).unref();
   }
 
   #tick(): void {
+    this.close();
     this.#clock.expire();
     const current = Math.floor(this.#clock.now() / SLOT_MS);
     // After a long stall, one round of the wheel checks every entry.
     const from = Math.max(this.#cursor, current - SLOTS + 1);
     this.#cursor = current + 1;
     for (let slot = from; slot <= current; slot++) this.#fire(slot & MASK, current);
-    if (this.#count === 0) this.close();
+    if (this.#count === 0) return;
+    let next = this.#cursor;
+    while (this.#heads[next & MASK] === null) next++;
+    this.#wakeBy(next, this.#clock.now());
   }
 
   #fire(index: number, current: number): void {
