@@ -5,15 +5,12 @@ import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { EMPTY } from "../../src/base/bytes.ts";
 import type { ReplySource, UnaryCall } from "../../src/grpc/service.ts";
 import type { RangeSummary } from "../../src/mvcc/range.ts";
-import { PART_BYTES, RowFields } from "../../src/mvcc/row-fields.ts";
+import { RowFields } from "../../src/mvcc/row-fields.ts";
 import type { KvContext } from "./context.ts";
 import type { OutgoingReply } from "./response-budget.ts";
 
 /** Up to this size it is cheaper to copy a reply than to have the socket read its parts. */
 const COPIED_BYTES_MAX = 16 * 1024;
-/** Once a client has read a part, it gets larger ones, which take fewer writes, unless the budget is running out. */
-const LARGE_PART_BYTES = 4 * PART_BYTES;
-const LARGE_PARTS_FREE_BYTES = 16 * 1024 * 1024;
 /** How often a reply checks whether a compaction waits for it. */
 const CHECK_MS = 1_000;
 /** A reply that does not fit into memory is given up if a compaction has waited for it this long. */
@@ -126,8 +123,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
   #take(): Part {
     const { rows } = this;
     const before = rows.takenBytes;
-    const isLarge = before > 0 && this.#context.responses.freeBytes > LARGE_PARTS_FREE_BYTES;
-    const part = rows.take(rows.count, isLarge ? LARGE_PART_BYTES : PART_BYTES);
+    const part = rows.take();
     this.#aheadBytes += rows.takenBytes - before;
     this.#count();
     return part;

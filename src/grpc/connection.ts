@@ -215,7 +215,6 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     try {
       const rest = this.#prefaceBytes < PREFACE.length ? this.#takePreface(chunk) : chunk;
       if (rest.length > 0) this.#reader.read(rest);
-      if (this.#writer.owesPong) this.#writer.settlePong();
     } catch (error) {
       if (error instanceof ConnectionError) this.#fail(error.code, error.message);
       else {

@@ -47,13 +47,13 @@ export interface TurnEndListener {
   onTurnEnd(): void;
 }
 
-/** Delays a small reply briefly, so that it shares a socket write with other output. */
+/** Output that is not urgent. All connections share a timer for it. */
 export interface DelayedFlush {
   onDelayPassed(): void;
 }
 
 /** The delay of a `DelayedFlush`. */
-const FLUSH_DELAY_MS = 25;
+const FLUSH_DELAY_MS = 250;
 /** A flush can cause new output. After so many rounds the rest waits for the next turn. */
 const FLUSH_ROUNDS_MAX = 4;
 

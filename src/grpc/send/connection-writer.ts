@@ -31,13 +31,17 @@ const QUANTUM_BYTES = 65_536;
 const LEAD_BYTES = 2_097_152;
 /** Limits the lead on a slow link, since a service may give up a reply that makes no progress. */
 const LEAD_MS = 100;
-/**
- * Bytes that one connection may send in a turn. Large replies are encoded while they are sent, so this is a few milliseconds of
- * work.
- */
+/** Bytes that one connection may send in a turn. */
 const TURN_BYTES = 1_835_008;
-/** More output leaves before the end of the turn. Each write wakes the client, so a large part of a list should fit into one. */
-const PUSH_BYTES = 655_360;
+/**
+ * Bytes that its waiting streams may send in a turn. Large replies are read and encoded while they are sent, and a write needs
+ * several turns, each of which waits for this work.
+ */
+const PUMP_BYTES = 262_144;
+/** More output leaves before the end of the turn. Each write wakes the client, so what `pump` sends should fit into one. */
+const PUSH_BYTES = 393_216;
+/** The payload of the PINGs by which grpc-go sizes its windows (`bdpPing` in its bdp_estimator.go). */
+const WINDOW_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 /** Upper limit of `updateCredit`. */
 const UPDATE_CREDIT_MAX = 1_000_000;
 
@@ -61,8 +65,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #leadBytes = 0;
   #leadUntilMs = 0;
   #dirty = false;
-  /** Payload of the PING that is not answered yet; null if there is none. */
-  #pong: Buffer | null = null;
+  /** Whether a `WINDOW_PING` is not answered yet. */
+  #owesPong = false;
   /** `onDelayPassed` will be called. */
   #waits = false;
   /** `onTurnEnd` will be called. */
@@ -78,6 +82,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #turnMs = 0;
   /** More than `TURN_BYTES` were sent, so that the rest waits for the next turn. */
   #isPaused = false;
+  /** What the waiting streams may still send in this turn. */
+  #pumpBytes = PUMP_BYTES;
   #closed = false;
   #endAfterFlush = false;
 
@@ -108,22 +114,19 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#engine.markDirty(this);
   }
 
-  /** Whether a PING is not answered yet. */
-  get owesPong(): boolean {
-    return this.#pong !== null;
-  }
-
-  /** Answers a PING, whose payload begins at `from`, after the next output: see `settlePong`. */
-  answerPing(bytes: Buffer, from: number): void {
-    this.#writePong();
-    this.#pong = Buffer.from(bytes.subarray(from, from + 8));
-  }
-
   /**
-   * Lets the answer to a PING wait briefly for other output. grpc-go sends a PING after each reply, and a write of its own would
-   * cost both sides as much as the call.
+   * Answers a PING, whose payload begins at `from`. grpc-go measures the link with a PING after each reply, unless one is still
+   * open, and each costs both sides about as much as a call. The result can only widen its windows, so such a PING stays open
+   * for a while, unless a stream waits.
    */
-  settlePong(): void {
+  answerPing(bytes: Buffer, from: number): void {
+    if (this.#owesPong || WINDOW_PING.compare(bytes, from, from + 8) !== 0) {
+      writePing(this.output, true, bytes, from);
+      this.touch();
+      return;
+    }
+    this.#owesPong = true;
+    if (this.#blocked.size > 0) this.touch();
     if (this.#waits) return;
     this.#waits = true;
     this.#engine.flushLater(this);
@@ -131,20 +134,22 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   onDelayPassed(): void {
     this.#waits = false;
-    if (this.#pong !== null) this.touch();
+    this.#writePong();
+    if (this.output.size > 0) this.touch();
   }
 
   #writePong(): void {
-    if (this.#pong === null) return;
-    writePing(this.output, true, this.#pong, 0);
-    this.#pong = null;
+    if (this.#owesPong && !this.#closed) writePing(this.output, true, WINDOW_PING, 0);
+    this.#owesPong = false;
   }
 
   flush(): void {
     this.#dirty = false;
     if (this.#closed) return;
-    if (this.#blocked.size > 0) this.pump();
-    this.#writePong();
+    if (this.#blocked.size > 0) {
+      this.pump();
+      this.#writePong();
+    }
     this.#push();
     const { connectionQueueBytesMax } = this.#engine.limits;
     if (this.#waiting() > QUEUE_LEEWAY * connectionQueueBytesMax) this.#owner.onSlowReader();
@@ -176,9 +181,9 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     if (this.#blocked.size > 0) this.touch();
   }
 
-  /** Lets the waiting streams write in turn, a quantum each, until none can. */
+  /** Lets the waiting streams write in turn, a quantum each, until none can or they have had their share of the turn. */
   pump(): void {
-    let moved = true;
+    let moved = this.#pumpBytes > 0;
     while (moved && this.#blocked.size > 0 && !this.congested) {
       moved = false;
       let hasLed = false;
@@ -190,12 +195,21 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
         const sent = before - this.sendWindow;
         if (done || stream.sendWindow <= 0) this.#blocked.delete(stream);
         if (done || sent > 0) moved = true;
+        this.#pumpBytes -= sent;
         if (!isInParts || sent === 0) continue;
         hasLed = true;
         if (!this.#keepsLead(stream, sent)) this.#endLead(stream);
       }
+      if (this.#pumpBytes > 0) continue;
+      setImmediate(this.#pumpAgain);
+      return;
     }
   }
+
+  readonly #pumpAgain = (): void => {
+    this.#pumpBytes = PUMP_BYTES;
+    if (this.#blocked.size > 0) this.touch();
+  };
 
   #keepsLead({ id }: Stream, sent: number): boolean {
     const now = this.#engine.clock.now();

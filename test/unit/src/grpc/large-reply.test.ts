@@ -54,7 +54,7 @@ describe("a large reply", () => {
       });
     });
     assert.equal(left, 0);
-    assert.ok(most <= PARTS / 5, `${most} parts in one turn`);
+    assert.ok(most <= 4, `${most} parts in one turn`);
   });
 
   it("goes ahead of later large ones for a while, but starves neither them nor a message", async (t) => {

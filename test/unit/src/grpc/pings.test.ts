@@ -4,6 +4,7 @@ import { FrameType } from "../../../../src/grpc/frame.ts";
 import { startEcho, type EchoServer } from "./support/echo-server.ts";
 import { frame, RawClient, unaryRequest } from "./support/raw-client.ts";
 
+const GO_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 const PAYLOADS = [1, 2].map((fill) => Buffer.alloc(8, fill));
 
 describe("the answer to a PING", () => {
@@ -14,21 +15,38 @@ describe("the answer to a PING", () => {
   beforeEach(async () => {
     echo = await startEcho({});
     raw = await RawClient.open(echo.port);
+    await raw.next(FrameType.settings, 0);
   });
   afterEach(async () => {
     raw.close();
     await echo.server.close();
   });
 
-  it("shares a write with the reply of the call that came with it", async () => {
+  const answers = (): Buffer[] => raw.of(FrameType.ping, 0).map(({ payload }) => payload);
+
+  it("comes no later than the reply of the call that came with it", async () => {
     raw.write(...PAYLOADS.map(ping), unaryRequest(1, "/t.T/Echo", Buffer.from("x")));
     await raw.trailers(1);
-    await raw.until(() => raw.of(FrameType.ping, 0).length === 2, "an answer to each");
-    assert.deepEqual(
-      raw.of(FrameType.ping, 0).map(({ payload }) => payload),
-      PAYLOADS,
-    );
-    assert.equal(raw.frames.at(-1)?.type, FrameType.ping);
+    assert.deepEqual(answers(), PAYLOADS);
+  });
+
+  it("waits if grpc-go only sizes its windows, so that the next replies cause no PINGs", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    raw.write(ping(GO_PING), unaryRequest(1, "/t.T/Echo", Buffer.from("x")));
+    await raw.trailers(1);
+    assert.deepEqual(answers(), []);
+    t.mock.timers.tick(1_000);
+    await raw.next(FrameType.ping, 0);
+    assert.deepEqual(answers(), [GO_PING]);
+  });
+
+  it("does not wait while a reply lacks window, which the answer may widen", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const large = (id: number): Buffer => unaryRequest(id, "/t.T/Echo", Buffer.alloc(16_000));
+    raw.write(ping(GO_PING), ...[1, 3, 5, 7, 9].map(large));
+    await raw.next(FrameType.ping, 0);
+    raw.write(ping(GO_PING));
+    await raw.until(() => answers().length === 2, "the second answer");
   });
 
   it("does not wait for a slow reply", async () => {
