@@ -38,8 +38,6 @@ export interface LoopEvents {
   onContradiction(peer: MemberId, contradiction: Contradiction): void;
   /** A received snapshot replaces the store. From now on `machine` returns the new state machine. */
   installSnapshot(mark: SnapshotMark): void;
-  /** The replies so far can be written to the sockets, although the turn goes on. */
-  sendReplies(): void;
   /** The turn is complete: the sockets can be written. */
   endOfTurn(appliedIndex: Index): void;
 }

@@ -31,8 +31,11 @@ const APPLY_BACKLOG_MAX = 5_000;
 /** Reading the clock takes a tenth of the time of a small apply, so that several share it, but only one large one. */
 const ENTRIES_PER_CLOCK_READ = 16;
 const BYTES_PER_CLOCK_READ = 16_384;
-/** Replies leave after so many bytes of entries, so that clients prepare their next large writes while the rest is applied. */
-const BYTES_PER_REPLIES = 98_304;
+/**
+ * A turn also ends after so many bytes of entries, so that clients prepare their next large writes while the rest is applied.
+ * A flush within the turn would not do: a TLS socket takes one write in each iteration of the event loop.
+ */
+const APPLY_SLICE_BYTES = 65_536;
 /**
  * One of so many lone proposals waits for others anyway. A single member with a fast disk completes a write before it reads the
  * next socket, so each of many clients would seem alone, and get a sync of its own.
@@ -439,7 +442,7 @@ export class RaftLoop {
     const machine = this.#options.machine();
     let sinceClock = 0;
     let bytes = 0;
-    let unsentBytes = 0;
+    let sliceBytes = 0;
     if (!this.#applying) this.#beginApply(this.#options.clock.now());
     while (this.#committedAt < this.#committed.length) {
       const entry = this.#committed[this.#committedAt];
@@ -447,15 +450,12 @@ export class RaftLoop {
       if (!this.#applyOne(machine, entry)) return !this.#maybeLoad(machine);
       bytes += entry.data.length;
       if (++sinceClock >= ENTRIES_PER_CLOCK_READ || bytes >= BYTES_PER_CLOCK_READ) {
-        unsentBytes += bytes;
+        sliceBytes += bytes;
         sinceClock = 0;
         bytes = 0;
         const now = this.#options.clock.now();
         this.#endApply(now);
-        if (now >= until) break;
-        if (unsentBytes < BYTES_PER_REPLIES) continue;
-        unsentBytes = 0;
-        this.#options.events.sendReplies();
+        if (now >= until || sliceBytes >= APPLY_SLICE_BYTES) break;
       }
     }
     if (sinceClock > 0) this.#endApply(this.#options.clock.now());

@@ -362,7 +362,6 @@ export class Member implements Replica {
       onSoftState: (next, before) => this.#onSoftState(next, before),
       onContradiction: (peer, found) => this.admission.onContradiction(peer, found),
       installSnapshot: (mark) => this.#installSnapshot(mark),
-      sendReplies: () => this.#clients?.flush(),
       endOfTurn: (applied) => {
         this.#maybeCampaign(applied);
         if (this.watch.hasUnreadRecords) this.#clients?.flush();

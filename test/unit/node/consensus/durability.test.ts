@@ -30,6 +30,20 @@ describe("a member", () => {
     });
   }
 
+  it("applies a batch of large entries in several turns, so that the first replies leave early", async () => {
+    const cluster = await Cluster.of(3);
+    const [leader, follower] = [await cluster.elect(0), cluster.member(1)];
+    cluster.isolate(follower);
+    for (let at = 0; at < 12; at++) {
+      leader.put("key", "v".repeat(20_000));
+      await cluster.settle();
+    }
+    cluster.heal();
+    await cluster.tick(2);
+    assert.deepEqual([follower.version("key"), follower.appliedInTurnMax], [12, 4]);
+    await cluster.close();
+  });
+
   it("keeps the vote with which it was started", async () => {
     const cluster = await Cluster.of(3, state(1, 3, 1));
     const { loop, raft } = cluster.member(0);

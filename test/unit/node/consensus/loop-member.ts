@@ -206,7 +206,6 @@ export class Member {
         },
         onSoftState: ({ role }) => this.onRole(role === "leader"),
         installSnapshot: () => this.onSnapshot(),
-        sendReplies: () => {},
         endOfTurn: (applied) => {
           this.turns++;
           this.appliedInTurnMax = Math.max(this.appliedInTurnMax, applied - this.#appliedBefore);
