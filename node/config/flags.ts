@@ -194,7 +194,7 @@ const LIMITS = {
     "compactionBatchRevisions",
   ),
   "compaction-sleep-interval": free(
-    duration("10ms", "pause between two batches of a compaction", {
+    duration("10ms", "pause for each batch of a compaction, spread over the batch", {
       zero: "default",
       negative: 0,
       formerNames: ["experimental-compaction-sleep-interval"],

@@ -24,11 +24,13 @@ import { OPEN_END } from "./tree-node.ts";
 
 const SCHEDULED: Uint8Array = Buffer.from("scheduledCompactRev", "latin1");
 const FINISHED: Uint8Array = Buffer.from("finishedCompactRev", "latin1");
-/** Keys of the index visited in one slice: a few milliseconds of work. */
-const INDEX_SLOTS = 2_048;
+/** Keys of the index in one slice: about a millisecond of work. A write needs several turns, and waits for a slice in each. */
+const INDEX_SLOTS = 512;
+/** Records in one slice, also about a millisecond. Each slice is followed by its share of the configured pause. */
+const SLICE_ROWS = 125;
 /** Runs that are taken over in one slice. */
 const SLICE_RUNS = 4_096;
-/** Bytes of records in one slice, also a few milliseconds. With fewer, one turn of writes could add more than a slice removes. */
+/** Bytes of records in one slice. With fewer, one turn of writes could add more than a slice removes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
 /** For fewer revisions it is not worth opening the store's tables. */
 const TABLE_REVISIONS_MIN = 4_096;
@@ -76,8 +78,8 @@ interface Pass {
   readonly retained: Retained;
   readonly hasher: HistoryHasher;
   readonly kept: KeptRuns;
-  /** Records read since the last pause. */
-  read: number;
+  /** The part of the pauses that is too short for a timer so far. */
+  owedMs: number;
 }
 
 export function readProgress(reader: BucketReader): CompactionProgress {
@@ -207,7 +209,7 @@ export class Compactor {
     });
     if (core.closed) return false;
     const hasher = new HistoryHasher(job.before, main, null);
-    const pass: Pass = { retained, hasher, kept: new KeptRuns(main), read: 0 };
+    const pass: Pass = { retained, hasher, kept: new KeptRuns(main), owedMs: 0 };
     if (!(await this.#removeAll(pass, previous.steps(main)))) return false;
     this.#kept = pass.kept;
     await this.#waitForWrite();
@@ -248,7 +250,12 @@ export class Compactor {
     const core = this.#core;
     const { rowsMax, pauseMs } = this.#slices;
     for (;;) {
-      const batch = await rows.next(rowsMax - pass.read, SLICE_BYTES);
+      // A compaction for which the next one waits is too slow already.
+      const isHurried = this.#jobs.length > 1;
+      const batch = await rows.next(
+        isHurried ? rowsMax : Math.min(rowsMax, SLICE_ROWS),
+        SLICE_BYTES,
+      );
       await this.#waitForWrite();
       if (core.closed) return false;
       if (batch.length === 0) return true;
@@ -256,10 +263,10 @@ export class Compactor {
       for (const row of batch) this.#removeRow(row, pass);
       this.#seal();
       this.#observer?.onRows(core.scheduler.now() - began);
-      pass.read = (pass.read + batch.length) % rowsMax;
-      // A compaction for which the next one waits is too slow already.
-      if (pass.read === 0 && this.#jobs.length === 1) await core.scheduler.sleep(pauseMs);
-      else await core.scheduler.turn();
+      if (!isHurried) pass.owedMs += (pauseMs * batch.length) / rowsMax;
+      const sleepMs = Math.floor(pass.owedMs);
+      pass.owedMs -= sleepMs;
+      await (sleepMs > 0 ? core.scheduler.sleep(sleepMs) : core.scheduler.turn());
     }
   }
 

@@ -46,9 +46,9 @@ export interface StoreOptions {
   readonly buffer: BackendBuffer;
   readonly scheduler: Scheduler;
   readonly cacheBytesMax?: number;
-  /** Number of records read in one slice of a compaction; 1000 by default. */
+  /** Number of records in one batch of a compaction; 1000 by default. */
   readonly compactionRowsMax?: number;
-  /** Pause between two slices; 10 by default. */
+  /** Pause for each batch; 10 by default. */
   readonly compactionPauseMs?: number;
   readonly compactionObserver?: CompactionObserver;
   /** A checkpoint that `writeCheckpoint` has written. If it is null, which is the default, all records are read. */

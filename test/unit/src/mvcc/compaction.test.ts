@@ -90,13 +90,24 @@ describe("compaction", () => {
     assert.deepEqual(durations, ["rows 1", "rows 1", "index 1", "end after all slices"]);
   });
 
-  it("pauses after a number of records, however large they are", async () => {
-    let pauses = 0;
-    const sleep = async (): Promise<void> => void pauses++;
-    const f = await Fixture.open({ compactionRowsMax: 50, scheduler: { ...testScheduler, sleep } });
-    for (let at = 0; at < 120; at++) f.put("a", "v".repeat(100_000));
+  /** The pauses of a compaction of so many records, with 10 ms for each batch. */
+  async function pausesOf(records: number, valueBytes: number, batch: number): Promise<number[]> {
+    const pauses: number[] = [];
+    const sleep = async (ms: number): Promise<void> => void pauses.push(ms);
+    const scheduler = { ...testScheduler, sleep };
+    const f = await Fixture.open({ compactionRowsMax: batch, compactionPauseMs: 10, scheduler });
+    for (let at = 0; at < records; at++) f.put("a", "v".repeat(valueBytes));
     await f.compacted(f.store.revision);
-    assert.equal(pauses, 2);
+    return pauses;
+  }
+
+  it("pauses in proportion to the number of records, however large they are", async () => {
+    const total = (await pausesOf(160, 100_000, 80)).reduce((sum, ms) => sum + ms);
+    assert.equal(total, 20);
+  });
+
+  it("spreads a batch and its pause over short slices", async () => {
+    assert.deepEqual(await pausesOf(1_000, 1, 1_000), [1, 1, 1, 2, 1, 1, 1, 2]);
   });
 
   it("does the work of all that wait for it in one pass", async () => {

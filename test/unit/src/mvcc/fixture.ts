@@ -30,6 +30,7 @@ export interface FixtureOptions {
   readonly above?: Backend;
   readonly cacheBytesMax?: number;
   readonly compactionRowsMax?: number;
+  readonly compactionPauseMs?: number;
   readonly checkpoint?: CheckpointSource | null;
   readonly scheduler?: Scheduler;
   readonly compactionObserver?: CompactionObserver;
@@ -53,7 +54,7 @@ export class Fixture {
       checkpoint: options.checkpoint ?? null,
       cacheBytesMax: options.cacheBytesMax ?? 1 << 20,
       compactionRowsMax: options.compactionRowsMax ?? 1000,
-      compactionPauseMs: 0,
+      compactionPauseMs: options.compactionPauseMs ?? 0,
       ...(options.compactionObserver && { compactionObserver: options.compactionObserver }),
       onFatal: (error) => fatal.push(error),
     });
