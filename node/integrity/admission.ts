@@ -36,7 +36,6 @@ export class Admission {
   /** A leader has sent an entry that differs from a committed one here. It lasts until the process ends. */
   #isOverruled = false;
   #startedAtMs: number | null = null;
-  #timer: NodeJS.Timeout | undefined;
 
   constructor(
     context: AdmissionContext,
@@ -163,9 +162,7 @@ export class Admission {
 
   /** Called once the links are open. */
   start(): void {
-    const { config } = this.#context;
     this.#startedAtMs = performance.now();
-    this.#timer = setInterval(() => this.#tick(), config.heartbeatMs);
     this.#maybeAdmit();
   }
 
@@ -179,13 +176,12 @@ export class Admission {
 
   /** Resolves once everything that was seen is saved. */
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
     await this.#recollection.close();
   }
 
-  #tick(): void {
+  /** Called at each heartbeat. */
+  tick(nowMs: number): void {
     const { links, loop } = this.#context;
-    const nowMs = performance.now();
     for (const [id, peer] of this.#peers) {
       if (nowMs - (peer.contested?.lastMs ?? nowMs) > RUNNING_MS) peer.contested = null;
       if (peer.apart !== null) this.#setApart(peer.apart, this.#judge(peer.apart));

@@ -15,6 +15,7 @@ import type { LogRetention } from "./log-retention.ts";
 import { TimeKeeper, type TimeKeeperContext } from "./time-keeper.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { Freshness } from "../follow/freshness.ts";
+import type { Admission } from "../integrity/admission.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 import type { Links } from "../peer/links.ts";
 import type { LeaseHolders } from "../recorder/lease-holders.ts";
@@ -25,6 +26,7 @@ import type { StoreSpace } from "../storage/store-size.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
+  readonly admission: Admission;
   readonly authenticator: Authenticator;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
@@ -98,6 +100,7 @@ export class PeriodicTasks {
     }
     this.#lastTickMs = now;
     this.#context.recorder.onHeartbeat(late);
+    this.#context.admission.tick(now);
     loop.tick();
     this.#context.health.tick(now, late);
     this.#context.redirects.tick(now);

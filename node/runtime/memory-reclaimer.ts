@@ -31,12 +31,12 @@ export interface ProcessMemory {
   collect(): void;
 }
 
-export const RECLAIMER_TICK_MS = 125;
+export const RECLAIMER_TICK_MS = 500;
 const MIB = 1024 * 1024;
 /** Above this share of busy time, the member is serving requests. */
 const IDLE_MAX = 0.1;
 /** The same above this many writes in a tick. Hundreds a second hardly keep a fast processor busy, but all of them would wait. */
-const IDLE_WRITES_MAX = 4;
+const IDLE_WRITES_MAX = 16;
 const IDLE_TICKS = 2;
 /** A starting member is idle while it waits for an election, but should not be blocked. */
 const START_MS = 10_000;
@@ -60,9 +60,9 @@ const ELECTION_PARTS = 4;
 const FIXED_MS = 30;
 const MS_PER_MIB = 1.5;
 /** Factor per tick by which a bad measurement loses weight: half in twenty seconds. */
-const DECAY = 0.995;
+const DECAY = 0.983;
 /** The same for delays by other processes: half in four seconds. */
-const DECAY_OTHERS = 0.98;
+const DECAY_OTHERS = 0.92;
 
 export class MemoryReclaimer {
   readonly #memory: ProcessMemory;

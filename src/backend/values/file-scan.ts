@@ -4,7 +4,7 @@
  */
 import { advise, uncachedParts } from "../../process/read-cached.ts";
 
-/** Linux caches a file in aligned blocks of up to this size, and drops only whole ones. That takes a fraction of a millisecond. */
+/** Linux caches a file in aligned blocks of up to this size, and drops only whole ones. That takes under a millisecond. */
 const STEP_BYTES = 2 * 1024 * 1024;
 
 export class FileScan implements Disposable {

@@ -129,6 +129,22 @@ describe("LevelBackend", () => {
     await backend.close();
   });
 
+  it("an idle store is measured seldom, but at once after a write", async () => {
+    const directory = fresh();
+    const backend = await openStore(directory);
+    const sizes = async (): Promise<number[]> => {
+      const found = new Set<number>();
+      for (let call = 0; call < 25; call++) found.add(await backend.fileBytes());
+      return [...found];
+    };
+    const before = (await sizes()).at(-1) ?? 0;
+    writeFileSync(join(directory, "other"), "x");
+    assert.deepEqual(await sizes(), [before, before + 1]);
+    await backend.commit([put("a", "v".repeat(500))]);
+    assert.ok((await backend.fileBytes()) > before + 500);
+    await backend.close();
+  });
+
   it("a compaction frees deleted records that LevelDB has moved to its last level while a view was open", async () => {
     const backend = await openStore(fresh(), { sliceBytes: 512 * 1024 });
     const keys = Array.from({ length: 200 }, (_, at) => String.fromCharCode(Bucket.keys, 0, at));
