@@ -35,7 +35,7 @@ export function openSha256(bytes: number): Sha256 {
 
 class ThreadSha256 implements Sha256 {
   /** A ring of slots. The thread gets each when it is full. */
-  readonly #memory = new Uint8Array(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
+  readonly #memory = Buffer.from(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
   readonly #worker: Worker;
   /** The part of the current slot that is filled. */
   #from = 0;
@@ -63,7 +63,8 @@ class ThreadSha256 implements Sha256 {
     for (let at = 0; at < bytes.length;) {
       while (this.#unanswered >= SLOTS) await this.#nextAnswer();
       const part = bytes.subarray(at, at + this.#from + SLOT_BYTES - this.#end);
-      this.#memory.set(part, this.#end);
+      // `set` would copy to memory that threads share byte by byte.
+      this.#memory.fill(part, this.#end, this.#end + part.length);
       this.#end += part.length;
       at += part.length;
       if (this.#end < this.#from + SLOT_BYTES) break;
