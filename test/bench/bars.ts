@@ -55,16 +55,16 @@ export const DAY_FIGURES = {
   cpu: "CPU, % of a core",
 } as const;
 
-function dayBars(): (readonly [string, Bar])[] {
-  return Object.values(DAY).flatMap(({ title, ...bounds }) =>
+export const DAY_BARS: ReadonlyMap<string, Bar> = new Map(
+  Object.values(DAY).flatMap(({ title, ...bounds }) =>
     (["p99", "cpu"] as const).flatMap((figure) => {
       if (bounds[figure] === undefined) return [];
       const [floor, goal] = bounds[figure];
       const bar: Bar = { floor, goal, isCost: true, isRelative: true };
       return [[`${title}: ${DAY_FIGURES[figure]}`, bar] as const];
     }),
-  );
-}
+  ),
+);
 
 export const DISK_ROW = "bytes written to disk per byte of value";
 export const MEMORY_ROW = "anonymous memory at the end, MiB";
@@ -74,7 +74,6 @@ export const THREE_MEMBERS = "three members: ";
 /** By the name of the row. */
 export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...Object.values(PHASES).map((bar) => [bar.row, bar] as const),
-  ...dayBars(),
   [DISK_ROW, { floor: 3, goal: 2, check: 5, isCost: true }],
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
   [`${THREE_MEMBERS}put, 1 client`, { floor: 1, goal: 1.3, check: 0.55 }],

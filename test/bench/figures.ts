@@ -54,7 +54,7 @@ export class Figures {
     add(this.#others, figure, side, value);
   }
 
-  /** What a bar judges: for a workload, the ratio of a's rate to b's; otherwise a's own figure, or its ratio. NaN if it was not measured. */
+  /** What a bar judges: the ratio of a to b for a workload or a relative bar, else a's own figure. NaN if it was not measured. */
   figureOf(row: string): number {
     if (this.#bars?.get(row)?.isRelative) return ratio(this.#others.get(row));
     const rate = this.#workloads.get(row)?.get(PER_SECOND);

@@ -21,7 +21,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { buildSlowDisk } from "../support/sickness.ts";
 import { Pki } from "../support/tls.ts";
-import { BARS, KEYS, THREE_MEMBERS } from "./bars.ts";
+import { type Bar, BARS, DAY_BARS, KEYS, THREE_MEMBERS } from "./bars.ts";
 import { failures, measureChecked } from "./check.ts";
 import { Comparison, type Setting } from "./comparison.ts";
 import { compareDay } from "./day.ts";
@@ -34,7 +34,7 @@ import { compareSmall, workloadsWithBars } from "./small-values.ts";
 
 interface Table {
   readonly title: string;
-  readonly hasFloors?: true;
+  readonly bars?: ReadonlyMap<string, Bar>;
   measure(figures: Figures): Promise<void>;
 }
 
@@ -72,13 +72,13 @@ const DISK_DELAY_MS = 2;
 const TABLES: Readonly<Record<string, Table>> = {
   day: {
     title: "An ordinary day of three members with mutual TLS",
-    hasFloors: true,
+    bars: DAY_BARS,
     measure: (figures) =>
       compareDay(figures, { members: 3, ...secure }, rounds, Number(values.seconds ?? 15)),
   },
   plain: {
     title: `One member without TLS, ${keys} keys`,
-    hasFloors: true,
+    bars: BARS,
     async measure(figures) {
       await load(figures, { members: 1 });
       const comparison = new Comparison(figures);
@@ -91,7 +91,7 @@ const TABLES: Readonly<Record<string, Table>> = {
   },
   one: {
     title: `One member with mutual TLS, ${keys} keys`,
-    hasFloors: true,
+    bars: BARS,
     measure: (figures) => load(figures, { members: 1, ...secure }),
   },
   three: {
@@ -129,7 +129,7 @@ async function printTables(names: readonly string[]): Promise<string[]> {
         `no table ${name}: there are ${Object.keys(TABLES).join(", ")}, and sick or size by itself`,
       ];
     console.error(`== ${table.title}`);
-    const figures = new Figures(sides, table.hasFloors ? BARS : null);
+    const figures = new Figures(sides, table.bars);
     const stolenShare = watchSteal();
     await table.measure(figures);
     const stolen = `the hypervisor took ${Math.round(stolenShare() * 100)}% of the CPU time`;

@@ -45,13 +45,17 @@ func day(rate int, beside func(*resource)) func(*resource) result {
 			arrive(during, rate, 1, func(i int) {
 				index, now := indexes[i%len(indexes)], time.Now()
 				sentAt[index].Store(&now)
-				r.write(writes, index, false)
+				ctx, cancel := withDeadline()
+				defer cancel()
+				r.write(ctx, writes, index, false)
 			})
 		})
 		load.Go(func() {
 			arrive(during, rate, 2, func(i int) {
 				key, sent := r.objects[indexes[mix(uint64(i))%uint64(len(indexes))]].key, time.Now()
-				kvs := must(client.Get(background, key)).Kvs
+				ctx, cancel := withDeadline()
+				defer cancel()
+				kvs := must(client.Get(ctx, key)).Kvs
 				expectKeys(key, len(kvs), 1)
 				gets.note(sent, 1, r.check(kvs[0]))
 			})
@@ -70,15 +74,20 @@ func day(rate int, beside func(*resource)) func(*resource) result {
 }
 
 // arrive starts requests at the times of a Poisson process, and waits for all of them. Every run has the same times.
-func arrive(during context.Context, rate int, seed uint64, request func(int)) {
+func arrive(during context.Context, rate int, seed uint64, send func(int)) {
 	var requests sync.WaitGroup
 	gaps, due := rand.New(rand.NewPCG(seed, seed)), time.Now()
 	for i := 0; rate > 0 && during.Err() == nil; i++ {
-		requests.Go(func() { request(i) })
+		requests.Go(func() { send(i) })
 		due = due.Add(time.Duration(gaps.ExpFloat64() * float64(time.Second) / float64(rate)))
 		time.Sleep(time.Until(due))
 	}
 	requests.Wait()
+}
+
+// In a day, requests have the deadline of kube-apiserver's.
+func withDeadline() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(background, time.Minute)
 }
 
 func nothing(*resource) {}

@@ -9,14 +9,14 @@ import (
 )
 
 // write sends the transaction with which kube-apiserver creates, updates or deletes an object.
-func (r *resource) write(m *meter, index int, deletes bool) {
+func (r *resource) write(ctx context.Context, m *meter, index int, deletes bool) {
 	o := &r.objects[index]
 	change, value := clientv3.OpDelete(o.key), []byte(nil)
 	if !deletes {
 		change, value = clientv3.OpPut(o.key, ""), r.value(index, o.version+1)
 		change.WithValueBytes(value)
 	}
-	txn := client.Txn(background).If(clientv3.Compare(clientv3.ModRevision(o.key), "=", o.revision)).Then(change)
+	txn := client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(o.key), "=", o.revision)).Then(change)
 	if o.version > 0 {
 		txn = txn.Else(clientv3.OpGet(o.key))
 	}
@@ -104,7 +104,7 @@ func (r *resource) watched(writes func(*meter)) result {
 
 func (r *resource) writeEach(indexes []int, deletes bool) result {
 	return r.watched(func(m *meter) {
-		inParallel(*callers, len(indexes), func(i int) { r.write(m, indexes[i], deletes) })
+		inParallel(*callers, len(indexes), func(i int) { r.write(background, m, indexes[i], deletes) })
 	})
 }
 
@@ -130,7 +130,7 @@ func soak(r *resource) result {
 						time.Sleep(min(due, *interval) - time.Since(m.began))
 					}
 					if time.Since(m.began) < *interval {
-						r.write(m, indexes[i], false)
+						r.write(background, m, indexes[i], false)
 					}
 				})
 			}

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { BARS, MEMORY_ROW } from "../../bench/bars.ts";
+import { BARS, DAY_BARS, MEMORY_ROW } from "../../bench/bars.ts";
 import { failures } from "../../bench/check.ts";
 import { Figures } from "../../bench/figures.ts";
 
@@ -23,6 +23,17 @@ describe("the benchmark's verdict", () => {
     const slow = figuresOf([1.4, 3, 1.49], 201);
     assert.deepEqual(slow.missedFloors(), ["create", MEMORY_ROW]);
     assert.match(slow.tables(), /^\| create \|.*\| 1\.49 \| \*\*1\.5 MISSED\*\* \|/m);
+  });
+
+  it("a cost of an ordinary day is judged by its ratio", () => {
+    const row = "idle: CPU, % of a core";
+    const missed = (quorate: number, etcd: number): string[] => {
+      const figures = new Figures({ a: "quorate", b: "etcd" }, DAY_BARS);
+      figures.note(row, "a", quorate);
+      figures.note(row, "b", etcd);
+      return figures.missedFloors();
+    };
+    assert.deepEqual([missed(4, 5), missed(0.5, 0.4)], [[], [row]]);
   });
 
   it("the check allows a margin, and fails the rows that were not measured", () => {
