@@ -11,7 +11,8 @@ export async function compareDay(
   rounds: number,
   seconds: number,
 ): Promise<void> {
-  const phases = ["create", ...Object.keys(DAY)].join();
+  // On an ordinary day, V8 has compiled the member's code long ago.
+  const phases = ["create", "warm-up", ...Object.keys(DAY)].join();
   const flags = [`--keys=${DAY_KEYS}`, `--phases=${phases}`, `--interval=${seconds}s`];
   for (let round = 0; round < rounds; round++) {
     for (const side of sidesInTurn(round)) {

@@ -2,6 +2,7 @@
  * Compares Quorate with etcd, and prints the Markdown tables of docs/performance.md, which explains the method.
  *
  *   npm run bench -- [TABLE…] [--rounds 3] [--keys 60000] [--json FILE] [--a quorate] [--b etcd]
+ *   npm run bench -- day [--seconds 15]
  *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
  *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--jobs 1] [--b none] [--logs FOLDER] [--json FILE]
  *   npm run bench -- size [--keys 600000] [--value-kib 2,10] [--memory-mib 1024] [--seconds 240] [--b none] [--json FILE]
