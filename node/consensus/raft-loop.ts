@@ -36,6 +36,8 @@ const BYTES_PER_CLOCK_READ = 16_384;
  * A flush within the turn would not do: a TLS socket takes one write in each iteration of the event loop.
  */
 const APPLY_SLICE_BYTES = 65_536;
+/** That limit ends for entries that were committed so long ago. A follower with long turns would otherwise never catch up. */
+const APPLY_LAG_MS = 100;
 /**
  * One of so many lone proposals waits for others anyway. A single member with a fast disk completes a write before it reads the
  * next socket, so each of many clients would seem alone, and get a sync of its own.
@@ -296,6 +298,7 @@ export class RaftLoop {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
       const before = this.#applied;
       const more = this.#applyUntil(until);
+      this.#maybeDropApplied();
       if (this.#applied > before) this.#raft.step({ kind: "applied", index: this.#applied });
       this.reads.release(this.#applied, now);
       if (more) {
@@ -455,16 +458,26 @@ export class RaftLoop {
         bytes = 0;
         const now = this.#options.clock.now();
         this.#endApply(now);
-        if (now >= until || sliceBytes >= APPLY_SLICE_BYTES) break;
+        if (now >= until) break;
+        if (sliceBytes < APPLY_SLICE_BYTES) continue;
+        if (!this.#isLagging(now)) break;
+        sliceBytes = 0;
       }
     }
     if (sinceClock > 0) this.#endApply(this.#options.clock.now());
-    if (this.#committedAt < this.#committed.length) return true;
-    if (this.#committedAt > 0) {
-      this.#committed = [];
-      this.#committedAt = 0;
-    }
-    return false;
+    return this.applyBacklog > 0;
+  }
+
+  #isLagging(now: number): boolean {
+    const committedAtMs = this.timeline.committed.passedAt(this.#applied);
+    return committedAtMs === null || now - committedAtMs > APPLY_LAG_MS;
+  }
+
+  /** Under load the queue never runs empty. Waiting for half of it keeps the copying in proportion to the entries. */
+  #maybeDropApplied(): void {
+    if (this.#committedAt === 0 || this.#committedAt < this.applyBacklog) return;
+    this.#committed = this.#committed.slice(this.#committedAt);
+    this.#committedAt = 0;
   }
 
   /** Returns whether the current entry has to wait for the disk. */

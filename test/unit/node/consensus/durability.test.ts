@@ -1,9 +1,23 @@
 /** What the Raft loop may do only once its log is on disk, and what it must find there later. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { collectGarbage } from "../../../../src/process/collect-garbage.ts";
 import { id, index, term } from "../../src/raft/member.ts";
 import { state } from "../../src/wal/harness.ts";
-import { Cluster } from "./loop-member.ts";
+import { Cluster, type Member } from "./loop-member.ts";
+
+/** The follower has missed twelve large entries, and gets all of them with the next ticks. */
+async function withBacklog(): Promise<{ cluster: Cluster; leader: Member; follower: Member }> {
+  const cluster = await Cluster.of(3);
+  const [leader, follower] = [await cluster.elect(0), cluster.member(1)];
+  cluster.isolate(follower);
+  for (let at = 0; at < 12; at++) {
+    leader.put("key", "v".repeat(20_000));
+    await cluster.settle();
+  }
+  cluster.heal();
+  return { cluster, leader, follower };
+}
 
 describe("a member", () => {
   it("sends its vote only once it is durable", async () => {
@@ -31,16 +45,34 @@ describe("a member", () => {
   }
 
   it("applies a batch of large entries in several turns, so that the first replies leave early", async () => {
-    const cluster = await Cluster.of(3);
-    const [leader, follower] = [await cluster.elect(0), cluster.member(1)];
-    cluster.isolate(follower);
-    for (let at = 0; at < 12; at++) {
-      leader.put("key", "v".repeat(20_000));
-      await cluster.settle();
-    }
-    cluster.heal();
+    const { cluster, follower } = await withBacklog();
     await cluster.tick(2);
     assert.deepEqual([follower.version("key"), follower.appliedInTurnMax], [12, 4]);
+    await cluster.close();
+  });
+
+  it("applies more in a turn if other work makes its turns so long that it falls behind", async () => {
+    const { cluster, follower } = await withBacklog();
+    follower.onTurnEnd = () => (cluster.nowMs += 200);
+    await cluster.tick(2);
+    assert.deepEqual([follower.version("key"), follower.appliedInTurnMax], [12, 8]);
+    await cluster.close();
+  });
+
+  it("frees applied entries although others still wait, as they always do under load", async () => {
+    const { cluster, leader, follower } = await withBacklog();
+    const sent: WeakRef<object>[] = [];
+    cluster.onMessage = (message) => {
+      if (message.kind === "append" && message.to === follower.id)
+        sent.push(...message.entries.map((entry) => new WeakRef(entry)));
+    };
+    follower.onTurnEnd = () => {
+      if (follower.version("key") === 8) follower.loop.stop();
+    };
+    await cluster.tick(2);
+    leader.raft.trim(0);
+    collectGarbage();
+    assert.equal(sent.filter((entry) => entry.deref() !== undefined).length, 4);
     await cluster.close();
   });
 

@@ -11,6 +11,7 @@ import { MemoryBackend } from "../../../support/memory-backend.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
 import { StateMachine } from "../../../../src/state-machine/state-machine.ts";
+import type { Message } from "../../../../src/raft/message.ts";
 import { Raft } from "../../../../src/raft/raft.ts";
 import {
   EntryKind,
@@ -40,6 +41,8 @@ export class Cluster {
   nowMs = 0;
   /** How long each entry takes to apply. */
   applyMs = 0;
+  /** Called before each message is delivered. */
+  onMessage: (message: Message) => void = () => {};
   isStoreFull = false;
   /** The members whose disks complete nothing, and the operations that wait. */
   readonly heldDisks: Map<MemberId, (() => void)[]> = new Map();
@@ -123,6 +126,7 @@ export class Member {
   readonly wal: Wal;
   /** Called when the role changes, as the lease manager is in a real member. */
   onRole: (leads: boolean) => void = () => {};
+  onTurnEnd: () => void = () => {};
   onSnapshot: () => void = () => {
     throw new Error("these members send no snapshots");
   };
@@ -201,6 +205,7 @@ export class Member {
         send: (messages) => {
           for (const message of messages) {
             if (cluster.cut.has(`${id}>${message.to}`)) continue;
+            cluster.onMessage(message);
             cluster.members.find((of) => of.id === message.to)?.loop.receive(message);
           }
         },
@@ -210,6 +215,7 @@ export class Member {
           this.turns++;
           this.appliedInTurnMax = Math.max(this.appliedInTurnMax, applied - this.#appliedBefore);
           this.#appliedBefore = applied;
+          this.onTurnEnd();
         },
       },
       clock: { now: () => cluster.nowMs },
