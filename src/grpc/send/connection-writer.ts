@@ -159,6 +159,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** Closes the socket after the next flush. */
   endAfterFlush(): void {
     this.#endAfterFlush = true;
+    // A write after the end would destroy the socket, with all that it has not sent yet.
+    this.#owesPong = false;
     this.touch();
   }
 

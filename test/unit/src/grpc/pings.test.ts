@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
-import { FrameType } from "../../../../src/grpc/frame.ts";
+import { FrameType, MESSAGE_PREFIX_BYTES } from "../../../../src/grpc/frame.ts";
 import { startEcho, type EchoServer } from "./support/echo-server.ts";
-import { frame, RawClient, unaryRequest } from "./support/raw-client.ts";
+import { frame, RawClient, settings, unaryRequest, windowUpdate } from "./support/raw-client.ts";
 
 const GO_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
+const INITIAL_WINDOW_SIZE = 4;
 const PAYLOADS = [1, 2].map((fill) => Buffer.alloc(8, fill));
 
 describe("the answer to a PING", () => {
@@ -47,6 +48,24 @@ describe("the answer to a PING", () => {
     await raw.next(FrameType.ping, 0);
     raw.write(ping(GO_PING));
     await raw.until(() => answers().length === 2, "the second answer");
+  });
+
+  it("does not cut off the last reply of a connection that was drained while it waited", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    // More than the kernel takes at once, and less than the windows.
+    const reply = Buffer.alloc(8 << 20);
+    const windows = [settings([[INITIAL_WINDOW_SIZE, 1 << 30]]), windowUpdate(0, 1 << 30)];
+    raw.write(...windows, ping(GO_PING), unaryRequest(1, "/t.T/Hold", Buffer.from("x")));
+    const drained = echo.server.drain(60_000);
+    raw.write(frame(FrameType.ping, 1, 0, (await raw.next(FrameType.ping, 0)).payload));
+    await raw.until(() => raw.of(FrameType.goaway, 0).length === 2, "the second GOAWAY");
+    echo.held[0]?.reply(reply);
+    echo.server.flush();
+    t.mock.timers.tick(1_000);
+    t.mock.timers.reset();
+    await raw.until(() => raw.closed, "the end");
+    await drained;
+    assert.equal(raw.body(1).length, MESSAGE_PREFIX_BYTES + reply.length);
   });
 
   it("does not wait for a slow reply", async () => {
