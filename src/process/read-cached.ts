@@ -1,5 +1,5 @@
 /** Reads from the page cache without waiting for the disk, and tells Linux what to keep there. Node has no functions for that. */
-import { constants as flags } from "node:fs";
+import { constants as flags, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { type CFunction, type Koffi, loadKoffi } from "../base/koffi.ts";
 
@@ -22,7 +22,8 @@ interface Library {
   readonly fcntl: CFunction;
   readonly fadvise: CFunction;
   readonly mmap: CFunction;
-  readonly mincore: CFunction;
+  /** Null if the call might end the process. */
+  readonly mincore: CFunction | null;
   readonly munmap: CFunction;
   readonly pageBytes: number;
 }
@@ -63,7 +64,7 @@ export function advise(fd: number, advice: keyof typeof POSIX_FADV, from = 0, le
 /** The parts [from, end) of the first `size` bytes that are not in the page cache, in order. None if the system cannot tell. */
 export function uncachedParts(fd: number, size: number): { from: number; end: number }[] {
   load();
-  if (!library) return [];
+  if (!library?.mincore) return [];
   const { mmap, mincore, munmap, pageBytes } = library;
   const address = mmap(0, size, PROT_READ, MAP_SHARED, fd, 0);
   if (address === -1) return [];
@@ -80,6 +81,16 @@ export function uncachedParts(fd: number, size: number): { from: number; end: nu
   return parts;
 }
 
+/** systemd's usual list of system calls, `@system-service`, lacks `mincore`. Unlike a container's filter, it kills for a call. */
+function isFilteredService(): boolean {
+  if (process.env["INVOCATION_ID"] === undefined) return false;
+  try {
+    return !/^Seccomp:\s+0$/m.test(readFileSync("/proc/self/status", "latin1"));
+  } catch {
+    return true;
+  }
+}
+
 function load(): void {
   if (library !== undefined) return;
   library = null;
@@ -93,7 +104,7 @@ function load(): void {
       fcntl: libc.func("int fcntl(int, int, int)"),
       fadvise: libc.func("int posix_fadvise(int, int64_t, int64_t, int)"),
       mmap: libc.func("intptr_t mmap(intptr_t, size_t, int, int, int, int64_t)"),
-      mincore: libc.func("int mincore(intptr_t, size_t, void *)"),
+      mincore: isFilteredService() ? null : libc.func("int mincore(intptr_t, size_t, void *)"),
       munmap: libc.func("int munmap(intptr_t, size_t)"),
       pageBytes: libc.func("int getpagesize()")(),
     };

@@ -14,6 +14,7 @@ import type { Key } from "../../../../src/base/bytes.ts";
 import { encodeRecord } from "../../../../src/mvcc/record.ts";
 import { advise, uncachedParts } from "../../../../src/process/read-cached.ts";
 import { MemoryBackend } from "../../../support/memory-backend.ts";
+import { run } from "../../../support/tools.ts";
 
 const MIB = 2 ** 20;
 const VALUE_BYTES = 8000;
@@ -83,7 +84,29 @@ const SCANS: Readonly<Record<string, (backend: Backend) => Promise<void>>> = {
   },
 };
 
+/** Scans a file under a seccomp filter that kills the process for `mincore`, as systemd's `SystemCallFilter=@system-service` does. */
+const FILTERED_SCAN = `
+import { openSync } from "node:fs";
+import { FileScan } from "${new URL("../../../../src/backend/values/file-scan.ts", import.meta.url).href}";
+import { loadKoffi } from "${new URL("../../../../src/base/koffi.ts", import.meta.url).href}";
+const [LOAD, IF_EQUAL_ELSE_SKIP, RETURN, KILL, ALLOW] = [0x20, 0x0100_0015, 6, 0x8000_0000, 0x7fff_0000];
+const [SET_NO_NEW_PRIVS, SET_SECCOMP, MODE_FILTER, MINCORE] = [38, 22, 2, { x64: 27, arm64: 232 }[process.arch]];
+const filter = new Uint32Array(new ArrayBuffer(32));
+filter.set([LOAD, 0, IF_EQUAL_ELSE_SKIP, MINCORE, RETURN, KILL, RETURN, ALLOW]);
+const koffi = loadKoffi();
+const prctl = koffi.load(null).func("int prctl(int, long, void *, long, long)");
+prctl(SET_NO_NEW_PRIVS, 1, null, 0, 0);
+const result = prctl(SET_SECCOMP, MODE_FILTER, BigUint64Array.of(4n, koffi.address(filter)), 0, 0);
+new FileScan({ fd: openSync(process.execPath) }, 4096)[Symbol.dispose]();
+console.log(result);`;
+
 describe("the page cache", () => {
+  it("is not asked about in a service whose system calls systemd filters", async () => {
+    const command = [process.execPath, "--input-type=module", "--eval", FILTERED_SCAN];
+    const { code, stdout, stderr } = await run(command, { env: { INVOCATION_ID: "1" } });
+    assert.deepEqual([code, stdout], [0, "0\n"], stderr);
+  });
+
   for (const [name, scan] of Object.entries(SCANS)) {
     it(`keeps what clients have read, and nothing of ${name}`, async () => {
       await using store = await coldStore();
