@@ -6,7 +6,7 @@ metadata:
 spec:
   replicas: 5
   version: 0.2.0
-  layoutRevision: v1
+  layoutRevision: v2
   storage:
     size: 50Gi
     storageClassName: fast
