@@ -23,6 +23,7 @@ const OWN_FILES: readonly string[] = [
   "operator/process.ts",
   "src/api/generate/",
   "src/backend/",
+  "src/process/read-cached.ts",
 ];
 
 it("only the reader of users' files reads a file that Quorate did not write", () => {

@@ -84,7 +84,7 @@ const SCANS: Readonly<Record<string, (backend: Backend) => Promise<void>>> = {
   },
 };
 
-/** Scans a file under a seccomp filter that kills the process for `mincore`, as systemd's `SystemCallFilter=@system-service` does. */
+/** Scans a file under a seccomp filter that kills the process for `mincore`, like `SystemCallFilter=@system-service`. */
 const FILTERED_SCAN = `
 import { openSync } from "node:fs";
 import { FileScan } from "${new URL("../../../../src/backend/values/file-scan.ts", import.meta.url).href}";
