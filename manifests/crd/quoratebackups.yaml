@@ -199,7 +199,7 @@ spec:
                   description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
               description: "What to save, and where to. Cannot be changed: create another QuorateBackup."
               x-kubernetes-validations:
-                - rule: self == oldSelf
+                - rule: has(self.clusterRef) == has(oldSelf.clusterRef) && (!has(self.clusterRef) || self.clusterRef == oldSelf.clusterRef) && has(self.source) == has(oldSelf.source) && (!has(self.source) || self.source == oldSelf.source) && has(self.destination) == has(oldSelf.destination) && (!has(self.destination) || self.destination == oldSelf.destination) && has(self.compression) == has(oldSelf.compression) && (!has(self.compression) || self.compression == oldSelf.compression) && has(self.verify) == has(oldSelf.verify) && (!has(self.verify) || self.verify == oldSelf.verify) && has(self.deletionPolicy) == has(oldSelf.deletionPolicy) && (!has(self.deletionPolicy) || self.deletionPolicy == oldSelf.deletionPolicy) && (has(self.activeDeadlineSeconds) == has(oldSelf.activeDeadlineSeconds) && (!has(self.activeDeadlineSeconds) || self.activeDeadlineSeconds == oldSelf.activeDeadlineSeconds) || !has(self.activeDeadlineSeconds) && oldSelf.activeDeadlineSeconds == 900)
                   message: "spec cannot be changed: it says what this backup was made from; create another QuorateBackup"
             status:
               type: object

@@ -12,6 +12,7 @@ import {
   localReference,
   observedGeneration,
   timeZone,
+  unchanged,
 } from "./shared.ts";
 
 const TEXT = { maxLength: 32768 } as const;
@@ -93,11 +94,24 @@ export function backupSpec(doc: string): ObjectNode {
   );
 }
 
+const BACKUP = backupSpec(
+  "What to save, and where to. Cannot be changed: create another QuorateBackup.",
+);
+/** 0.1.0 stored a deadline of 900 as the default. `kubectl replace` with the same manifest removes it, which is no change. */
+const DROPS_STORED_DEADLINE =
+  "!has(self.activeDeadlineSeconds) && oldSelf.activeDeadlineSeconds == 900";
+
 export const BACKUP_SPEC: ObjectNode = {
-  ...backupSpec("What to save, and where to. Cannot be changed: create another QuorateBackup."),
+  ...BACKUP,
   rules: [
     {
-      rule: "self == oldSelf",
+      rule: Object.keys(BACKUP.fields)
+        .map((field) =>
+          field === "activeDeadlineSeconds"
+            ? `(${unchanged(field)} || ${DROPS_STORED_DEADLINE})`
+            : unchanged(field),
+        )
+        .join(" && "),
       message:
         "spec cannot be changed: it says what this backup was made from; create another QuorateBackup",
     },

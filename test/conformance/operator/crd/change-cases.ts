@@ -131,6 +131,15 @@ function backups(): readonly Case[] {
   const table = new Table(QUORATE_BACKUP);
   const says = "create another QuorateBackup";
   table.acceptChange("a backup that stays as it is", {}, { verify: true, compression: "Gzip" });
+  const [stored, none] = [{ activeDeadlineSeconds: 900 }, { activeDeadlineSeconds: undefined }];
+  table.acceptChange("a backup without the deadline that 0.1.0 has stored", stored, none);
+  table.refuseChange(
+    "a backup keeps another deadline",
+    { activeDeadlineSeconds: 60 },
+    none,
+    "spec",
+    says,
+  );
   const changes: Readonly<Record<string, Edits>> = {
     "of another cluster": { "clusterRef.name": "other" },
     "to another store": { "destination.storeRef.name": "other" },
