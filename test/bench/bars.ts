@@ -78,7 +78,7 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
   [`${THREE_MEMBERS}put, 1 client`, { floor: 1, goal: 1.3, check: 0.55 }],
   [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2, check: 0.85 }],
-  // Small values on one member: about two thirds of the ratios in docs/performance.md.
+  // Small values on one member: about two thirds of the usual ratios of `npm run bench -- small`.
   ["put, 100 clients", { check: 1.1 }],
   ["linearizable get, 100 clients", { check: 1.4 }],
   ["transaction of 4 puts, 100 clients", { check: 0.9 }],
