@@ -1,6 +1,6 @@
 /**
  * Starts a member under an operator, and stops it if the boot file says so. The file is read once a second, before and
- * while the member runs. Its rules are in `docs/architecture.md`.
+ * while the member runs. Its rules are in `operator/DESIGN.md`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * The boot protocol between the operator and the members that it runs. The operator writes a boot file for each member, and the
- * member reports its state as JSON at `/boot`. docs/architecture.md explains the terms. 64-bit ids are lowercase hexadecimal
+ * member reports its state as JSON at `/boot`. operator/DESIGN.md explains the terms. 64-bit ids are lowercase hexadecimal
  * strings.
  */
 import type { Formats } from "../base/releases.ts";

@@ -12,7 +12,7 @@ describe("test/e2e/support/guards.ts", () => {
   it("lists every rule of the operator, and every reason for which it stops", () => {
     const keys = [...Object.keys(GUARDS), ...REPORTS];
     const listed = new Set(keys.flatMap((key) => key.split(/[,:] /)));
-    const rules = read("docs/architecture.md").match(/operator-\d+/g) ?? assert.fail("no rules");
+    const rules = read("operator/DESIGN.md").match(/operator-\d+/g) ?? assert.fail("no rules");
     const missing = [...rules, ...Object.keys(STALLED_REASONS)].filter((name) => !listed.has(name));
     assert.deepEqual(missing, []);
   });

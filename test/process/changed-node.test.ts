@@ -1,4 +1,4 @@
-/** The fallbacks for a Node whose private interfaces have changed. docs/development.md lists them. */
+/** The fallbacks for a Node whose private interfaces have changed. node/DESIGN.md lists them. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";

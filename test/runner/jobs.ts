@@ -1,4 +1,4 @@
-/** Turns test files into jobs, by the `// @` lines at their top. docs/testing.md explains those lines. */
+/** Turns test files into jobs, by the `// @` lines at their top. test/README.md explains those lines. */
 import type { SourceFile } from "../conventions/scan.ts";
 import { FOLDER_NEEDS, NEEDS } from "./needs.ts";
 

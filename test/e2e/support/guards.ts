@@ -6,7 +6,7 @@
 /** A file in test/e2e, and a part of a test's title. */
 type Test = readonly [file: string, title: string];
 
-/** A key is a rule in docs/architecture.md or a reason in operator/api/reasons.ts, if the guard has one, and what it does. */
+/** A key is a rule in operator/DESIGN.md or a reason in operator/api/reasons.ts, if the guard has one, and what it does. */
 export const GUARDS: Readonly<Record<string, Test>> = {
   "operator-1, Stranger: one learner": ["guards", "add no member beside a learner"],
   "operator-2, AwaitMembers: a quorum stays": ["guards", "nor remove a second member"],
