@@ -83,7 +83,7 @@ describe("monitoring", () => {
   });
 
   it("has only alerts that the manual explains", () => {
-    const manual = readFileSync(new URL("../../docs/monitoring.md", import.meta.url), "utf8");
+    const manual = readFileSync(new URL("../../docs/troubleshooting.md", import.meta.url), "utf8");
     const own = rulesOf({ namespace: "data", name: "kv" }).flatMap(({ rules }) => rules);
     const names = [...readRules(), ...readRules(OPERATOR_ALERTS_FILE), ...own].map(
       ({ alert }) => alert,

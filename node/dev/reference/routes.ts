@@ -11,7 +11,7 @@ or \`--listen-client-http-urls\` if it is set. \`--listen-metrics-urls\` serves 
 const PLAIN = "These answer to GET and HEAD. Another method gets 405, another path 404.";
 
 const PROFILES =
-  "With `--enable-pprof`, these answer to GET with a [profile](../traces.md#profiles) for `go tool pprof`.";
+  "With `--enable-pprof`, these answer to GET with a [profile](../monitoring.md#take-a-profile) for `go tool pprof`.";
 
 const GATEWAY = `Each takes a POST with the RPC's request as JSON. A reply with \`stream\` is one JSON object a line, for as long as the
 call lasts. \`/v3beta/\` works as \`/v3/\` does.`;
