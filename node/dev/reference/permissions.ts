@@ -2,7 +2,7 @@
 import { accessOf, ALL_RPCS } from "../../rpc/rpcs.ts";
 import { code, GENERATED, page, table } from "./markdown.ts";
 
-const INTRODUCTION = `What a call needs while authentication is enabled. [Users and roles](../users-and-roles.md) explains roles and
+const INTRODUCTION = `What a call needs while authentication is enabled. [Users and roles](../tls.md#enable-authentication) explains roles and
 permissions. The role \`root\` may call everything.`;
 
 export function permissionsPage(): string {
