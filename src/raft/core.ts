@@ -19,6 +19,8 @@ export interface RaftConfig {
   readonly electionTicks: number;
   /** Invariant: heartbeatTicks < electionTicks. */
   readonly heartbeatTicks: number;
+  /** Whether a follower that is in touch may have to wait twice as long for a heartbeat. Default false. */
+  readonly skipsHeartbeats?: boolean;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   /** Index up to which the state machine is durable at start. */
@@ -121,8 +123,6 @@ export interface LeaderRole {
   suspensionIndex: Index;
   /** Data bytes of this term's entries that are not yet handed out as committed. */
   uncommittedBytes: number;
-  /** Heartbeats must be sent with the next Ready. */
-  heartbeatDue: boolean;
   /** Reads of this turn, and earlier ones that wait for this term's first commit. */
   newReads: PendingRead[];
   /** Batches that wait for a quorum, by ascending context. */

@@ -201,7 +201,6 @@ function becomeLeader(core: Core): void {
     pendingMembershipIndex: log.last,
     suspensionIndex: termStart,
     uncommittedBytes: 0,
-    heartbeatDue: false,
     newReads: [],
     readBatches: [],
     lastReadContext: 0,

@@ -4,6 +4,7 @@ import type { Core, LeaderRole, Proposal, StepOutcome } from "./core.ts";
 import { becomeFollower, trackMembers } from "./election.ts";
 import { isVoter } from "./membership.ts";
 import type { AppendReply, HeartbeatReply } from "./message.ts";
+import type { Progress } from "./progress.ts";
 import { batchReads, confirmReads, onReadAck } from "./read-index.ts";
 import { maybeCommit, sendAppends, sendHeartbeats } from "./replication.ts";
 import { quorumReached } from "./suspension.ts";
@@ -32,10 +33,29 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
   tickTransfer(core, leader);
   if (core.heartbeatElapsed < config.heartbeatTicks) return;
   core.heartbeatElapsed = 0;
-  leader.heartbeatDue = true;
+  for (const progress of leader.others) {
+    if (!maySkip(core, leader, progress)) progress.heartbeatDue = true;
+    progress.hasReplied = false;
+  }
   core.dirty = true;
   // The target ignores the request to campaign until it has applied the removal, so the request is repeated.
   if (core.removed) checkTransfer(core, leader);
+}
+
+/**
+ * A follower that is up to date, and has exchanged messages in the last interval, can do without this heartbeat. So a busy leader
+ * sends few of them, and an idle one sends every other.
+ */
+function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
+  const { heartbeatTicks, skipsHeartbeats = false } = core.config;
+  return (
+    skipsHeartbeats &&
+    core.ticks - progress.sentTick <= heartbeatTicks &&
+    progress.hasReplied &&
+    progress.state === "replicate" &&
+    progress.match === core.log.last &&
+    leader.readBatches.length === 0
+  );
 }
 
 /** Whether a quorum was heard from since the last call. */
@@ -84,6 +104,7 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
   if (progress === undefined) return;
   const { log } = core;
   progress.recentlyActive = true;
+  progress.hasReplied = true;
   core.dirty = true;
   if (message.rejected) {
     // The hint is the greatest index at which the follower's term is not above that of our probe. If our term there is higher,
@@ -110,6 +131,7 @@ export function onHeartbeatReply(core: Core, leader: LeaderRole, message: Heartb
   const progress = leader.progress.get(message.from);
   if (progress === undefined) return;
   progress.recentlyActive = true;
+  progress.hasReplied = true;
   progress.waiting = false;
   core.dirty = true;
   // The follower is alive but lacks entries: test a full window, or repeat a lost probe, with an empty append if need be.
@@ -176,7 +198,6 @@ export function flushLeader(core: Core, leader: LeaderRole): void {
   batchReads(core, leader);
   if (!leader.voteDurable) return;
   sendAppends(core, leader);
-  if (leader.heartbeatDue) sendHeartbeats(core, leader);
-  leader.heartbeatDue = false;
+  sendHeartbeats(core, leader);
   sendTimeoutNow(core, leader);
 }

@@ -47,6 +47,12 @@ export class Progress {
   recentlyActive: boolean;
   /** Highest read context echoed in this term. */
   readAck = 0;
+  /** A heartbeat must be sent with the next Ready. */
+  heartbeatDue = false;
+  /** The tick in which the last append or heartbeat was sent. */
+  sentTick = 0;
+  /** Heard from in this heartbeat interval. */
+  hasReplied = false;
 
   constructor(id: MemberId, next: Index, options: ProgressOptions) {
     this.id = id;

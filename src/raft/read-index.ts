@@ -92,7 +92,7 @@ export function batchReads(core: Core, leader: LeaderRole): void {
   if (reads.length === 0) return;
   leader.lastReadContext++;
   leader.readBatches.push({ context: leader.lastReadContext, index, reads });
-  leader.heartbeatDue = true;
+  for (const progress of leader.others) progress.heartbeatDue = true;
 }
 
 /** The reply belongs to this term: `Raft` drops replies of earlier terms. */

@@ -64,6 +64,7 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
   if (wanted) progress.sent(slice.entries.length, slice.bytes);
   else progress.sent(0, 0);
   progress.sentCommit = log.committed;
+  progress.sentTick = core.ticks;
   return true;
 }
 
@@ -100,11 +101,14 @@ function sendSnapshot(core: Core, progress: Progress): void {
   core.send.push({ kind: "snapshot", from: core.id, to: progress.id, term: core.term, mark });
 }
 
-/** Sends heartbeats, with the context of the newest read batch that waits. */
+/** Sends the heartbeats that are due, with the context of the newest read batch that waits. */
 export function sendHeartbeats(core: Core, leader: LeaderRole): void {
   const { log, id: from, term } = core;
   const context = leader.readBatches.length > 0 ? leader.lastReadContext : 0;
   for (const progress of leader.others) {
+    if (!progress.heartbeatDue) continue;
+    progress.heartbeatDue = false;
+    progress.sentTick = core.ticks;
     // Not beyond the known match: the rest of the follower's log may differ from ours.
     const commit = Math.min(progress.match, log.committed) as Index;
     core.send.push({ kind: "heartbeat", from, to: progress.id, term, commit, context });

@@ -46,6 +46,7 @@ class Cluster {
       random: this.random,
       preVote: this.random.next() < 0.5,
       checkQuorum: this.random.next() < 0.5,
+      skipsHeartbeats: this.random.next() < 0.5,
       inflightMessagesMax: this.random.between(1, 6),
       appendBytesMax: this.random.between(1, 20),
       uncommittedBytesMax: 200,
