@@ -25,6 +25,7 @@ import { SNAPSHOT_FORMAT } from "../peer/snapshot-format.ts";
 import { SnapshotInbox } from "../peer/snapshot-inbox.ts";
 import type { SnapshotTarget } from "../peer/snapshot-receiver.ts";
 import { sendSnapshot } from "../peer/snapshot-sender.ts";
+import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;
 const NOT_FOLLOWED = "this member does not follow the sender";
@@ -40,6 +41,7 @@ export interface SnapshotTransferContext {
   readonly peers: PeerCalls;
   readonly links: Links;
   readonly admission: Pick<Admission, "accepts" | "isApart">;
+  readonly storeFormat: Pick<FormatKeeper, "isSettled" | "onSettledLeader">;
   openMachine(backend: Backend): Promise<StateMachine>;
   raftStatus(): RaftStatus;
 }
@@ -150,7 +152,8 @@ export class SnapshotTransfer implements SnapshotTarget {
     const from = (header.handshake?.from ?? 0n) as MemberId;
     this.#received = this.#context.stats.received.begin(from, performance.now());
     try {
-      const { config, dataDir, machine } = this.#context;
+      const { config, dataDir, machine, storeFormat } = this.#context;
+      if (header.isFormatSettled) storeFormat.onSettledLeader();
       const { separates } = machine.backend.values;
       const path = dataDir.createIncomingStore();
       return { path, backend: await openStore(path, { ...config, separates }) };
@@ -235,6 +238,7 @@ export class SnapshotTransfer implements SnapshotTarget {
           mark: { index: sealed.appliedIndex, term: sealed.term, membership: null },
           format: SNAPSHOT_FORMAT,
           streamId: randomBytes(8).readBigUInt64BE(),
+          isFormatSettled: this.#context.storeFormat.isSettled,
         });
         logger.info({ peer: to, index: sealed.appliedIndex }, "sending snapshot to peer");
         const size = await sendSnapshot(() => peers.clientOf(to), header, sealed.view, signal);

@@ -24,13 +24,15 @@ export interface FormatFacts {
   readonly hasOlderMember: boolean;
   /** For how long the cluster has had a leader, and all its members have been connected and able to read format 2. */
   readonly settledMs: number;
+  /** This member has no data yet, and gets them from a leader that has settled on format 2. */
+  readonly joinsFormat2: boolean;
 }
 
 export function planStoreFormat(facts: FormatFacts): StoreFormat {
   if (facts.flag === "1" || facts.isDowngrading) return 1;
   if (facts.flag === "2") return 2;
   if (facts.hasOlderMember) return 1;
-  return facts.settledMs >= SETTLE_MS ? 2 : facts.current;
+  return facts.joinsFormat2 || facts.settledMs >= SETTLE_MS ? 2 : facts.current;
 }
 
 export interface FormatContext extends Pick<
@@ -65,12 +67,23 @@ export class FormatKeeper {
     return this.#target !== null;
   }
 
+  /** Whether this member has chosen format 2 by itself. With the flag, it may be ahead of the others. */
+  get isSettled(): boolean {
+    const { config, machine } = this.#context;
+    return config.storeFormat === "auto" && machine.backend.values.separates;
+  }
+
+  /** Called before the snapshot of such a leader is stored, so that a new member need not write its data twice. */
+  onSettledLeader(): void {
+    if (this.#context.machine.members.list().length === 0) this.tick(performance.now(), true);
+  }
+
   /** Called at the start, and then once a second. */
-  tick(nowMs: number): void {
+  tick(nowMs: number, joinsFormat2: boolean = false): void {
     const { dataDir, machine } = this.#context;
     const { values } = machine.backend;
     const before = this.#format;
-    const facts = this.#observe(nowMs);
+    const facts = { ...this.#observe(nowMs), joinsFormat2 };
     const planned = planStoreFormat(facts);
     const wanted = planned > facts.current && !this.#hasRoom() ? facts.current : planned;
     values.pauseConversion(dataDir.space.isFull);
@@ -86,7 +99,7 @@ export class FormatKeeper {
     if (this.#target !== null && isDone) this.#onEnd(wanted);
   }
 
-  #observe(nowMs: number): FormatFacts {
+  #observe(nowMs: number): Omit<FormatFacts, "joinsFormat2"> {
     const context = this.#context;
     const { config, identity, links, machine } = context;
     const members = machine.members.list().map(({ id }) => id as MemberId);

@@ -1,13 +1,14 @@
 /** When the members of an upgraded cluster adopt store format 2, and when they leave it. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { rmSync } from "node:fs";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Client } from "../../src/client/client.ts";
 import { findLeader } from "../support/client.ts";
-import type { Member } from "../support/cluster.ts";
-import { assertFormat1, awaitFormat, valueFiles } from "../support/store-format.ts";
+import { Cluster, type Member } from "../support/cluster.ts";
+import { assertFormat1, awaitFormat, recordedFormat, valueFiles } from "../support/store-format.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD } from "./released-build.ts";
 import { UpgradeCluster, ADDS_AT_ONCE } from "./upgrade-cluster.ts";
@@ -64,6 +65,33 @@ async function upgradeHalf(cluster: UpgradeCluster, client: Client): Promise<voi
     await assertSameData(client, cluster.voters, joined);
   });
 }
+
+it("a member that joins a new cluster stores its snapshot in format 2, unless its flag says 1", async () => {
+  await using cluster = await Cluster.start({ product: "quorate", members: 1 });
+  const voters = [...cluster.members];
+  await using client = new Client({ endpoints: [cluster.member(0).endpoint], ...PATIENT });
+  await write(client);
+  for (const flag of ["auto", "1"]) {
+    const joined = await cluster.prepareMember();
+    joined.command = [...joined.command, `--store-format=${flag}`];
+    const { id } = await client.cluster.add([joined.peerUrl], { learner: true });
+    cluster.join(joined);
+    const here = { endpoint: joined.endpoint, serializable: true, timeoutMs: 1_000 };
+    await until("the new member answers", PATIENT.timeoutMs, () =>
+      client.kv.range("k0", here).then(Boolean, () => false),
+    );
+    await assertSameData(client, voters, joined);
+    if (flag === "1") assertFormat1(joined.dataDir);
+    else {
+      assert.equal(recordedFormat(joined.dataDir), 2);
+      assert.notDeepEqual(valueFiles(joined.dataDir), []);
+    }
+    await client.cluster.remove(id);
+    await joined.stop("SIGKILL");
+    cluster.members.pop();
+    rmSync(joined.dataDir, { recursive: true });
+  }
+});
 
 describe("an upgraded cluster", { skip: NO_RELEASED_BUILD }, () => {
   it("adopts store format 2 once all members read it, and leaves it for an older member or a downgrade", async () => {

@@ -1881,14 +1881,19 @@ export interface SnapshotHeader {
   streamId: bigint;
   /** The stream continues the transfer with this id, whose stream broke. The first reply has the offset to continue at. */
   resumes: boolean;
+  /** The sender has chosen store format 2 by itself, so no rollback is expected. The stream is the same for both formats. */
+  isFormatSettled: boolean;
 }
 
 export function snapshotHeader(init: Partial<SnapshotHeader> | null = null): SnapshotHeader {
-  const m: SnapshotHeader = { handshake: null, term: 0, mark: null, format: 0, size: 0, streamId: 0n, resumes: false };
+  const m: SnapshotHeader = { handshake: null, term: 0, mark: null, format: 0, size: 0, streamId: 0n, resumes: false, isFormatSettled: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendSnapshotHeader(w: Writer, m: SnapshotHeader): void {
+  if (m.isFormatSettled) {
+    w.bool(64, m.isFormatSettled);
+  }
   if (m.resumes) {
     w.bool(56, m.resumes);
   }
@@ -1922,7 +1927,7 @@ export function encodeSnapshotHeader(m: SnapshotHeader): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_SnapshotHeader: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7]);
+const KNOWN_SnapshotHeader: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
 
 export function mergeSnapshotHeader(r: Reader, m: SnapshotHeader): SnapshotHeader {
   while (r.at < r.end) {
@@ -1958,6 +1963,10 @@ export function mergeSnapshotHeader(r: Reader, m: SnapshotHeader): SnapshotHeade
       }
       case 56: {
         m.resumes = r.bool();
+        break;
+      }
+      case 64: {
+        m.isFormatSettled = r.bool();
         break;
       }
       default:

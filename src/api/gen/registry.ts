@@ -1134,6 +1134,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"size","property":"size","number":5,"type":"uint64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"stream_id","property":"streamId","number":6,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
     {"name":"resumes","property":"resumes","number":7,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_format_settled","property":"isFormatSettled","number":8,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   SnapshotChunk: defineMessage("quorate.SnapshotChunk", snapshotChunk, encodeSnapshotChunk, decodeSnapshotChunk, [
     {"name":"header","property":"header","number":1,"type":"message","typeName":"SnapshotHeader","repeated":false,"id":false,"oneof":null},

@@ -23,6 +23,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
     stats: new MemberStats(),
     machine: { buffer: { sealedView: async () => sealed } },
     peers: { clientOf: () => ({ makeBidiStreamRequest: () => silent }) },
+    storeFormat: { isSettled: false },
     links: { activeSinceMs: () => 0 },
     loop: { onSnapshotResult: () => {} },
     raftStatus: () => ({ progress: [{ id: PEER, match: 7 }], commit: 150 }),

@@ -13,6 +13,7 @@ const UPGRADED: FormatFacts = {
   isDowngrading: false,
   hasOlderMember: false,
   settledMs: 0,
+  joinsFormat2: false,
 };
 
 const plan = (facts: Partial<FormatFacts>): number => planStoreFormat({ ...UPGRADED, ...facts });
@@ -25,6 +26,11 @@ describe("the store format", () => {
 
   it("stays 2 after a restart, or while a member is down", () => {
     assert.equal(plan({ current: 2 }), 2);
+  });
+
+  it("is 2 at once in a member that joins a settled cluster, unless the flag says 1", () => {
+    assert.equal(plan({ joinsFormat2: true }), 2);
+    assert.equal(plan({ joinsFormat2: true, flag: "1" }), 1);
   });
 
   it("goes back to 1 beside an older member, unless the flag says 2", () => {
