@@ -321,7 +321,8 @@ export class Stream {
       this.reset(ErrorCode.internalError);
     }
     this.#awaitsPart = false;
-    if (!this.pump(Number.POSITIVE_INFINITY)) this.host.onBlocked(this);
+    // The first frame makes the connection flush, which sends the rest within its limit for a turn.
+    if (!this.pump(1)) this.host.onBlocked(this);
   }
 
   /** Queues what the source has returned, and returns its size. */

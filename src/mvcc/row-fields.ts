@@ -110,7 +110,7 @@ export class RowFields {
    * The fields of the next rows, at least one and at most `rowsMax`, in a buffer for `giveBuffer`. No field may be missing.
    * A promise if the disk is slow; the next rows may be taken before it settles. The last row releases the rest.
    */
-  take(rowsMax: number = this.count, bytesMax: number = PART_BYTES): Buffer | Promise<Buffer> {
+  take(rowsMax: number = this.count): Buffer | Promise<Buffer> {
     this.throwIfReleased();
     const places = this.#places;
     const endMax = Math.min(this.count, this.taken + rowsMax);
@@ -118,7 +118,7 @@ export class RowFields {
     let size = places[3 * end - 1] as number;
     for (; end < endMax; end++) {
       const more = places[3 * end + 2] as number;
-      if (size + more > bytesMax) break;
+      if (size + more > PART_BYTES) break;
       size += more;
     }
     const buffer = takeBuffer(size);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { PingPolicy } from "../../../../src/grpc/abuse.ts";
 import { TurnClock } from "../../../../src/grpc/clock.ts";
 import { Engine } from "../../../../src/grpc/engine.ts";
@@ -37,25 +38,31 @@ function open(
 }
 
 describe("a large reply", () => {
-  it("is sent over many event-loop turns, even if the client reads fast", async () => {
-    const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
-    let [left, inTurn, most] = [PARTS, 0, 0];
-    await new Promise<void>((resolve) => {
-      const next = (): Buffer => {
-        if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
-        most = Math.max(most, inTurn);
-        left--;
-        return Buffer.alloc(PART_BYTES);
-      };
-      open(socket, () => resolve()).writeParts(PARTS * PART_BYTES, {
-        next,
-        onSent: () => {},
-        onDropped: assert.fail,
+  for (const [when, coldPart] of [
+    ["all parts are ready", -1],
+    ["some parts wait for the disk", 49],
+  ] as const) {
+    it(`is sent over many event-loop turns, even if the client reads fast and ${when}`, async () => {
+      const socket = new Writable({ write: (_chunk, _encoding, done) => done() });
+      let [left, inTurn, most] = [PARTS, 0, 0];
+      await new Promise<void>((resolve) => {
+        const next = (): Buffer | Promise<Buffer> => {
+          if (inTurn++ === 0) setImmediate(() => (inTurn = 0));
+          most = Math.max(most, inTurn);
+          left--;
+          const part = Buffer.alloc(PART_BYTES);
+          return left % 50 === coldPart ? sleep(1, part) : part;
+        };
+        open(socket, () => resolve()).writeParts(PARTS * PART_BYTES, {
+          next,
+          onSent: () => {},
+          onDropped: assert.fail,
+        });
       });
+      assert.equal(left, 0);
+      assert.ok(most <= 4, `${most} parts in one turn`);
     });
-    assert.equal(left, 0);
-    assert.ok(most <= 4, `${most} parts in one turn`);
-  });
+  }
 
   it("goes ahead of later large ones for a while, but starves neither them nor a message", async (t) => {
     t.mock.method(TurnClock.prototype, "now", () => 0);
