@@ -66,7 +66,7 @@ func main() {
 		"update-compacting": {updateCompacting, pods}, "snapshot": {snapshot, pods}, "delete": {deleteHalf, pods},
 		"heartbeat-create": {create, leases}, "heartbeat": {heartbeat, leases}, "soak": {soak, pods},
 		"day-50": {day(50, nothing), pods}, "day-500": {day(500, nothing), pods}, "day-list": {day(200, listEachSecond), pods},
-		"day-upkeep": {day(200, upkeep), pods}, "day-idle": {day(0, nothing), pods}, "warm-up": {day(500, nothing), pods},
+		"day-upkeep": {day(200, upkeep), pods}, "day-idle": {day(0, nothing), pods},
 	}
 	for _, name := range split(*names) {
 		if phases[name].run == nil {
