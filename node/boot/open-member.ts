@@ -50,7 +50,7 @@ export const BOOTSTRAP_TERM = 1;
  * How long applied writes are collected before they are written to the store. Each write to it wakes another thread, which costs
  * most while there are few of them.
  */
-const BATCH_WAIT_MS = 100;
+const BATCH_WAIT_MS = 500;
 const LOCK_RETRY_MS = 200;
 
 /** The open data of a member. */

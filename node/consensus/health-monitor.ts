@@ -29,6 +29,7 @@ const BUSY_CPU_SHARE = 1 / 4;
 const ENDLESS_MS = 1_000_000;
 /** In election timeouts. The leader accepts no writes during an attempt. */
 const TRANSFER_PAUSE_ELECTIONS = 3;
+const NEVER = Number.NEGATIVE_INFINITY;
 const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
 
 interface HealthContext extends Replica {
@@ -61,12 +62,14 @@ export class HealthMonitor {
   readonly #reads: ReadProbe;
   readonly #load: LinkLoad;
   readonly #intervalMs: number;
+  /** The interval, less a margin for timers that fire early or late. */
+  readonly #dueMs: number;
   readonly #heard = new Map<MemberId, Heard>();
   /** This member's delays during the last election timeout. Peers get the longest, so that equal faults look equal. */
   #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
   #impairment: Impairment | null = null;
-  #cpuMs = 0;
-  #reportedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #reportedAtMs = new Map<MemberId, number>();
+  #trafficAtMs = NEVER;
   #transferAtMs = 0;
 
   constructor(context: HealthContext) {
@@ -76,6 +79,11 @@ export class HealthMonitor {
     this.#load = new LinkLoad(electionMs);
     this.#reads = new ReadProbe(context.dataDir.identityPath);
     this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
+    this.#dueMs = this.#intervalMs - heartbeatMs / 2;
+  }
+
+  stop(): void {
+    this.#reads.close();
   }
 
   /** Why clients should avoid this member. Null if it is healthy, or if the healthy members are no quorum without it. */
@@ -112,8 +120,13 @@ export class HealthMonitor {
     });
   }
 
-  /** Called at each heartbeat, which came `lateMs` late. */
-  tick(nowMs: number, lateMs: number): void {
+  /** The report for a peer, if one is due. The caller sends it at once. */
+  reportFor(peer: MemberId): HealthReport | null {
+    return this.#takeReport(peer, performance.now(), this.#dueMs);
+  }
+
+  /** Called at each heartbeat, which came `lateMs` late. The event loop has used `cpuMs` since the last one. */
+  tick(nowMs: number, lateMs: number, cpuMs: number): void {
     const { config, identity, links, machine } = this.#context;
     const all = links.all();
     if (all.length === 0 && this.#impairment === null) return;
@@ -128,7 +141,8 @@ export class HealthMonitor {
 
     const peers = this.#healthOf(this.#standIns(others));
     const delays = peers.map((peer) => peer.delays);
-    const cause = this.#judge.causeOf(this.#withoutOwnWork(own, nowMs, lateMs), delays, quorum);
+    const isBusy = cpuMs > BUSY_CPU_SHARE * (config.heartbeatMs + lateMs);
+    const cause = this.#judge.causeOf(this.#withoutOwnWork(own, nowMs, isBusy), delays, quorum);
     this.#judge.observe(cause, config.heartbeatMs + lateMs);
     if (cause === "disk") this.#probeDisk();
     // While any disk is slow, all members need current figures: the fault may have ended, or may affect them all.
@@ -139,8 +153,8 @@ export class HealthMonitor {
       !this.#context.isLearner() && peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
     this.#setImpairment(isDispensable && config.avoidImpaired ? this.#judge.impairment : null, own);
 
-    if (nowMs - this.#reportedAtMs > this.#intervalMs - config.heartbeatMs / 2)
-      this.#report(nowMs, own);
+    this.#measureTraffic(all, nowMs);
+    this.#sendReports(all, nowMs);
     if (this.#impairment !== null && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
   }
 
@@ -164,11 +178,7 @@ export class HealthMonitor {
   }
 
   /** Work would follow leadership and clients to the next member, so the delays that it causes do not count. */
-  #withoutOwnWork(delays: Delays, nowMs: number, lateMs: number): Delays {
-    const { user, system } = process.threadCpuUsage();
-    const cpuMs = (user + system) / 1000 - this.#cpuMs;
-    this.#cpuMs += cpuMs;
-    const isBusy = cpuMs > BUSY_CPU_SHARE * (this.#context.config.heartbeatMs + lateMs);
+  #withoutOwnWork(delays: Delays, nowMs: number, isBusy: boolean): Delays {
     const areLinksBusy =
       this.#load.isBusy(nowMs) || (this.#context.isLeader() && this.#load.isInherited(nowMs));
     return {
@@ -239,21 +249,43 @@ export class HealthMonitor {
     logger.warn(fields, describeImpairment(impairment));
   }
 
-  #report(nowMs: number, current: Delays): void {
-    const links = this.#context.links.all();
+  #measureTraffic(links: readonly Link[], nowMs: number): void {
+    if (nowMs - this.#trafficAtMs < this.#dueMs) return;
+    this.#trafficAtMs = nowMs;
     const { peerBytesReceived } = this.#context.stats;
     const bytesOf = ({ peer, bytesSent }: Link): [MemberId, number] => [
       peer,
       bytesSent + (peerBytesReceived.get(peer) ?? 0),
     ];
     this.#load.onTraffic(new Map(links.map(bytesOf)), nowMs);
-    this.#reportedAtMs = nowMs;
+  }
+
+  /** A message of its own costs both sides a wake-up, so a report to or from the leader first waits for a Raft message. */
+  #sendReports(links: readonly Link[], nowMs: number): void {
+    const context = this.#context;
+    for (const link of links) {
+      const hasRaft = context.isLeader() || link.peer === context.leader();
+      const afterMs = this.#dueMs + (hasRaft ? context.config.heartbeatMs : 0);
+      const health = link.isActive ? this.#takeReport(link.peer, nowMs, afterMs) : null;
+      if (health !== null) link.sendNews(encodePeerMessages(peerMessages({ health })));
+    }
+  }
+
+  /** Null if the peer got one less than `afterMs` ago, or if nothing was measured yet. */
+  #takeReport(peer: MemberId, nowMs: number, afterMs: number): HealthReport | null {
+    const current = this.#recent.at(-1)?.delays;
+    if (current === undefined || nowMs - (this.#reportedAtMs.get(peer) ?? NEVER) < afterMs)
+      return null;
+    this.#reportedAtMs.set(peer, nowMs);
     const longest = (cause: Impairment): number => {
+      let ms = current[cause];
       // A peer or a leader that was unknown a moment ago says nothing about the network.
-      const known = this.#recent.map(({ delays }) => delays[cause]).filter((ms) => ms < ENDLESS_MS);
-      return Math.ceil(Math.min(ENDLESS_MS, Math.max(current[cause], ...known)));
+      for (const { delays } of this.#recent)
+        if (delays[cause] < ENDLESS_MS) ms = Math.max(ms, delays[cause]);
+      return Math.ceil(Math.min(ENDLESS_MS, ms));
     };
-    const own = {
+    const heard = this.#heard.get(peer);
+    return {
       processMs: longest("process"),
       diskMs: longest("disk"),
       networkMs: longest("network"),
@@ -261,14 +293,9 @@ export class HealthMonitor {
       isImpaired: this.#judge.impairment !== null,
       leader: this.#context.leader(),
       sentMs: Math.ceil(nowMs),
+      echoMs: heard?.report.sentMs ?? 0,
+      heldMs: Math.round(nowMs - (heard?.atMs ?? nowMs)),
     };
-    for (const link of links) {
-      if (!link.isActive) continue;
-      const heard = this.#heard.get(link.peer);
-      const echoMs = heard?.report.sentMs ?? 0;
-      const heldMs = Math.round(nowMs - (heard?.atMs ?? nowMs));
-      link.sendNews(encodePeerMessages(peerMessages({ health: { ...own, echoMs, heldMs } })));
-    }
   }
 
   async #maybeTransfer(nowMs: number): Promise<void> {

@@ -239,6 +239,7 @@ export class Member implements Replica {
   /** Fails all pending requests, and closes the log and the store. */
   async stop(): Promise<void> {
     this.#periodicTasks.stop();
+    this.health.stop();
     this.integrity.stop();
     this.sourceReader.stop();
     this.successor.stop();
@@ -320,6 +321,8 @@ export class Member implements Replica {
       logger: this.logger,
       electionTicks: this.#electionTicks(),
       heartbeatTicks: 1,
+      // Followers must still get five heartbeats in an election timeout, which is the least that etcd accepts.
+      skipsHeartbeats: this.#electionTicks() >= 10,
       preVote: config.preVote,
       checkQuorum: true,
       applied: this.#machine.appliedIndex as Index,
@@ -344,6 +347,7 @@ export class Member implements Replica {
         },
         onDisconnected: (peer, refusals) => this.loop.onDisconnected(peer, refusals),
         onAnswer: (peer, answer) => this.admission.onAnswer(peer, answer),
+        reportFor: (peer) => this.health.reportFor(peer),
         evidenceFor: (peer) => this.admission.evidenceFor(peer),
         onRemoved: (peer) => this.#selfRemoval.onRefused(peer),
         onSnapshot: (message) => this.snapshots.send(message),

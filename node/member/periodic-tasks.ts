@@ -22,6 +22,7 @@ import type { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Redirects } from "../rpc/redirects.ts";
+import { threadCpuMs } from "../runtime/thread-cpu.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
@@ -54,6 +55,7 @@ export class PeriodicTasks {
   readonly #disk: DiskWatch;
   readonly #timers: NodeJS.Timeout[] = [];
   #lastTickMs = 0;
+  #lastCpuMs = 0;
   #isSampling = false;
 
   constructor(
@@ -74,6 +76,7 @@ export class PeriodicTasks {
   start(): void {
     const { config, space, storeFormat } = this.#context;
     this.#lastTickMs = performance.now();
+    this.#lastCpuMs = threadCpuMs();
     this.#disk.start();
     storeFormat.tick(this.#lastTickMs);
     this.#timers.push(setInterval(() => this.#tick(), config.heartbeatMs));
@@ -99,10 +102,12 @@ export class PeriodicTasks {
       stats.lateHeartbeats += links.all().length;
     }
     this.#lastTickMs = now;
-    this.#context.recorder.onHeartbeat(late);
+    const cpuMs = threadCpuMs() - this.#lastCpuMs;
+    this.#lastCpuMs += cpuMs;
+    this.#context.recorder.onHeartbeat(late, cpuMs);
     this.#context.admission.tick(now);
     loop.tick();
-    this.#context.health.tick(now, late);
+    this.#context.health.tick(now, late, cpuMs);
     this.#context.redirects.tick(now);
     this.#context.holders.tick(now);
     leases.tick();

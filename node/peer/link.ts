@@ -3,7 +3,7 @@
  * that cannot be sent are dropped and reported, since Raft repeats what still matters.
  */
 import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
-import type { Handshake, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
+import type { Handshake, HealthReport, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { DecodeError } from "../../src/api/reader.ts";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
@@ -39,6 +39,8 @@ export interface LinkEvents {
   onRemoved(peer: MemberId): void;
   /** The peer has answered a handshake or a probe. */
   onAnswer(peer: MemberId, answer: Handshake): void;
+  /** Called when Raft messages leave. Returns a report to send with them, if one is due. */
+  reportFor(peer: MemberId): HealthReport | null;
 }
 
 /** With more bytes queued, the peer counts as unreachable. */
@@ -174,7 +176,8 @@ export class Link {
       this.#reportLoss();
       return;
     }
-    const bytes = encodePeerMessages({ handshake: null, messages, leaseNews: null, health: null });
+    const health = this.#connected ? this.#events.reportFor(this.peer) : null;
+    const bytes = encodePeerMessages({ handshake: null, messages, leaseNews: null, health });
     this.bytesSent += bytes.length;
     stream.send(bytes);
     stream.flush();

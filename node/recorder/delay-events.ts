@@ -38,7 +38,6 @@ export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
 export class DelayEvents {
   readonly #context: RecorderContext;
   readonly #group: ControlGroup;
-  #cpuMs = 0;
   #withheld = { throttledMs: 0, runQueueMs: 0 };
   /** Only a heartbeat on time renews the counters: at any other moment, they may include a stall that is yet to be noticed. */
   #isWithheldOld = false;
@@ -59,7 +58,6 @@ export class DelayEvents {
   }
 
   start(): void {
-    this.#cpuMs = threadCpuMs();
     this.#takeWithheld();
     process.on("SIGCONT", this.#onContinued);
   }
@@ -72,9 +70,8 @@ export class DelayEvents {
     this.#wasContinued = true;
   };
 
-  onHeartbeat(lateMs: number): void {
-    const cpuMs = threadCpuMs() - this.#cpuMs;
-    this.#cpuMs += cpuMs;
+  /** The event loop has used `cpuMs` since the last heartbeat. */
+  onHeartbeat(lateMs: number, cpuMs: number): void {
     this.#second.delayMs = Math.max(this.#second.delayMs, lateMs);
     this.#lookForHanging();
     if (lateMs < STALL_MS_MIN) {
@@ -172,9 +169,4 @@ export class DelayEvents {
       runQueueMs: runQueueMs - before.runQueueMs,
     };
   }
-}
-
-function threadCpuMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
 }

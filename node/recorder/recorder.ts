@@ -64,8 +64,8 @@ export class Recorder {
     await events.close();
   }
 
-  onHeartbeat(lateMs: number): void {
-    this.#delays.onHeartbeat(lateMs);
+  onHeartbeat(lateMs: number, cpuMs: number): void {
+    this.#delays.onHeartbeat(lateMs, cpuMs);
     this.#leader.tick();
   }
 

@@ -10,6 +10,7 @@
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { collectGarbage } from "../../src/process/collect-garbage.ts";
+import { threadCpuMs } from "./thread-cpu.ts";
 
 /** What the reclaimer measures and does in the process. */
 export interface ProcessMemory {
@@ -137,10 +138,7 @@ export function processMemory(
   let lastWrites = writes();
   return {
     now: () => performance.now(),
-    processorMs: () => {
-      const { user, system } = process.threadCpuUsage();
-      return (user + system) / 1000;
-    },
+    processorMs: threadCpuMs,
     residentBytes: () => {
       try {
         return process.memoryUsage.rss();

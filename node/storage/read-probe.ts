@@ -3,7 +3,7 @@
  * most are cached, and LevelDB's are page faults.
  */
 import { constants } from "node:fs";
-import { open } from "node:fs/promises";
+import { type FileHandle, open } from "node:fs/promises";
 import { alignedBytes } from "./log-device.ts";
 
 const BLOCK_BYTES = 4096;
@@ -11,6 +11,8 @@ const BLOCK_BYTES = 4096;
 export class ReadProbe {
   readonly #path: string;
   readonly #block = alignedBytes(BLOCK_BYTES);
+  /** It stays open, because each further call would wake a thread of the pool and then the event loop. */
+  #file: Promise<FileHandle> | null = null;
   #beganMs = Number.NEGATIVE_INFINITY;
   #isReading = false;
   #lastMs = 0;
@@ -28,7 +30,7 @@ export class ReadProbe {
     return Math.max(this.#lastMs, this.#isReading ? nowMs - this.#beganMs : 0);
   }
 
-  /** The part of `delayMs` in which the event loop had nothing to do. A read takes three turns, so a busy loop delays it too. */
+  /** The part of `delayMs` in which the event loop had nothing to do. A busy loop learns late that the read has ended. */
   get idleMs(): number {
     return Math.max(this.#lastIdleMs, this.#isReading ? loopIdleMs() - this.#idleBeforeMs : 0);
   }
@@ -40,14 +42,21 @@ export class ReadProbe {
     this.#beganMs = nowMs;
     this.#idleBeforeMs = loopIdleMs();
     try {
-      await using file = await open(this.#path, constants.O_RDONLY | constants.O_DIRECT);
+      const file = await (this.#file ??= open(this.#path, constants.O_RDONLY | constants.O_DIRECT));
       await file.read(this.#block, 0, BLOCK_BYTES, 0);
     } catch {
       // Some file systems have no direct I/O. Finding damage is the job of the scrub.
+      this.close();
     }
     this.#lastMs = performance.now() - nowMs;
     this.#lastIdleMs = loopIdleMs() - this.#idleBeforeMs;
     this.#isReading = false;
+  }
+
+  /** Does not wait, since a read may hang. */
+  close(): void {
+    this.#file?.then((file) => file.close()).catch(() => {});
+    this.#file = null;
   }
 }
 

@@ -83,15 +83,22 @@ export class StoreSpace {
     await this.#machine()
       .backend.tidy()
       .finally(() => (this.#isTidying = false));
+    // Each sample takes a call for each file, and tidying can only have made a rewrite less worthwhile.
+    if (!this.#isWorthRewriting(disk)) return;
     await this.sample();
+    if (this.#isWorthRewriting(disk)) await this.#compactOnce();
+  }
+
+  #isWorthRewriting(disk: DiskSpace): boolean {
     const { buffer, store } = this.#machine();
-    if (this.#compacting !== null || store.counts.compactedRecords === this.#removedBefore) return;
+    if (this.#compacting !== null || store.counts.compactedRecords === this.#removedBefore)
+      return false;
     const unused = this.#sample.fileBytes - buffer.liveBytes;
     const least = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
     const worth = disk.isFull
       ? buffer.liveBytes * FREED_SHARE_MIN
       : Math.max(buffer.liveBytes, least);
-    if (unused > worth || this.#crowdsQuota(unused)) await this.#compactOnce();
+    return unused > worth || this.#crowdsQuota(unused);
   }
 
   /** Whether removed records take more than half of the room that the others leave in the quota. */

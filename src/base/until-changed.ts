@@ -1,5 +1,5 @@
 /** Waits for another thread. It also polls, so that a lost notification delays the threads instead of stopping them for good. */
-const LOOK_EVERY_MS = 50;
+const LOOK_EVERY_MS = 250;
 
 interface Wait {
   readonly memory: Int32Array;

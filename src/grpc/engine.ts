@@ -53,7 +53,7 @@ export interface DelayedFlush {
 }
 
 /** The delay of a `DelayedFlush`. */
-const FLUSH_DELAY_MS = 250;
+const FLUSH_DELAY_MS = 1_000;
 /** A flush can cause new output. After so many rounds the rest waits for the next turn. */
 const FLUSH_ROUNDS_MAX = 4;
 

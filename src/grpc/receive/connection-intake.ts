@@ -19,6 +19,8 @@ import type { Stream } from "../stream.ts";
 
 /** Bytes received between two checks of the memory in use. */
 const CHECK_BYTES = 262_144;
+/** So many bytes are worth a sign of progress. An idle peer sends fewer in a second, and the sign would wake it. */
+const PROGRESS_BYTES = 4_096;
 /** If a connection's unfinished messages and headers need more, its windows become small. */
 const MEMORY_BYTES = 8 * 1024 * 1024;
 /** After this time a connection may send its next large message even if other clients use all the memory. */
@@ -163,7 +165,7 @@ export class ConnectionIntake {
    */
   sweep(nowMs: number, heldBytes: number): void {
     // On a thin link the client's probes wait behind its message. This tells it that bytes still arrive.
-    if (heldBytes > 0 && this.#receivedBytes > 0) this.#returnWindow();
+    if (heldBytes > 0 && this.#receivedBytes >= PROGRESS_BYTES) this.#returnWindow();
     if (this.#initialBytes === STREAM_WINDOW_BYTES) return;
     if (this.#waiting.size === 0) {
       const isMemoryShort = heldBytes >= MEMORY_BYTES / 2 || this.#engine.intake.isMemoryShort;

@@ -43,6 +43,7 @@ async function linkTo(...urls: readonly string[]): Promise<Link> {
     onRemoved: () => void events.push("removed"),
     onAnswer: () => {},
     onDisconnected: (_: MemberId, count: number) => void refusals.push(count),
+    reportFor: () => null,
   };
   const link = new Link(
     () => makeHandshake(SELF, PEER),
