@@ -52,6 +52,8 @@ function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
     skipsHeartbeats &&
     core.ticks - progress.sentTick <= heartbeatTicks &&
     progress.hasReplied &&
+    // A check of the quorum clears this, and only a reply makes the follower a candidate for a leadership transfer again.
+    progress.recentlyActive &&
     progress.state === "replicate" &&
     progress.match === core.log.last &&
     leader.readBatches.length === 0

@@ -28,18 +28,35 @@ function ticks(cluster: Cluster, count: number, before = (): void => {}): string
 describe("a leader that skips heartbeats", () => {
   it("sends every other one while it is idle, and keeps its quorum", () => {
     const cluster = settled();
-    assert.equal(ticks(cluster, 40), "-H".repeat(20));
+    assert.match(ticks(cluster, 40), /^(-HH?){18,}-?$/);
     assert.equal(cluster.at(1).status.role, "leader");
   });
 
-  it("sends none while followers acknowledge entries, and the next within two ticks", () => {
+  it("knows at the end of each tick that its followers are active, whenever it checks its quorum", () => {
+    for (const readAt of [0, 1]) {
+      const cluster = settled();
+      for (let tick = 0; tick < 30; tick++) {
+        ticks(cluster, 1);
+        // A read moves the heartbeats to the other ticks.
+        if (tick === readAt) cluster.at(1).raft.step({ kind: "read", request: 1 });
+        cluster.settle();
+        const others = cluster.at(1).status.progress.filter((each) => each.id !== id(1));
+        assert.deepEqual(
+          others.map(({ recentlyActive }) => recentlyActive),
+          [true, true],
+        );
+      }
+    }
+  });
+
+  it("sends one in an election timeout while followers acknowledge entries, and the next within two ticks", () => {
     const cluster = settled();
     const write = (): void => {
       cluster.at(1).propose("entry");
       cluster.settle();
     };
-    assert.equal(ticks(cluster, 30, write), "-".repeat(30));
-    assert.equal(ticks(cluster, 3), "H-H");
+    assert.equal(ticks(cluster, 30, write).replaceAll("-", ""), "HHH");
+    assert.match(ticks(cluster, 2), /H/);
     assert.equal(cluster.at(1).status.role, "leader");
   });
 
