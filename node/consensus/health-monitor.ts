@@ -21,7 +21,7 @@ import { LinkLoad } from "./link-load.ts";
 import type { Replica } from "./replica.ts";
 
 const REPORTS_PER_ELECTION = 5;
-/** Until the next echo arrives, the last one ages by up to an interval on each side. One more allows for late timers. */
+/** Until the next echo arrives, the last one ages by up to an interval on each side. One more allows for late reports. */
 const ECHO_INTERVALS = 3;
 /** An event loop that has used more of the elapsed time was late because of its own work. */
 const BUSY_CPU_SHARE = 1 / 4;
@@ -143,6 +143,7 @@ export class HealthMonitor {
     const delays = peers.map((peer) => peer.delays);
     const isBusy = cpuMs > BUSY_CPU_SHARE * (config.heartbeatMs + lateMs);
     const cause = this.#judge.causeOf(this.#withoutOwnWork(own, nowMs, isBusy), delays, quorum);
+    const verdict = this.#judge.impairment;
     this.#judge.observe(cause, config.heartbeatMs + lateMs);
     if (cause === "disk") this.#probeDisk();
     // While any disk is slow, all members need current figures: the fault may have ended, or may affect them all.
@@ -154,6 +155,9 @@ export class HealthMonitor {
     this.#setImpairment(isDispensable && config.avoidImpaired ? this.#judge.impairment : null, own);
 
     this.#measureTraffic(all, nowMs);
+    // After a pause, a Raft message may just have taken the figures from before it.
+    if (lateMs > this.#judge.harmlessMs || verdict !== this.#judge.impairment)
+      this.#reportedAtMs.clear();
     this.#sendReports(all, nowMs);
     if (this.#impairment !== null && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
   }
@@ -265,7 +269,7 @@ export class HealthMonitor {
     const context = this.#context;
     for (const link of links) {
       const hasRaft = context.isLeader() || link.peer === context.leader();
-      const afterMs = this.#dueMs + (hasRaft ? context.config.heartbeatMs : 0);
+      const afterMs = hasRaft ? this.#intervalMs + context.config.heartbeatMs / 4 : this.#dueMs;
       const health = link.isActive ? this.#takeReport(link.peer, nowMs, afterMs) : null;
       if (health !== null) link.sendNews(encodePeerMessages(peerMessages({ health })));
     }

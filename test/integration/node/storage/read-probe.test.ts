@@ -17,6 +17,7 @@ it("an event loop that is never idle delays the read, but the disk is not blamed
   let next = setImmediate(work);
   await probe.maybeRead(performance.now(), 0);
   clearImmediate(next);
+  probe.close();
   assert.ok(probe.delayMs(performance.now()) >= 50);
   assert.ok(probe.idleMs < 1, `${probe.idleMs} ms`);
 });
