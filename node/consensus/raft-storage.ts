@@ -94,7 +94,11 @@ export class MemberRaftStorage implements RaftStorage {
   snapshot(): SnapshotMark | null {
     const machine = this.#machine();
     const index = machine.buffer.committedIndex as Index;
-    if (index < this.membershipIndex) return null;
+    if (index < this.membershipIndex) {
+      // A new member waits for this commit. If it fails, the buffer reports that as fatal.
+      machine.buffer.drain().catch(() => {});
+      return null;
+    }
     const term = this.#wal.term(index);
     if (term === null) return null;
     return { index, term, membership: machine.membership() as Membership };
