@@ -305,7 +305,7 @@ spec:
                     heartbeatInterval:
                       type: string
                       maxLength: 32
-                      description: Time between a leader's heartbeats.
+                      description: Time between a leader's heartbeats. It may skip one for a follower that has just answered.
                       default: 100ms
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')

@@ -53,7 +53,10 @@ const MEMBER = {
     unset(boolean(false, "let listeners share a port (SO_REUSEPORT), also with other programs of the same user")),
     "reusePort",
   ),
-  "heartbeat-interval": owned(integer(100, "milliseconds between a leader's heartbeats", { min: 1 }), "heartbeatMs"),
+  "heartbeat-interval": owned(
+    integer(100, "milliseconds between a leader's heartbeats; it may skip one for a follower that has just answered", { min: 1 }),
+    "heartbeatMs",
+  ),
   "election-timeout": owned(
     integer(1000, "milliseconds without a leader before an election", { min: 1, max: 50_000 }),
     "electionMs",

@@ -46,7 +46,7 @@ interface Counted {
 /** Buffered records are allocated from slabs of this size. */
 const SLAB_BYTES = 256 * 1024;
 
-/** Runs a callback within a few milliseconds. A small batch waits that long, so that more writes join it. */
+/** Runs a callback within a second. A small batch waits that long, so that more writes join it. */
 export type RunSoon = (callback: () => void) => void;
 
 export class BackendBuffer implements BucketWriter, BucketReader {

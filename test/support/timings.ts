@@ -8,8 +8,8 @@ import { appendFileSync } from "node:fs";
 export const TIMINGS = {
   "archive lag while its store is away": { test: "conformance/archive", limit: 10_000 },
   "p99 of puts during a catch-up, as a ratio": { test: "conformance/catchup", limit: 5 },
-  // No election that waits for the timeout is this fast, since the last heartbeat is at most 100 ms old and ticks are as long.
-  "failover, median": { test: "conformance/failover", limit: 800 },
+  // No election that waits for the timeout is this fast, since the last heartbeat is at most 200 ms old, and a tick takes 100 ms.
+  "failover, median": { test: "conformance/failover", limit: 700 },
   "failover, p95": { test: "conformance/failover", limit: 2_500 },
   "failover, longest": { test: "conformance/failover", limit: 5_000 },
   "freeze during a switch": { test: "conformance/follow", limit: 10_000 },

@@ -67,7 +67,7 @@ export interface ServerSpec {
   readonly quotaBackend?: string | number;
   /** How much history is kept. */
   readonly autoCompaction?: AutoCompactionSpec;
-  /** Time between a leader's heartbeats. */
+  /** Time between a leader's heartbeats. It may skip one for a follower that has just answered. */
   readonly heartbeatInterval?: string;
   /** Time without a leader before an election: at least five heartbeats, at most 50s. */
   readonly electionTimeout?: string;
@@ -647,7 +647,7 @@ export interface DefaultedServerSpec {
   readonly quotaBackend?: string | number;
   /** How much history is kept. */
   readonly autoCompaction: DefaultedAutoCompactionSpec;
-  /** Time between a leader's heartbeats. */
+  /** Time between a leader's heartbeats. It may skip one for a follower that has just answered. */
   readonly heartbeatInterval: string;
   /** Time without a leader before an election: at least five heartbeats, at most 50s. */
   readonly electionTimeout: string;

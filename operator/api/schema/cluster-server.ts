@@ -199,7 +199,10 @@ export const server: ObjectNode = object(
       { rules: sizeRules("16Mi", "a smaller database is full at once") },
     ),
     autoCompaction,
-    heartbeatInterval: duration("Time between a leader's heartbeats.", { value: "100ms" }),
+    heartbeatInterval: duration(
+      "Time between a leader's heartbeats. It may skip one for a follower that has just answered.",
+      { value: "100ms" },
+    ),
     electionTimeout: duration(
       "Time without a leader before an election: at least five heartbeats, at most 50s.",
       { value: "1s" },
