@@ -31,7 +31,7 @@ export async function readEvents(
   const ask = async (some: Survey, fromUnixMs: number) => {
     const request = { sinceUnixMs: Math.max(0, Math.floor(fromUnixMs)), limit, kinds, vitalsOnly };
     const askedUnixMs = Date.now();
-    const { answers, gaps } = await askEach(client, some, Events.list, request, "its events");
+    const { answers, gaps } = await askEach(client, some, Events.list, request, "events");
     const clock = { askedUnixMs, answeredUnixMs: Date.now() };
     return { answers: answers.map(({ member, response }) => ({ member, response, clock })), gaps };
   };

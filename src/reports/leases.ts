@@ -54,7 +54,7 @@ export async function findLeases(
     survey,
     Holders.listLeases,
     request,
-    "who holds its leases",
+    "the holders of leases",
   );
   const leading = answers.find(({ member }) => member.status.leader === member.id);
   const base = (leading ?? answers[0])?.response;
@@ -139,7 +139,7 @@ export async function readEndedLeases(
     survey,
     Holders.listEndedLeases,
     request,
-    "why leases have ended",
+    "ended leases",
   );
   const responses = answers.map(({ response }) => response);
   const merged = new Map<string, EndedLease>();

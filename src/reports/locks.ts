@@ -86,7 +86,7 @@ async function askNames(
     survey,
     Holders.listLocks,
     { prefix, limit },
-    "its locks",
+    "locks",
   );
   if (answers.length === 0) return null;
   const names = new Set(answers.flatMap(({ response }) => response.names.map(toKey)));

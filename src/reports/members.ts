@@ -5,7 +5,7 @@ import type { Client, Member, StatusResponse } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
 import { idText, printable, type Report } from "./report.ts";
 
-/** A member that takes longer to tell its status counts as down. */
+/** A member that takes longer to report its status counts as down. */
 const STATUS_TIMEOUT_MS = 2_000;
 /** The `reason` of a member without client URLs. */
 export const NEVER_STARTED = "it has never started";
@@ -35,7 +35,7 @@ export interface Answers<Response> extends Report {
 
 type Probe = Pick<ReachedMember, "endpoint" | "status" | "statusMs"> | string;
 
-/** Rejects only if no member tells who the members are. */
+/** Rejects only if no member returns the member list. */
 export async function surveyMembers(client: Client): Promise<Survey> {
   const probes = new Map<string, Promise<Probe>>();
   const probe = (endpoint: string): Promise<Probe> =>
@@ -65,7 +65,7 @@ export async function surveyMembers(client: Client): Promise<Survey> {
   return { reached, unreached };
 }
 
-/** Calls a method at each member. `what` completes "kv-0 does not tell …". */
+/** Calls a method at each member. `what` completes "Could not get … from kv-0". */
 export async function askEach<Request, Response>(
   client: Client,
   { reached, unreached }: Survey,
@@ -78,14 +78,14 @@ export async function askEach<Request, Response>(
     try {
       return { member, response: await client.call(method, request, "local", { endpoint }) };
     } catch (thrown) {
-      return `${label} does not tell ${what}: ${whyUntold(thrown)}.`;
+      return `Could not get ${what} from ${label}: ${whyUntold(thrown)}.`;
     }
   };
   const results = await Promise.all(reached.map(ask));
   return {
     answers: results.filter((result) => typeof result !== "string"),
     gaps: [
-      ...unreached.map(({ label }) => `${label} does not tell ${what}: it cannot be reached.`),
+      ...unreached.map(({ label }) => `Could not get ${what} from ${label}: it cannot be reached.`),
       ...results.filter((result) => typeof result === "string"),
     ],
   };

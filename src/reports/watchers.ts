@@ -21,7 +21,7 @@ export async function readWatchers(
     survey,
     Holders.listWatchers,
     { limit },
-    "its watchers",
+    "watchers",
   );
   const watchers = answers.flatMap(({ member, response }) =>
     response.watchers.map((watcher): ShownWatcher => ({

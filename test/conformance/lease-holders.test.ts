@@ -58,7 +58,7 @@ describe("holders", () => {
         ],
       );
       assert.deepEqual(gaps, [
-        "m0 does not tell who holds its leases: it runs etcd or an older release of Quorate.",
+        "Could not get the holders of leases from m0: it runs etcd or an older release of Quorate.",
       ]);
       const lease = await users.leaseOf(id);
       assert.deepEqual([lease?.ttlSeconds, lease?.keys[0]?.text], [60, `vitess/locks/${id}`]);
@@ -68,12 +68,9 @@ describe("holders", () => {
       assert.equal((await readLocks(admin, { limit: 1 })).more, true);
       assert.match(
         (await users.ctl("lease history")).stderr,
-        /^Not seen: m0 does not tell why leases have ended/,
+        /^Note: Could not get ended leases from m0/,
       );
-      assert.match(
-        (await users.ctl("watchers")).stderr,
-        /^Not seen: m0 does not tell its watchers/,
-      );
+      assert.match((await users.ctl("watchers")).stderr, /^Note: Could not get watchers from m0/);
     });
   });
 
@@ -95,7 +92,7 @@ describe("holders", () => {
       const { reason, text } = await users.endOf(id);
       assert.equal(reason, "unknown");
       assert.match(text, /older release\. Last renewed/);
-      assert.match((await readLeases(users.admin)).gaps.join(), /^m2 does not tell/);
+      assert.match((await readLeases(users.admin)).gaps.join(), /^Could not get .* from m2/);
     }).finally(() => build.remove());
   });
 

@@ -28,5 +28,5 @@ export function showReport(
 ): void {
   ctl.show({ simple: () => simple(columnsOf(ctl.io.stdout)), json: () => JSON.stringify(report) });
   if (ctl.format !== "simple") return;
-  for (const gap of report.gaps) ctl.warn(fitText(`Not seen: ${gap}`, columnsOf(ctl.io.stderr)));
+  for (const gap of report.gaps) ctl.warn(fitText(`Note: ${gap}`, columnsOf(ctl.io.stderr)));
 }
