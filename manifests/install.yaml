@@ -2247,7 +2247,7 @@ spec:
                         - message: names of flags are written without leading hyphens, such as "snapshot-count"
                           rule: self.all(flag, flag.matches('^[a-z][a-z0-9-]{0,63}$'))
                         - message: "the operator sets names, addresses, membership, TLS, quota, compaction, timing and data directories: remove these flags and use the fields of the spec"
-                          rule: "!self.exists(flag, flag in ['name','data-dir','wal-dir','listen-client-urls','listen-peer-urls','listen-client-http-urls','listen-metrics-urls','heartbeat-interval','election-timeout','strict-reconfig-check','max-learners','unsafe-no-fsync','initial-advertise-peer-urls','initial-cluster','initial-cluster-state','initial-cluster-token','advertise-client-urls','boot-dir','force-new-cluster','discovery-srv','discovery-endpoints','discovery-token','discovery','cert-file','key-file','client-cert-file','client-key-file','trusted-ca-file','client-cert-auth','client-cert-allowed-hostname','auto-tls','client-allow-plaintext','peer-cert-file','peer-key-file','peer-client-cert-file','peer-client-key-file','peer-trusted-ca-file','peer-client-cert-auth','peer-cert-allowed-cn','peer-cert-allowed-hostname','peer-auto-tls','peer-allow-plaintext','client-cert-allowed-cn','peer-skip-client-san-verification','quota-backend-bytes','auto-compaction-mode','auto-compaction-retention','follow-endpoints','follow-trusted-ca-file','follow-cert-file','follow-key-file','follow-server-name','follow-user','follow-password-file','follow-max-staleness','config-file','experimental-peer-skip-client-san-verification'])"
+                          rule: "!self.exists(flag, flag in ['name','data-dir','wal-dir','listen-client-urls','listen-peer-urls','listen-client-http-urls','listen-metrics-urls','heartbeat-interval','election-timeout','strict-reconfig-check','max-learners','unsafe-no-fsync','initial-advertise-peer-urls','initial-cluster','initial-cluster-state','initial-cluster-token','advertise-client-urls','boot-dir','force-new-cluster','discovery-srv','discovery-endpoints','discovery-token','discovery','cert-file','key-file','client-cert-file','client-key-file','trusted-ca-file','client-cert-auth','client-cert-allowed-hostname','auto-tls','client-allow-plaintext','peer-cert-file','peer-key-file','peer-client-cert-file','peer-client-key-file','peer-trusted-ca-file','peer-client-cert-auth','peer-cert-allowed-cn','peer-cert-allowed-hostname','peer-auto-tls','peer-allow-plaintext','client-cert-allowed-cn','peer-skip-client-san-verification','quota-backend-bytes','prefix-limits','auto-compaction-mode','auto-compaction-retention','follow-endpoints','follow-trusted-ca-file','follow-cert-file','follow-key-file','follow-server-name','follow-user','follow-password-file','follow-max-staleness','config-file','experimental-peer-skip-client-san-verification'])"
                     heartbeatInterval:
                       default: 100ms
                       description: Time between a leader's heartbeats. It may skip one for a follower that has just answered.
@@ -2256,6 +2256,40 @@ spec:
                       x-kubernetes-validations:
                         - message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
                           rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
+                    prefixLimits:
+                      description: Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the members, one at a time.
+                      items:
+                        description: Above its size, a prefix gets no new or clearly larger keys.
+                        properties:
+                          prefix:
+                            description: Beginning of the keys, such as "/registry/example.com/widgets/".
+                            maxLength: 512
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                              - message: must be printable ASCII without spaces, commas, or dollar signs
+                                rule: self.matches('^[!-#%-+.-~-]+$')
+                          size:
+                            anyOf:
+                              - type: integer
+                              - type: string
+                            description: Size of the current keys and values, without their history.
+                            maxLength: 64
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                              - message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'
+                                rule: isQuantity(string(self))
+                              - message: "must be at least 1Ki: a smaller limit is reached at once"
+                                rule: "!isQuantity(string(self)) || quantity(string(self)).compareTo(quantity('1Ki')) >= 0"
+                        required:
+                          - prefix
+                          - size
+                        type: object
+                      maxItems: 32
+                      type: array
+                      x-kubernetes-list-map-keys:
+                        - prefix
+                      x-kubernetes-list-type: map
                     quotaBackend:
                       anyOf:
                         - type: integer

@@ -13,7 +13,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            No replica of the operator works.
+            No replica of the operator is active.
           description: >-
             The members keep serving. But no backups are made, and no member is replaced, restarted or added. Check the
             pods of the Deployment and their logs.
@@ -29,7 +29,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A cluster has no backups as recent as its schedules require.
+            A cluster's newest backup is older than its schedules allow.
           description: >-
             The last backup failed, or none was created when it was due. The condition BackupHealthy of the
             QuorateCluster names the backup or schedule and the reason.
@@ -61,9 +61,9 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A cluster cannot go back to any moment.
+            A cluster's archive is not ready for a point-in-time restore.
           description: >-
-            Its latest changes are not archived, or the archive was not proved in time. The condition ArchiveReady of the
+            Its latest changes are not archived, or a test restore failed or is overdue. The condition ArchiveReady of the
             QuorateCluster says which, and why.
       - alert: QuorateArchiveBehind
         # With a long interval the lag is above a minute most of the time, but not always.
@@ -76,7 +76,7 @@ groups:
           summary: >-
             The latest changes of a cluster are not archived.
           description: >-
-            If the cluster is lost, they are lost. The log of the archive's process says why the store takes nothing, or
+            If the cluster is lost, so are these changes. The archiver's log says why the store rejects uploads, or
             why no member answers.
       - alert: QuorateArchiveGap
         expr: |
@@ -87,5 +87,5 @@ groups:
           summary: >-
             Some changes of a cluster were never archived.
           description: >-
-            The archive was away for longer than the members keep their log for it. No moment in that time can be
+            The archiver was down for longer than the members retain their log for it. No point in that period can be
             restored. Earlier and later ones can.

@@ -21,6 +21,7 @@ import { UNUSED_FLAGS } from "./etcd-flags.ts";
 import { free, type MemberFlag, owned } from "./flag.ts";
 import { logLevel, logOutputs, networkThreads } from "./flag-values.ts";
 import { GATE_FLAGS } from "./gate-flags.ts";
+import { prefixLimits } from "./prefix-limits.ts";
 import { peerUrls, plain, urls, written } from "./urls.ts";
 
 export const DEFAULT_PEER_URL = "http://localhost:2380";
@@ -170,6 +171,10 @@ const LIMITS = {
       negative: Infinity,
     }),
     "quotaBytes",
+  ),
+  "prefix-limits": owned(
+    map(list("", "sizes above which prefixes get no new or larger keys, such as /jobs/=100MiB,/cache/=1GiB"), prefixLimits),
+    "prefixLimits",
   ),
   "auto-compaction-mode": owned(choice(["periodic", "revision"], "periodic", "periodic or revision")),
   "auto-compaction-retention": owned(text("0", "a duration (periodic; a bare number is hours) or revisions; 0 is off")),

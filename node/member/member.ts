@@ -23,9 +23,11 @@ import { SelfRemoval } from "./self-removal.ts";
 import { Admission } from "../integrity/admission.ts";
 import { Integrity } from "../integrity/integrity.ts";
 import { Usage } from "../recorder/usage.ts";
+import { Writers } from "../recorder/writers.ts";
 import type { Member as StoredMember } from "../../src/state-machine/members.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { savePeers } from "../storage/peers-file.ts";
+import { PrefixLimits } from "../rpc/prefix-limits.ts";
 import { SpaceQuota } from "./space-quota.ts";
 import { catchUp } from "../rpc/fresh-reads.ts";
 import { Redirects } from "../rpc/redirects.ts";
@@ -111,6 +113,10 @@ export class Member implements Replica {
   readonly snapshots: SnapshotTransfer;
   readonly space: StoreSpace;
   readonly usage: Usage = new Usage(this);
+  readonly writers: Writers = new Writers(performance.now(), (key) =>
+    this.machine.store.sizeOf(key),
+  );
+  readonly prefixLimits: PrefixLimits = new PrefixLimits(this);
   readonly storeFormat: FormatKeeper;
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
@@ -239,6 +245,7 @@ export class Member implements Replica {
   /** Fails all pending requests, and closes the log and the store. */
   async stop(): Promise<void> {
     this.#periodicTasks.stop();
+    this.prefixLimits.stop();
     this.health.stop();
     this.integrity.stop();
     this.sourceReader.stop();
@@ -442,6 +449,7 @@ export class Member implements Replica {
     this.#machine = machine;
     this.#storePath = path;
     this.#connect(machine);
+    this.prefixLimits.tick();
     this.watch.replaceHistory(machine.store);
     this.authenticator.openStreams.recheck();
     this.#onMembers();

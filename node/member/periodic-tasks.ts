@@ -10,6 +10,7 @@ import { DiskWatch, type DiskContext } from "./disk-watch.ts";
 import type { ClusterVersion } from "../consensus/cluster-version.ts";
 import type { HealthMonitor } from "../consensus/health-monitor.ts";
 import type { LeaseManager } from "../consensus/lease-manager.ts";
+import type { PrefixLimits } from "../rpc/prefix-limits.ts";
 import type { SelfRemoval } from "./self-removal.ts";
 import type { LogRetention } from "./log-retention.ts";
 import { TimeKeeper, type TimeKeeperContext } from "./time-keeper.ts";
@@ -21,6 +22,7 @@ import type { Links } from "../peer/links.ts";
 import type { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
+import type { Writers } from "../recorder/writers.ts";
 import type { Redirects } from "../rpc/redirects.ts";
 import { threadCpuMs } from "../runtime/thread-cpu.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
@@ -35,12 +37,14 @@ interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly integrity: Integrity;
   readonly leases: LeaseManager;
   readonly links: Links;
+  readonly prefixLimits: PrefixLimits;
   readonly recorder: Recorder;
   readonly redirects: Redirects;
   readonly space: StoreSpace;
   readonly storeFormat: FormatKeeper;
   readonly usage: Usage;
   readonly watch: WatchStore;
+  readonly writers: Writers;
 }
 
 const SECOND_MS = 1_000;
@@ -79,6 +83,7 @@ export class PeriodicTasks {
     this.#lastCpuMs = threadCpuMs();
     this.#disk.start();
     storeFormat.tick(this.#lastTickMs);
+    this.#context.prefixLimits.tick();
     this.#timers.push(setInterval(() => this.#tick(), config.heartbeatMs));
     this.#timers.push(setInterval(() => this.#everySecond(), SECOND_MS));
     void space.sample();
@@ -123,7 +128,9 @@ export class PeriodicTasks {
     const { links, authenticator, storeFormat } = this.#context;
     storeFormat.tick(performance.now());
     void this.#tendStore();
+    this.#context.prefixLimits.tick();
     this.#context.usage.tick(performance.now());
+    this.#context.writers.tick(performance.now());
     authenticator.tick(this.#context.machine.auth, performance.now());
     this.#context.recorder.onSecond();
     links.probe();
@@ -148,7 +155,7 @@ export class PeriodicTasks {
       const { code, message: reason } = QuorateError.from(error);
       if (code === "corruption") throw error;
       if (isReadError(error)) this.#context.integrity.scrub.onReadError();
-      logger.warn({ reason }, "cannot return the unused space of the store");
+      logger.warn({ reason }, "cannot reclaim the store's unused space");
     });
   }
 

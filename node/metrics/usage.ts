@@ -7,6 +7,7 @@ import { REGISTRY } from "../../src/reports/resource-key.ts";
 import { bytesOf, isRowOf, restOf } from "../../src/reports/usage-tally.ts";
 import { expose, exposeLabeled, type Sample } from "../../src/process/metrics.ts";
 import type { Member } from "../member/member.ts";
+import { shownPrefix } from "../rpc/prefix-limits.ts";
 import { BY_RESOURCE } from "../recorder/usage.ts";
 
 const PREFIXES_MAX = 64;
@@ -33,11 +34,23 @@ export function exposeUsage(registry: Registry, member: Member): void {
     "Puts and deletes of keys with this prefix, in up to five minutes before the count.",
     ({ writes }) => (1000 * writes) / (member.usage.last?.writesMs || Infinity),
   );
+  exposeLabeled(
+    registry,
+    "gauge",
+    "quorate_prefix_limit_used_ratio",
+    "Current size of each prefix in --prefix-limits, divided by its limit. From 1 on, the prefix gets no new or larger keys.",
+    ["prefix"],
+    () =>
+      member.prefixLimits.states.map(({ prefix, usedBytes, limitBytes }): Sample => [
+        { prefix: shownPrefix(prefix) },
+        usedBytes / limitBytes,
+      ]),
+  );
   expose(
     registry,
     "gauge",
     "quorate_prefix_count_age_seconds",
-    "Age of the count that the other quorate_prefix metrics show. They are absent before the first.",
+    "Age of the count behind the quorate_prefix metrics, except that of limits. They are absent before the first.",
     () => member.usage.last && Math.max(0, Date.now() - member.usage.last.unixMs) / 1000,
   );
 }

@@ -12,12 +12,14 @@ import type { Freshness } from "../follow/freshness.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
 import type { SuccessorWatch } from "../follow/successor-watch.ts";
 import type { Admission } from "../integrity/admission.ts";
+import type { PrefixLimits } from "./prefix-limits.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import type { Links } from "../peer/links.ts";
 import type { EventRecord } from "../recorder/event-record.ts";
 import type { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
+import type { Writers } from "../recorder/writers.ts";
 import type { StoreFormat } from "../storage/data-dir.ts";
 import type { LogTimes } from "../storage/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
@@ -39,7 +41,9 @@ interface Quota {
 export interface KvContext extends CallContext, Quota {
   readonly diskReads: DiskReads;
   readonly freshness: Freshness;
+  readonly prefixLimits: PrefixLimits;
   readonly responses: ResponseBudget;
+  readonly writers: Writers;
 }
 
 export interface WatchContext extends CallContext {
@@ -66,6 +70,8 @@ export interface ClusterContext extends CallContext {
 export interface MaintenanceContext extends ClusterContext {
   readonly space: StoreSpace;
   readonly usage: Usage;
+  readonly writers: Writers;
+  readonly prefixLimits: PrefixLimits;
   readonly storeFormat: { readonly format: StoreFormat };
   dbSize(): number;
 }

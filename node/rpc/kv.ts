@@ -1,4 +1,5 @@
 /** The KV service. */
+import { API_ERRORS } from "../../src/api/api-errors.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -18,7 +19,7 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { isPortable, toPortable, type Write } from "../../src/state-machine/portable-write.ts";
-import type { Reply } from "../../src/state-machine/reply.ts";
+import type { OpReply, Reply } from "../../src/state-machine/reply.ts";
 import {
   corruptError,
   fail,
@@ -27,6 +28,8 @@ import {
   nonVoterError,
   proposeCall,
 } from "../consensus/propose.ts";
+import { certificateName } from "../recorder/lease-holders.ts";
+import { Intent } from "../recorder/writers.ts";
 import type { KvContext } from "./context.ts";
 import { RangeCall, serveRange, toQuery } from "./range.ts";
 import { whenFresh, whenNewEnough } from "./fresh-reads.ts";
@@ -110,7 +113,9 @@ function proposeWrite(
 ): void {
   const { kind } = write;
   const answer = kind === "put" ? answerPut : answerOp;
-  if (isPortable(context.machine, write, principal)) {
+  call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
+  // If this member lags, a key may exist already, or its prefix may have room again. So it catches up before it rejects a write.
+  if (isPortable(context.machine, write, principal) && !context.prefixLimits.rejects(write)) {
     proposeCall(context, call, CommandField[kind], message, answer, principal);
     return;
   }
@@ -120,6 +125,10 @@ function proposeWrite(
       const found = toPortable(context.machine, decodeWrite(kind, kept), principal);
       if ("error" in found) {
         fail(call, found.error);
+        return;
+      }
+      if (context.prefixLimits.rejects(found.write)) {
+        fail(call, API_ERRORS.noSpace);
         return;
       }
       const body = found.write.kind === "txn" ? encodeForLog(found.write.value) : kept;
@@ -148,6 +157,7 @@ function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
 
 function answerPut(context: KvContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind === "op" && reply.op.kind === "put" && reply.op.previous === null) {
+    countWrites(context, call, reply.op);
     call.reply(encodePutResponseRaw(context.header(reply.revision), null));
   } else {
     answerOp(context, call, reply);
@@ -156,7 +166,12 @@ function answerPut(context: KvContext, call: UnaryCall, reply: Reply): void {
 
 function answerOp(context: KvContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind !== "op") return;
+  countWrites(context, call, reply.op);
   replyOp(context, call, reply.op, reply.revision, () => reply.pin?.release());
+}
+
+function countWrites({ writers }: KvContext, call: UnaryCall, op: OpReply): void {
+  if (call.context instanceof Intent) writers.onApplied(call.context, op);
 }
 
 const answerCompaction = answerWithHeader(encodeCompactionResponse);

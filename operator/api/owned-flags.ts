@@ -47,6 +47,7 @@ export const OWNED_FLAGS: readonly string[] = [
   "client-cert-allowed-cn",
   "peer-skip-client-san-verification",
   "quota-backend-bytes",
+  "prefix-limits",
   "auto-compaction-mode",
   "auto-compaction-retention",
   "follow-endpoints",

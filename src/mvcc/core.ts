@@ -2,6 +2,7 @@
 import type { Backend } from "../backend/backend.ts";
 import type { BackendBuffer } from "../backend/buffer.ts";
 import { SUB_MAX } from "./key-index.ts";
+import type { Key } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { PendingChanges } from "./pending.ts";
@@ -24,6 +25,9 @@ export interface StoreCounts {
   txns: number;
   /** Total size of the keys and values that were put. */
   putBytes: number;
+  /** The puts that have created a key, and the size of their keys and values. */
+  createdKeys: number;
+  createdBytes: number;
   /** Records that compactions removed. */
   compactedRecords: number;
 }
@@ -36,12 +40,16 @@ export class Core {
   readonly pending: PendingChanges = new PendingChanges();
   readonly pins: Pins = new Pins();
   readonly storedRecords: StoredRecords;
+  /** They are told by how much each write changes the size of a key. */
+  readonly sizeTrackers: { onWrite(key: Key, addedBytes: number): void }[] = [];
   readonly counts: StoreCounts = {
     ranges: 0,
     puts: 0,
     deletes: 0,
     txns: 0,
     putBytes: 0,
+    createdKeys: 0,
+    createdBytes: 0,
     compactedRecords: 0,
   };
   /** Revision of the last completed write. */

@@ -44,23 +44,26 @@ interface Unsized {
   readonly isTombstone: boolean;
 }
 
-/** `pause` is awaited after each slice, and ends the walk if it rejects. Rejects with "unavailable" if the store is closed. */
+/**
+ * `pause` is awaited after each slice, and ends the walk if it rejects. It gets the key at which the walk continues, or null at the
+ * end. Rejects with "unavailable" if the store is closed.
+ */
 export async function measureKeys(
   core: Core,
   query: SizeQuery,
-  pause: () => Promise<void>,
+  pause: (next: Key | null) => Promise<void>,
 ): Promise<void> {
-  const endSlice = async (): Promise<void> => {
-    await pause();
+  const endSlice = async (next: Key | null): Promise<void> => {
+    await pause(next);
     if (core.closed) throw closed();
   };
   for (let from: Key | null = query.from; from !== null;) {
     const { next, isUnsized } = measureSlice(core.index, { ...query, from });
-    await endSlice();
+    await endSlice(next);
     from = next;
     if (from === null || !isUnsized) continue;
     const records = unsizedRecords(core.index, from, query.end);
-    while (await readSizes(core, records)) await endSlice();
+    while (await readSizes(core, records)) await endSlice(next);
   }
 }
 

@@ -27,6 +27,7 @@ import { measureKeys, type SizeQuery } from "./key-sizes.ts";
 import { slotVersionAt } from "./leaf-slot.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { Pin, Position } from "./pins.ts";
+import { PrefixSize } from "./prefix-size.ts";
 import type { RangeOutcome, RangeQuery, RevisionError, RangeRows, RangeSummary } from "./range.ts";
 import { Reader } from "./reader.ts";
 import type { RowFields } from "./row-fields.ts";
@@ -276,6 +277,18 @@ export class Store implements History {
   /** Tells the sizes of keys and their histories. See `measureKeys`. */
   measure(query: SizeQuery, pause: () => Promise<void>): Promise<void> {
     return measureKeys(this.#core, query, pause);
+  }
+
+  /** The size of the current version of `key`; 0 if there is none, and null if only the disk knows it. */
+  sizeOf(key: Key): number | null {
+    return this.#core.index.sizeOf(key);
+  }
+
+  /** Keeps the size of a prefix up to date for as long as the store is open. */
+  trackSize(prefix: Key): PrefixSize {
+    const size = new PrefixSize(this.#core, prefix);
+    this.#core.sizeTrackers.push(size);
+    return size;
   }
 
   readChanges(from: Revision, end: Revision, revisionsMax: number): Promise<ChangeSlice> {

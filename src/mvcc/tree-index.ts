@@ -62,6 +62,12 @@ export class TreeIndex {
     return newestAt(this.#leaf, this.#slot, key);
   }
 
+  /** The size of the current record of `key`; 0 if the key is absent or deleted, and null if the size is not known. */
+  sizeOf(key: Key): number | null {
+    if (!this.#seek(key) || !this.#leaf.isLive(this.#slot)) return 0;
+    return this.#leaf.sizes[this.#slot] || null;
+  }
+
   /** The cached record of `key`, which counts as used now; null if there is none. */
   cachedRecord(key: Key): CachedRecord | null {
     if (!this.#seek(key)) return null;

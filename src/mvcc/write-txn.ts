@@ -77,7 +77,12 @@ export class WriteTxn {
     core.counts.putBytes += key.length + value.length;
     const main = this.main;
     const sub = this.#changes.length;
+    const bytesBefore = this.#trackedSizeOf(key);
     const previous = core.index.put(key, main, sub);
+    if (previous === null) {
+      core.counts.createdKeys++;
+      core.counts.createdBytes += key.length + value.length;
+    }
     const create = previous === null ? main : previous.create;
     const version = previous === null ? 1 : previous.version + 1;
     const fields: RecordFields = { key, create, mod: main, version, lease };
@@ -86,6 +91,7 @@ export class WriteTxn {
     writeRecord(record, fields, value);
     core.buffer.finishPut();
     core.index.sizeLast(record.length);
+    for (const tracker of core.sizeTrackers) tracker.onWrite(key, record.length - bytesBefore);
     // The page cache is the cache of the value files.
     if (value.length < LARGE_VALUE_BYTES || !core.backend.values.separates)
       core.index.cacheLast(record);
@@ -140,8 +146,10 @@ export class WriteTxn {
     const core = this.#core;
     const main = this.main;
     const sub = this.#changes.length;
+    const bytesBefore = this.#trackedSizeOf(key);
     const previous = core.index.tombstone(key, main, sub);
     if (previous === null) return null;
+    for (const tracker of core.sizeTrackers) tracker.onWrite(key, -bytesBefore);
     this.#changed(
       new StoredChange({ key, main, sub }, null, previous, this.#core.buffer.appliedIndex),
     );
@@ -153,6 +161,11 @@ export class WriteTxn {
     writeTombstone(payload, 0, key);
     core.buffer.put(Bucket.keys, tombstoneKey, payload);
     return previous;
+  }
+
+  #trackedSizeOf(key: Key): number {
+    const { sizeTrackers, index } = this.#core;
+    return sizeTrackers.length === 0 ? 0 : (index.sizeOf(key) ?? 0);
   }
 
   #changed(change: StoredChange): void {

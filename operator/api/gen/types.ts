@@ -53,6 +53,14 @@ export interface StorageSpec {
   readonly retention?: RetentionSpec;
 }
 
+/** Above its size, a prefix gets no new or clearly larger keys. */
+export interface PrefixLimit {
+  /** Beginning of the keys, such as "/registry/example.com/widgets/". */
+  readonly prefix: string;
+  /** Size of the current keys and values, without their history. */
+  readonly size: string | number;
+}
+
 /** How much history is kept. */
 export interface AutoCompactionSpec {
   /** Whether retention is a time or a number of revisions. */
@@ -65,6 +73,11 @@ export interface AutoCompactionSpec {
 export interface ServerSpec {
   /** Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size. */
   readonly quotaBackend?: string | number;
+  /**
+   * Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the
+   * members, one at a time.
+   */
+  readonly prefixLimits?: readonly PrefixLimit[];
   /** How much history is kept. */
   readonly autoCompaction?: AutoCompactionSpec;
   /** Time between a leader's heartbeats. It may skip one for a follower that has just answered. */
@@ -645,6 +658,11 @@ export interface DefaultedAutoCompactionSpec {
 export interface DefaultedServerSpec {
   /** Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size. */
   readonly quotaBackend?: string | number;
+  /**
+   * Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the
+   * members, one at a time.
+   */
+  readonly prefixLimits?: readonly PrefixLimit[];
   /** How much history is kept. */
   readonly autoCompaction: DefaultedAutoCompactionSpec;
   /** Time between a leader's heartbeats. It may skip one for a follower that has just answered. */

@@ -168,6 +168,27 @@ const autoCompaction: ObjectNode = object(
   },
 );
 
+const prefixLimits: ReturnType<typeof list> = list(
+  "Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the members, one at a time.",
+  object("PrefixLimit", "Above its size, a prefix gets no new or clearly larger keys.", {
+    prefix: string('Beginning of the keys, such as "/registry/example.com/widgets/".', {
+      required: true,
+      minLength: 1,
+      maxLength: 512,
+      // A comma would end the item of the flag, and the kubelet expands `$(NAME)` in arguments.
+      pattern: {
+        regex: "^[!-#%-+.-~-]+$",
+        says: "must be printable ASCII without spaces, commas, or dollar signs",
+      },
+    }),
+    size: quantity("Size of the current keys and values, without their history.", {
+      required: true,
+      rules: sizeRules("1Ki", "a smaller limit is reached at once"),
+    }),
+  }),
+  { maxItems: 32, keys: ["prefix"] },
+);
+
 const extraArgs: ReturnType<typeof map> = map(
   "Further flags of the members, without the leading hyphens. Flags that the operator sets itself are rejected.",
   string("Value of the flag.", { maxLength: 1024 }),
@@ -198,6 +219,7 @@ export const server: ObjectNode = object(
       "Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size.",
       { rules: sizeRules("16Mi", "a smaller database is full at once") },
     ),
+    prefixLimits,
     autoCompaction,
     heartbeatInterval: duration(
       "Time between a leader's heartbeats. It may skip one for a follower that has just answered.",

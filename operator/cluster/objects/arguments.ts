@@ -1,5 +1,7 @@
 /** The command line of a member, the same for every member. */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
+import { quantityOf } from "../../api/quantity.ts";
+import { releasesOf } from "../../../src/base/releases.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import type { PinnedSettings } from "../model/journal.ts";
 import { CLIENT_PORT, type ClusterKey, PEER_PORT, PROBE_PORT, podHost } from "../model/names.ts";
@@ -37,6 +39,7 @@ export function buildArguments(
     `--listen-metrics-urls=http://0.0.0.0:${PROBE_PORT}`,
     ...(hasCertificates(transport) ? tlsArguments(spec, transport) : []),
     `${QUOTA_FLAG}${quotaOf({ spec, pinned })}`,
+    ...(knowsPrefixLimits(pinned.version) ? limitArguments(spec) : []),
     `--auto-compaction-mode=${server.autoCompaction.mode.toLowerCase()}`,
     `--auto-compaction-retention=${server.autoCompaction.retention}`,
     `--heartbeat-interval=${durationMs(server.heartbeatInterval)}`,
@@ -46,6 +49,18 @@ export function buildArguments(
       .toSorted(([a], [b]) => (a < b ? -1 : 1))
       .map(([name, value]) => `--${name}=${value}`),
   ];
+}
+
+/** A member of an older release would not start with the flag. */
+export function knowsPrefixLimits(version: string): boolean {
+  return releasesOf(version)[0]?.series !== "0.1";
+}
+
+function limitArguments({ server: { prefixLimits = [] } }: DefaultedClusterSpec): string[] {
+  const limits = prefixLimits.map(
+    ({ prefix, size }) => `${prefix}=${Math.min(quantityOf(size), Number.MAX_SAFE_INTEGER)}`,
+  );
+  return limits.length === 0 ? [] : [`--prefix-limits=${limits.toSorted().join(",")}`];
 }
 
 function tlsArguments({ tls }: DefaultedClusterSpec, transport: Transport): string[] {

@@ -15,6 +15,7 @@ import { hasCertificates } from "../model/transport.ts";
 import { majorMinorOf, minorOf, refuseVersionSkew, olderVersionsOnDisk } from "./version-skew.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { withPossibleQuota } from "../model/volumes.ts";
+import { knowsPrefixLimits } from "../objects/arguments.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { specOf } from "../model/observed-state.ts";
 
@@ -112,6 +113,9 @@ export function acceptSpec(
     LAYOUTS.has(layout)
       ? null
       : `spec.layoutRevision ${layout} is unknown to this operator: ${REMEDIES.useLayout([...LAYOUTS].join(" or "))}`,
+    (spec.server.prefixLimits ?? []).length === 0 || knowsPrefixLimits(pinned.version)
+      ? null
+      : `spec.server.prefixLimits has no effect in version ${pinned.version}: ${REMEDIES.goToVersion("0.2")}`,
     isTimeZone(spec.update.timeZone)
       ? null
       : `spec.update.timeZone ${spec.update.timeZone} is not a known time zone: ${REMEDIES.correctTimeZone()}`,
@@ -134,7 +138,7 @@ export function refuseVersion(from: string, to: string, downgradeTo: string | nu
   const [major, minor] = majorMinorOf(to);
   if (from === to) return null;
   if (major !== oldMajor)
-    return `spec.version ${to} has another major version than ${from}: ${REMEDIES.restoreIntoNewCluster()}`;
+    return `spec.version ${to} has a different major version than ${from}: ${REMEDIES.restoreIntoNewCluster()}`;
   if (minor > oldMinor + 1)
     return `spec.version ${to} skips a minor version after ${from}: ${REMEDIES.goToVersion(`${major}.${oldMinor + 1}`)}`;
   if (minor < oldMinor - 1)

@@ -436,6 +436,17 @@ const RESOURCES: readonly AlertCase[] = [
     labels: { alarm: "NOSPACE" },
   },
   {
+    alert: "QuoratePrefixLimit",
+    severities: WARNING,
+    at: "3m",
+    fires: {
+      'quorate_prefix_limit_used_ratio{instance="a", prefix="/jobs/"}': "1.01x60",
+      'quorate_prefix_limit_used_ratio{instance="b", prefix="/jobs/"}': "0.95x60",
+    },
+    quiet: { 'quorate_prefix_limit_used_ratio{instance="a", prefix="/jobs/"}': "0.85x60" },
+    labels: { prefix: "/jobs/" },
+  },
+  {
     alert: "QuorateLogFull",
     severities: CRITICAL,
     at: "1m",

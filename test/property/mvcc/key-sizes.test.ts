@@ -122,6 +122,39 @@ describe("the sizes of keys", () => {
     await fc.assert(property, { numRuns: runs(25) });
   });
 
+  it("under a prefix add up to its tracked size, with writes during the count and after it", async () => {
+    const changes = fc.array(fc.oneof({ weight: 4, arbitrary: write }, compaction), {
+      minLength: 6,
+    });
+    const property = fc.asyncProperty(
+      changes,
+      changes,
+      fc.boolean(),
+      async (first, rest, loads) => {
+        const model = new Model();
+        let fixture = await Fixture.open();
+        for (const each of [...first, { kind: "reopen", loads } as const])
+          fixture = await apply(fixture, model, each);
+        const size = fixture.store.trackSize(k("k1"));
+        let isInterrupted = false;
+        const pause = async (): Promise<void> => {
+          for (const next of rest.splice(0, 1)) await apply(fixture, model, next);
+          if (isInterrupted) return;
+          isInterrupted = true;
+          throw new Error("interrupted");
+        };
+        await assert.rejects(size.count(pause), /interrupted/);
+        await size.count(pause);
+        for (const each of rest) await apply(fixture, model, each);
+        const live = model.live(model.revision).filter(({ key }) => key.startsWith("k1"));
+        const exact = live.reduce((sum, entry) => sum + sizeOf(entry), 0);
+        assert.deepEqual([size.isExact, size.bytes], [true, exact]);
+        await fixture.store.close();
+      },
+    );
+    await fc.assert(property, { numRuns: runs(50) });
+  });
+
   it("of a long history are read in slices, and only once", async () => {
     const before = await Fixture.open();
     for (let at = 0; at < 1_000; at++) before.put("hot", "value");

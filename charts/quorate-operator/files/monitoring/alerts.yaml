@@ -43,7 +43,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            A member knows no leader.
+            A member has no leader.
           description: >-
             The member rejects linearizable requests. If every member reports this, the cluster has lost its quorum;
             if only one does, it is cut off from the others.
@@ -60,7 +60,7 @@ groups:
           summary: >-
             The leader changed at least four times within 15 minutes.
           description: >-
-            Each change fails the writes in progress. Usual causes are a slow disk, too little processor time, a
+            Each change fails the writes in progress. Usual causes are a slow disk, too little CPU, a
             network that loses packets, or an election timeout that is too short for the network.
       - alert: QuorateTargetsMissing
         expr: |
@@ -85,7 +85,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A member is thousands of entries behind the leader and does not catch up.
+            A member is thousands of entries behind the leader and is not catching up.
           description: >-
             Writes cannot rely on this member. If the leader no longer has the missing entries, it sends a snapshot
             instead. Check the member's disk and network.
@@ -97,7 +97,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A member that is far behind does not receive its snapshot.
+            A member that is far behind is not receiving its snapshot.
           description: >-
             The logs of the leader and of the member give the reason: often the member's disk is full, the network
             fails, or another snapshot is still being sent.
@@ -121,9 +121,9 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            A cluster that follows another one has other data.
+            A standby's data differs from that of the cluster it follows.
           description: >-
-            It no longer follows. Check that the other cluster has lost no data, and then recreate this one.
+            It has stopped following. Check that the other cluster has lost no data, and then recreate this one.
       - alert: QuorateTwoWriters
         expr: |
           max without (instance, pod, quorate_io_role, evidence) (quorate_follow_second_writer{job=~".*(etcd|quorate).*|.+/.+", evidence="writes"}) == 1
@@ -134,7 +134,7 @@ groups:
           summary: >-
             Two clusters with the same history both take writes.
           description: >-
-            Their data drift apart. "quorate ctl follow status" names the other cluster: stop one of the two.
+            Their data is diverging. "quorate ctl follow status" names the other cluster: stop one of the two.
       - alert: QuorateWriterUnconfirmed
         expr: |
           max without (instance, pod, quorate_io_role, evidence) (quorate_follow_second_writer{job=~".*(etcd|quorate).*|.+/.+", evidence!="writes"}) == 1
@@ -143,7 +143,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A cluster cannot tell whether the one at its --follow-endpoints takes writes, too.
+            A cluster cannot determine whether the cluster at its --follow-endpoints also accepts writes.
           description: >-
             "quorate ctl follow status" says why. Make sure that only one of them is used, and remove the flag if the
             other cluster is gone for good.
@@ -155,7 +155,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A cluster gets no changes any more, usually because another one has taken over.
+            A cluster no longer receives changes, usually because another one has taken over.
           description: >-
             It refuses watches and linearizable reads. Move its clients, and delete it or make it follow the cluster
             that takes writes.
@@ -180,7 +180,7 @@ groups:
           summary: >-
             A member neither votes nor serves, because its disk does not match the cluster.
           description: >-
-            Its disk is empty, is an older copy, or has another history than the majority. Its log and
+            Its disk is empty, is an older copy, or has a different history from the majority. Its log and
             `quorate ctl doctor` say which. Save the disk before you erase it.
       - alert: QuorateMemberImpaired
         expr: |
@@ -192,7 +192,7 @@ groups:
           summary: >-
             A member is much slower than its peers, and clients avoid it.
           description: >-
-            The cluster tolerates one failure less. `quorate ctl doctor` says whether its disk, its network, or its
+            The cluster tolerates one less failure. `quorate ctl doctor` says whether its disk, its network, or its
             CPU is the cause.
       - alert: QuorateMemberRebuilt
         expr: |
@@ -201,9 +201,9 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A member was rebuilt from the other members because its data were damaged.
+            A member was rebuilt from the other members because its data was damaged.
           description: >-
-            The member serves again. Its log names the damaged file and position. Find the cause, and replace the
+            The member is serving again. Its log names the damaged file and position. Find the cause, and replace the
             disk if it happens again.
       - alert: QuorateAlarmCorrupt
         expr: |
@@ -212,7 +212,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The alarm CORRUPT is raised: a member's data differ from those of the others, or are damaged.
+            The CORRUPT alarm is raised: a member's data is damaged, or differs from that of the others.
           description: >-
             All members reject writes. Their logs name the member and the difference.
   - name: quorate-requests
@@ -228,7 +228,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            More than 1 % of a method's requests fail.
+            More than 1% of a method's requests fail.
           description: >-
             Errors caused by clients are not counted. The label grpc_code of grpc_server_handled_total shows how the
             requests fail.
@@ -243,7 +243,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            More than 5 % of a method's requests fail.
+            More than 5% of a method's requests fail.
           description: >-
             Errors caused by clients are not counted. The label grpc_code of grpc_server_handled_total shows how the
             requests fail.
@@ -257,7 +257,7 @@ groups:
           severity: critical
         annotations:
           summary: >-
-            The slowest 1 % of a method's requests take more than 150 ms.
+            The slowest 1% of a method's requests take more than 150 ms.
           description: >-
             quorate_slow_requests_total and the log lines 'a request took long' show where the time goes. This alert
             needs --metrics=extensive.
@@ -271,7 +271,7 @@ groups:
           summary: >-
             Writes fail after they were proposed to Raft.
           description: >-
-            Check for changes of the leader and for full memory budgets.
+            Check for leader changes and for full memory budgets.
       - alert: QuorateRequestsSlowed
         expr: |
           sum without (grpc_method) (rate(quorate_slow_requests_total{job=~".*(etcd|quorate).*|.+/.+"}[5m])) > 1
@@ -307,7 +307,7 @@ groups:
             The member has thousands of committed entries that it has not applied yet.
           description: >-
             With more than 5000 of them, new writes wait. Usual causes are writes that change very many keys, or too
-            little processor time.
+            little CPU.
       - alert: QuorateClientsRefused
         expr: |
           rate(quorate_client_connections_refused_total{job=~".*(etcd|quorate).*|.+/.+"}[5m]) > 0
@@ -328,7 +328,7 @@ groups:
           summary: >-
             Clients have lost leases or locks because the cluster could not renew them.
           description: >-
-            quorate ctl lease history names the leases, their clients, and the member that failed them.
+            'quorate ctl lease history' lists the leases, their clients, and the member that failed to renew them.
       - alert: QuorateWatchersBehind
         expr: |
           quorate_watch_backlog_revisions{job=~".*(etcd|quorate).*|.+/.+"} > 100000
@@ -337,7 +337,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            A watcher is far behind and does not catch up.
+            A watcher is far behind and is not catching up.
           description: >-
             Its client reads too slowly. The watch is canceled when its revision is compacted.
   - name: quorate-resources
@@ -352,7 +352,7 @@ groups:
           summary: >-
             A round trip between two members takes more than 150 ms.
           description: >-
-            Every write waits for it. Check the network, and the processor time of both members.
+            Every write waits for it. Check the network, and the CPU usage of both members.
       - alert: QuorateHighFsyncDurations
         expr: |
           histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*(etcd|quorate).*|.+/.+"}[5m])) > 0.5
@@ -397,7 +397,7 @@ groups:
           summary: >-
             The member's event loop is delayed by more than 250 ms.
           description: >-
-            The member has too little processor time, because it is throttled or shares the machine, or too little
+            The member has too little CPU, because it is throttled or shares the machine, or too little
             memory for garbage collection.
       - alert: QuorateDatabaseQuotaLowSpace
         expr: |
@@ -514,7 +514,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            More than 80 % of the process's file descriptors are in use.
+            More than 80% of the process's file descriptors are in use.
           description: >-
             Raise the limit (LimitNOFILE, ulimit -n). Without free descriptors the member can open neither
             connections nor files.

@@ -170,6 +170,15 @@ function sizes(table: Table): void {
 }
 
 function server(table: Table): void {
+  const limits = (prefix: string, size: string | number = "1Gi") => ({
+    "server.prefixLimits": [{ prefix, size }],
+  });
+  const limit = "spec.server.prefixLimits[0]";
+  table.accept("a prefix limit is accepted", limits("/registry/example.com/my-widgets_v=1/"));
+  table.accept("a prefix limit in bytes is accepted", limits("/a/", 2048));
+  table.refuse("a prefix limit of 0 is refused", limits("/a/", 0), `${limit}.size`, "at least 1Ki");
+  for (const prefix of ["/a,b/", "/$(POD_NAME)/", "/a b/"])
+    table.refuse(`a limit for ${prefix} is refused`, limits(prefix), `${limit}.prefix`, "commas");
   for (const [heartbeat, election] of [
     ["100ms", "500ms"],
     ["10ms", "50s"],

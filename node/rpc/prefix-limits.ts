@@ -1,0 +1,133 @@
+/**
+ * Keeps one runaway client from filling the quota: above its limit, a prefix gets no new or clearly larger keys. The member that
+ * receives a write decides before it proposes it, so members need not have the same limits, and writes in flight can exceed one.
+ */
+import type { PutRequest, RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
+import { type Key, fromKey, toKey } from "../../src/base/bytes.ts";
+import { QuorateError } from "../../src/base/errors.ts";
+import type { PrefixSize } from "../../src/mvcc/prefix-size.ts";
+import type { Store } from "../../src/mvcc/store.ts";
+import { printable } from "../../src/reports/report.ts";
+import type { Write } from "../../src/state-machine/portable-write.ts";
+import { Executor, needsRecords, putsOf } from "../../src/state-machine/txn.ts";
+import type { PrefixLimit } from "../config/prefix-limits.ts";
+import type { Replica } from "../consensus/replica.ts";
+import { systemScheduler } from "../runtime/scheduler.ts";
+
+/** Deleting a Kubernetes object can first add a timestamp, a finalizer, a condition, and a manager of these fields. */
+const GROWTH_BYTES_MAX = 1024;
+/** For each prefix. A flood with short-lived keys crosses its limit all the time. */
+const WARNING_PAUSE_MS = 60_000;
+
+export interface LimitState extends PrefixLimit {
+  /** The current versions under the prefix. After a start, it is too low until they are counted. */
+  readonly usedBytes: number;
+}
+
+interface Tracked extends PrefixLimit {
+  readonly size: PrefixSize;
+  isCounting: boolean;
+  warnedAtMs: number;
+}
+
+export class PrefixLimits {
+  readonly #context: Replica;
+  #store: Store | null = null;
+  #tracked: readonly Tracked[] = [];
+  #isStopped = false;
+
+  constructor(context: Replica) {
+    this.#context = context;
+  }
+
+  get states(): readonly LimitState[] {
+    return this.#tracked.map(({ prefix, limitBytes, size }) => ({
+      prefix,
+      limitBytes,
+      usedBytes: size.bytes,
+    }));
+  }
+
+  /** Called at the start, when the store is replaced, and once a second. */
+  tick(): void {
+    const { config, machine } = this.#context;
+    if (machine.store !== this.#store) {
+      this.#store = machine.store;
+      this.#tracked = config.prefixLimits.map((limit) => ({
+        ...limit,
+        size: machine.store.trackSize(limit.prefix),
+        isCounting: false,
+        warnedAtMs: Number.NEGATIVE_INFINITY,
+      }));
+    }
+    for (const limit of this.#tracked) {
+      if (!limit.size.isExact && !limit.isCounting) void this.#count(limit);
+      if (isReached(limit))
+        this.#warn(limit, "prefix has reached its size limit: delete keys, or raise the limit");
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Whether the write is over a limit, judged by the entries that this member has applied. */
+  rejects(write: Write): boolean {
+    if (write.kind === "deleteRange" || !this.#tracked.some(isReached)) return false;
+    if (write.kind === "put") return this.#rejectsPut(write.value);
+    if (!allPuts(write.value).some(this.#rejectsPut)) return false;
+    // Comparing values could wait for the disk, so both branches count.
+    if (needsRecords(write.value)) return true;
+    // The update of a key that was just deleted must fail its compare, and not be taken for a create.
+    const { store, lessor } = this.#context.machine;
+    return putsOf(new Executor(store, lessor).branch(write.value)).some(this.#rejectsPut);
+  }
+
+  readonly #rejectsPut = (put: PutRequest): boolean => {
+    const key = toKey(put.key);
+    const isLimited = this.#tracked.some((each) => isReached(each) && key.startsWith(each.prefix));
+    if (!isLimited || put.ignoreValue) return false;
+    const before = this.#context.machine.store.sizeOf(key);
+    if (before === null) return false;
+    return before === 0 || key.length + put.value.length - before > GROWTH_BYTES_MAX;
+  };
+
+  /** Never rejects: the next tick continues the count. */
+  async #count(limit: Tracked): Promise<void> {
+    limit.isCounting = true;
+    try {
+      await limit.size.count(() => systemScheduler.turn());
+    } catch (error) {
+      const reason = QuorateError.from(error).message;
+      if (!this.#isStopped && this.#tracked.includes(limit))
+        this.#warn(limit, "cannot count a prefix, so it can exceed its size limit", { reason });
+    } finally {
+      limit.isCounting = false;
+    }
+  }
+
+  #warn(limit: Tracked, message: string, fields: object = {}): void {
+    const nowMs = performance.now();
+    if (nowMs - limit.warnedAtMs < WARNING_PAUSE_MS) return;
+    limit.warnedAtMs = nowMs;
+    const { prefix, limitBytes, size } = limit;
+    const state = { prefix: shownPrefix(prefix), limitBytes, usedBytes: size.bytes };
+    this.#context.logger.warn({ ...state, ...fields }, message);
+  }
+}
+
+export function shownPrefix(prefix: Key): string {
+  return printable(fromKey(prefix));
+}
+
+function isReached({ size, limitBytes }: Tracked): boolean {
+  return size.bytes >= limitBytes;
+}
+
+/** The puts of both branches. */
+function allPuts({ success, failure }: TxnRequest): PutRequest[] {
+  return [...success, ...failure].flatMap(({ request }: RequestOp) => {
+    if (request?.kind === "requestPut") return [request.value];
+    return request?.kind === "requestTxn" ? allPuts(request.value) : [];
+  });
+}

@@ -1,0 +1,108 @@
+/** `--prefix-limits` on real members. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { Client, compare, op } from "../../src/client/client.ts";
+import { PATIENT } from "../released/programs.ts";
+import type { Member } from "../support/cluster.ts";
+import { scrape, valueOf } from "../support/scrape.ts";
+import { Sickness } from "../support/sickness.ts";
+import { until } from "../support/tools.ts";
+import { awaitLeader, STABLE, withMembers } from "./support.ts";
+
+const FLAGS = [...STABLE, "--prefix-limits=/jobs/=40KiB,/jobs/small/=1KiB"];
+const NO_SPACE = { code: "resourceExhausted", message: /mvcc: database space exceeded/ };
+const VALUE = "v".repeat(4_096);
+
+function clientOf({ endpoint }: Member, more: object = {}): Client {
+  return new Client({ endpoints: [endpoint], ...PATIENT, ...more });
+}
+
+/** Ten keys reach the limit of /jobs/. */
+async function fill({ kv }: Client): Promise<void> {
+  for (let at = 0; at < 10; at++) await kv.put(`/jobs/${at}`, VALUE);
+  await assert.rejects(kv.put("/jobs/new", ""), NO_SPACE);
+}
+
+async function usedRatio({ clientUrl }: Member): Promise<number | undefined> {
+  const metrics = await scrape(`${clientUrl}/metrics`);
+  return valueOf(metrics.get("quorate_prefix_limit_used_ratio"), { prefix: "/jobs/" });
+}
+
+describe("a prefix at its size limit", () => {
+  it("gets no new or larger keys, while all other writes go on, until keys are deleted", async () => {
+    await withMembers(1, FLAGS, async (cluster) => {
+      await using client = clientOf(cluster.member(0));
+      const { kv } = client;
+      await fill(client);
+      await assert.rejects(kv.put("/jobs/0", VALUE + VALUE), NO_SPACE);
+      const nested = kv.txn().do(op.put("/jobs/new", "")).asOp();
+      await assert.rejects(kv.txn().do(op.put("/other", ""), nested).commit(), NO_SPACE);
+      const byValue = kv.txn().if(compare.value("/jobs/0", "=", VALUE));
+      await assert.rejects(byValue.do(op.put("/jobs/new", "")).commit(), NO_SPACE);
+      assert.equal(await kv.get("/other"), null);
+
+      await kv.put("/jobs/0", `${VALUE}${"finalizer".repeat(100)}`);
+      await kv.put("/jobs/1", VALUE);
+      await kv.put("/jobs", VALUE);
+      const ofDeleted = kv.txn().if(compare.version("/jobs/gone", "=", 1));
+      assert.equal((await ofDeleted.do(op.put("/jobs/gone", VALUE)).commit()).succeeded, false);
+      assert.deepEqual(await client.maintenance.alarms(), []);
+      const ratio = (await usedRatio(cluster.member(0))) ?? 0;
+      assert.ok(ratio > 1 && ratio < 1.05, `${ratio}`);
+
+      await kv.delete("/jobs/2");
+      await kv.put("/jobs/small/a", VALUE.slice(0, 1_024));
+      await assert.rejects(kv.put("/jobs/small/b", ""), NO_SPACE);
+      await kv.put("/jobs/new", "");
+    });
+  });
+
+  it("is still full after a restart, and has room when the lease of its keys ends", async () => {
+    await withMembers(1, FLAGS, async (cluster) => {
+      const member = cluster.member(0);
+      await using client = clientOf(member);
+      const { id: lease } = await client.leases.grant(600);
+      for (let at = 0; at < 10; at++) await client.kv.put(`/jobs/${at}`, VALUE, { lease });
+      const before = await usedRatio(member);
+      await member.stop("SIGTERM");
+      cluster.restart(member);
+      await member.awaitHealthy();
+      await until("it is counted", 30_000, async () => (await usedRatio(member)) === before);
+      await assert.rejects(client.kv.put("/jobs/new", ""), NO_SPACE);
+      await client.leases.revoke(lease);
+      assert.equal(await usedRatio(member), 0);
+      await client.kv.put("/jobs/new", "");
+    });
+  });
+
+  it("tells a user without permission nothing about its keys", async () => {
+    await withMembers(1, FLAGS, async (cluster) => {
+      await using client = clientOf(cluster.member(0));
+      await fill(client);
+      for (const name of ["root", "guest"]) await client.auth.addUser(name, "secret");
+      await client.auth.grantRole("root", "root");
+      await client.auth.enable();
+      const user = { name: "guest", password: "secret" };
+      await using guest = clientOf(cluster.member(0), { user });
+      for (const key of ["/jobs/0", "/jobs/new"])
+        await assert.rejects(guest.kv.put(key, ""), { code: "permissionDenied" });
+    });
+  });
+
+  it("takes a write on a member that has not seen the deletion yet", async () => {
+    const options = { product: "quorate", members: 3, flags: FLAGS } as const;
+    await Sickness.use(options, async (sickness, cluster) => {
+      const leader = await awaitLeader(cluster);
+      const follower = cluster.members.find((member) => member !== leader) as Member;
+      await using current = clientOf(leader);
+      await using lagging = clientOf(follower);
+      await fill(lagging);
+      const cut = sickness.begin(follower, { kind: "cut", only: "in" });
+      await current.kv.delete({ prefix: "/jobs/" });
+      const written = lagging.kv.put("/jobs/new", VALUE);
+      assert.equal(await lagging.kv.count({ prefix: "/jobs/" }, { serializable: true }), 10);
+      cut.end();
+      await written;
+    });
+  });
+});

@@ -1,0 +1,33 @@
+/** The syntax of `--prefix-limits`. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { loadConfig } from "../../../../node/config/config.ts";
+
+function limitsOf(text: string): unknown[] {
+  const { prefixLimits } = loadConfig([`--prefix-limits=${text}`], {});
+  return prefixLimits.map(({ prefix, limitBytes }) => [prefix, limitBytes]);
+}
+
+describe("--prefix-limits", () => {
+  it("takes sizes in bytes, and in the units of Kubernetes and of usage", () => {
+    assert.deepEqual(limitsOf(""), []);
+    assert.deepEqual(limitsOf("/a/=100, /b/=1.5Ki,/c=d/=2 MiB,/e/=3GB,é=4k"), [
+      ["/a/", 100],
+      ["/b/", 1_536],
+      ["/c=d/", 2 * 2 ** 20],
+      ["/e/", 3e9],
+      ["\xc3\xa9", 4_000],
+    ]);
+  });
+
+  it("names an item that is not a prefix and a size", () => {
+    for (const item of ["/a/", "=1Mi", "/a/=", "/a/=0", "/a/=-1", "/a/=1m", "/a/=99999999Ti"])
+      assert.throws(() => limitsOf(`/z/=1,${item}`), { message: new RegExp(`has "${item}", `) });
+  });
+
+  it("rejects two limits for one prefix, and too many prefixes", () => {
+    assert.throws(() => limitsOf("/a/=1Mi,/a/=2Mi"), /two limits for "\/a\/"/);
+    const many = Array.from({ length: 65 }, (_, at) => `/${at}/=1Mi`);
+    assert.throws(() => limitsOf(many.join()), /at most 64/);
+  });
+});
