@@ -39,6 +39,6 @@ export interface KeyVersion {
 export interface ValueDiff {
   /** A unified diff without file names: each line begins with "@@", "+", "-" or a space. Empty if the texts are equal. */
   readonly lines: readonly string[];
-  /** There are more differences than these lines show. */
+  /** There may be more differences than these lines show. Without any lines, only the beginnings were compared. */
   readonly isCut: boolean;
 }

@@ -2,19 +2,21 @@
 import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
 import type { Client } from "../client/client.ts";
 import { isForeign, type KeyArchive, withArchived } from "./archived-changes.ts";
-import type { HistoryReport, KeyVersion, ValueDiff } from "./history-report.ts";
+import { withPeers } from "./history-peers.ts";
+import type { HistoryReport, KeyVersion } from "./history-report.ts";
 import {
   type Change,
   type ChangeQuery,
   type Changes,
   FIRST_WRITE,
+  isFull,
   isTimed,
   readStored,
   type StoredChanges,
 } from "./key-changes.ts";
 import { printable, type Report, shownKey } from "./report.ts";
 import type { ShownValue, ValueOptions } from "./shown-value.ts";
-import { diffTexts } from "./value-diff.ts";
+import { diffValues } from "./value-diff.ts";
 import { showValue } from "./value.ts";
 
 export interface HistoryOptions extends ValueOptions {
@@ -23,6 +25,10 @@ export interface HistoryOptions extends ValueOptions {
   readonly limit?: number | undefined;
   /** Only versions below this revision. Absent, null or 0: from the newest on. */
   readonly beforeRevision?: number | null | undefined;
+  /** Lists fewer versions than `limit` once their values exceed this. Not with an archive. */
+  readonly bytesMax?: number | undefined;
+  /** Leaves `value` and `diff` null, which saves decoding them. */
+  readonly omitsValues?: boolean | undefined;
   readonly archive?: KeyArchive | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -38,11 +44,17 @@ const CAUSES: Readonly<Record<number, NonNullable<KeyVersion["cause"]>>> = {
 
 /** Rejects if the user may not read the key, even with an archive. */
 export async function readHistory(client: Client, options: HistoryOptions): Promise<HistoryReport> {
-  const { key, limit = LIMIT, beforeRevision, archive, signal } = options;
+  const { key, limit: wanted = LIMIT, beforeRevision, bytesMax, archive, signal } = options;
   const before = beforeRevision || Number.POSITIVE_INFINITY;
   // One more, with which the last one is compared.
-  const query = { key, before, count: limit + 1, signal };
-  const stored = await readStored(client, query);
+  const query = { key, before, count: wanted + 1, bytesMax, signal };
+  const stored = await withPeers(client, await readStored(client, query), query);
+  const limit = isFull(
+    stored.changes.map(({ kv }) => kv),
+    query,
+  )
+    ? stored.changes.length - 1
+    : wanted;
   const archived = archive && (await withArchivedIfReadable(stored, archive, query));
   const { changes, completeFrom } = archived ?? stored;
   const versions = (await describeChanges(changes, options)).slice(0, limit);
@@ -51,11 +63,11 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
   const unknown = versions.filter(({ user }) => user === null).length;
   if (unknown > 0 && stored.knowsAuthors)
     gaps.push(
-      `The user of ${unknown === 1 ? "one version" : `${unknown} versions`} is not certain from what is left of the log.`,
+      `No member that answered knows who made ${unknown === 1 ? "one" : unknown} of these changes.`,
     );
   if (!hasMore && completeFrom > FIRST_WRITE && (archived?.gaps.length ?? 0) === 0) {
-    const where = archive ? "the archive does not have them" : "only an archive can have them";
-    gaps.push(`Any changes before revision ${completeFrom} were compacted, and ${where}.`);
+    const where = archive ? "The archive does not have them" : "Only an archive can still have them";
+    gaps.push(`Any changes before revision ${completeFrom} were compacted. ${where}.`);
   }
   return {
     key: shownKey(key),
@@ -84,11 +96,13 @@ async function withArchivedIfReadable(
 /** `changes`: of one key, the newest first. */
 export async function describeChanges(
   changes: readonly Change[],
-  options: ValueOptions,
+  options: Pick<HistoryOptions, "showsSecrets" | "omitsValues">,
 ): Promise<KeyVersion[]> {
   const values: (ShownValue | null)[] = [];
   for (const { kv } of changes)
-    values.push(kv.version === 0 ? null : await showValue(kv.key, kv.value, options));
+    values.push(
+      kv.version === 0 || options.omitsValues ? null : await showValue(kv.key, kv.value, options),
+    );
   return changes.map((change, at) => {
     const { kv, unixMs, earliestUnixMs, author, source } = change;
     const older = changes[at + 1]?.kv;
@@ -105,7 +119,7 @@ export async function describeChanges(
       ...describeAuthor(author),
       source,
       value,
-      diff: follows ? diffOf(values[at + 1] ?? null, value) : null,
+      diff: follows ? diffValues(values[at + 1] ?? null, value) : null,
     };
   });
 }
@@ -122,12 +136,4 @@ function describeAuthor(author: ChangeAuthor | null): Pick<KeyVersion, "user" | 
     leaseExpired: "its lease expired",
   };
   return { user, cause, by: texts[cause ?? "request"] };
-}
-
-function diffOf(before: ShownValue | null, after: ShownValue | null): ValueDiff | null {
-  if (before === null || after === null) return null;
-  if ([before, after].some(({ isHidden, format }) => isHidden || format === "encrypted"))
-    return null;
-  const { lines, isCut } = diffTexts(before.text, after.text);
-  return { lines, isCut: isCut || before.isCut || after.isCut };
 }

@@ -27,6 +27,8 @@ export interface ChangeQuery {
   /** Only changes below this revision; may be infinite. */
   readonly before: number;
   readonly count: number;
+  /** See `isFull`. */
+  readonly bytesMax?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -40,6 +42,8 @@ export interface Changes {
 export interface StoredChanges extends Changes, Report {
   /** Hexadecimal. */
   readonly clusterId: string;
+  /** Of the member that has answered; hexadecimal. */
+  readonly memberId: string;
   /** Of the store. */
   readonly revision: number;
   /** False for a server without the service History. */
@@ -56,9 +60,25 @@ export async function readStored(client: Client, query: ChangeQuery): Promise<St
   }
 }
 
+/** Whether reading stops because of the size of these values. It takes two rows, so that each page gets further. */
+export function isFull(rows: readonly KeyValue[], { bytesMax = Infinity }: ChangeQuery): boolean {
+  return rows.length > 1 && rows.reduce((sum, { value }) => sum + value.length, 0) > bytesMax;
+}
+
 /** Whether the time of the change is known to within a few seconds. */
 export function isTimed({ unixMs, earliestUnixMs }: KeyChange): boolean {
   return unixMs > 0 && unixMs - earliestUnixMs <= MARK_DELAY_MS_MAX;
+}
+
+export function isComplete(change: KeyChange): boolean {
+  return change.author !== null && isTimed(change);
+}
+
+/** Adds what a second source knows about the same change. */
+export function combined(change: Change, other: KeyChange): Change {
+  const isOtherCloser = isTimed(other) || (other.unixMs > 0 && other.unixMs < (change.unixMs || Infinity));
+  const { unixMs, earliestUnixMs } = !isTimed(change) && isOtherCloser ? other : change;
+  return { ...change, unixMs, earliestUnixMs, author: change.author ?? other.author };
 }
 
 /** A change of which neither the time nor the author is known. */
@@ -77,29 +97,38 @@ export function withExtent(
   return { changes, completeFrom };
 }
 
-async function readByHistory(client: Client, query: ChangeQuery): Promise<StoredChanges> {
+/** Without `endpoint`, any member may answer. */
+export async function readByHistory(client: Client, query: ChangeQuery, endpoint?: string): Promise<StoredChanges> {
   const { key, before, count, signal } = query;
   const changes: Change[] = [];
   for (;;) {
     const beforeRevision = changes.at(-1)?.kv.modRevision ?? (Number.isFinite(before) ? before : 0);
     const request = { key, beforeRevision, limit: count - changes.length };
-    const page = await client.call(History.list, request, "local", { signal });
+    const page = await client.call(History.list, request, "local", { signal, endpoint });
     for (const { kv, ...known } of page.changes)
       changes.push({ ...known, kv: assertDefined(kv, "a change has a row"), source: "store" });
-    if (page.more && changes.length < count) continue;
+    if (
+      page.more &&
+      changes.length < count &&
+      !isFull(
+        changes.map(({ kv }) => kv),
+        query,
+      )
+    )
+      continue;
     const gaps = page.isStale
-      ? ["The member that answered reaches no quorum, so it may lack the newest changes."]
+      ? ["The newest changes may be missing, because the member that answered cannot reach a majority of the members."]
       : [];
     const extent = withExtent(changes, count, page.compactRevision);
     return { ...extent, ...originOf(page.header), gaps, knowsAuthors: true };
   }
 }
 
-type Origin = Pick<StoredChanges, "clusterId" | "revision">;
+type Origin = Pick<StoredChanges, "clusterId" | "memberId" | "revision">;
 
 function originOf(header: ResponseHeader | null): Origin {
-  const { clusterId, revision } = assertDefined(header, "an answer has a header");
-  return { clusterId: idText(clusterId), revision };
+  const { clusterId, memberId, revision } = assertDefined(header, "an answer has a header");
+  return { clusterId: idText(clusterId), memberId: idText(memberId), revision };
 }
 
 /** Steps back from version to version as far as that goes, since a watch makes etcd read the history of all keys. */
@@ -109,13 +138,13 @@ async function readByRange(client: Client, query: ChangeQuery): Promise<Changes 
   const origin = originOf((await client.call(KV.range, request, "read", { signal })).header);
   const rows: KeyValue[] = [];
   let last = Math.min(before - 1, origin.revision);
-  while (rows.length < count && last >= FIRST_WRITE) {
+  while (rows.length < count && last >= FIRST_WRITE && !isFull(rows, query)) {
     const row = await rowAt(client, query, last);
     if (row === null) break;
     rows.push(row);
     last = row.modRevision - 1;
   }
-  const isDone = rows.length === count || last < FIRST_WRITE;
+  const isDone = rows.length === count || last < FIRST_WRITE || isFull(rows, query);
   const rest = { ...query, before: last + 1, count: count - rows.length };
   const older = isDone ? { rows: [], compactRevision: 0 } : await readByWatch(client, rest, 0);
   const changes = [...rows, ...older.rows].map((kv) => bareChange(kv, "store"));

@@ -1,24 +1,139 @@
-/** The differences between two values, in bounded time and size. */
-import { structuredPatch } from "diff";
+/** The differences between two values, in bounded time and size. Texts that differ always give lines that show a difference. */
+import { diffArrays } from "diff";
 import type { ValueDiff } from "./history-report.ts";
+import type { ShownValue } from "./shown-value.ts";
 
 const CONTEXT_LINES = 2;
-/** The comparison takes time in proportion to the square of this. */
+/** The search for the fewest edits takes time in proportion to the square of this. */
 const EDITS_MAX = 1_000;
 const TIMEOUT_MS = 200;
 const LINES_MAX = 200;
+/** In a diff that is too long, so that what was removed leaves room for what was added. */
+const RUN_LINES_MAX = 80;
 const LINE_CHARACTERS_MAX = 2_000;
+/** How much of a long line is shown before its first change. */
+const LEAD_CHARACTERS = 40;
 
-export function diffTexts(before: string, after: string): ValueDiff {
-  const options = { context: CONTEXT_LINES, maxEditLength: EDITS_MAX, timeout: TIMEOUT_MS };
-  const patch = structuredPatch("", "", `${before}\n`, `${after}\n`, "", "", options);
-  if (patch === undefined) return { lines: [], isCut: true };
-  const all = patch.hunks.flatMap(({ oldStart, oldLines, newStart, newLines, lines }) => [
-    `@@ -${oldStart},${oldLines} +${newStart},${newLines} @@`,
-    ...lines,
-  ]);
-  const lines = all
-    .slice(0, LINES_MAX)
-    .map((line) => line.slice(0, LINE_CHARACTERS_MAX).toWellFormed());
-  return { lines, isCut: all.some((line, at) => line !== lines[at]) };
+/** Null if either value is missing or cannot be shown. */
+export function diffValues(before: ShownValue | null, after: ShownValue | null): ValueDiff | null {
+  if (before === null || after === null) return null;
+  if ([before, after].some(({ isHidden, format }) => isHidden || format === "encrypted"))
+    return null;
+  const { lines, isCut } = diffTexts(before.text, after.text, before.isCut && after.isCut);
+  return { lines, isCut: isCut || before.isCut || after.isCut };
+}
+
+/** `areCut`: both texts end at a limit of size, so an earlier change makes their ends differ too. */
+export function diffTexts(before: string, after: string, areCut = false): ValueDiff {
+  const edits = editsOf(before.split("\n"), after.split("\n"));
+  const hunks = hunksOf(edits);
+  if (areCut && hunks.length > 1 && !edits.at(-1)?.startsWith(" ")) hunks.pop();
+  const all = hunks.flat();
+  const kept = all.length > LINES_MAX ? withShortRuns(all) : all;
+  const lines = kept.map((line) => narrowed(line, kept));
+  const isNarrowed = kept.some((line, at) => line !== lines[at] && !line.startsWith(" "));
+  return { lines, isCut: all.length > LINES_MAX || isNarrowed };
+}
+
+/** All lines of both texts, each after "-", "+", or a space. */
+function editsOf(before: string[], after: string[]): string[] {
+  const parts = diffArrays(before, after, { maxEditLength: EDITS_MAX, timeout: TIMEOUT_MS });
+  if (parts === undefined) return quickEditsOf(before, after);
+  return parts.flatMap(({ added, removed, value }) =>
+    value.map((line) => `${added ? "+" : removed ? "-" : " "}${line}`),
+  );
+}
+
+/** In linear time. The edits are correct, but not always the fewest. */
+function quickEditsOf(before: readonly string[], after: readonly string[]): string[] {
+  // How much more often a line occurs in the rest of `before` than in the rest of `after`.
+  const surpluses = new Map<string, number>();
+  const surplusOf = (line: string): number => surpluses.get(line) ?? 0;
+  const count = (line: string, by: number): unknown => surpluses.set(line, surplusOf(line) + by);
+  for (const line of before) count(line, 1);
+  for (const line of after) count(line, -1);
+  const edits: string[] = [];
+  for (let from = 0, to = 0; from < before.length || to < after.length;) {
+    const [old, now] = [before[from], after[to]];
+    if (old === now) {
+      edits.push(` ${old}`);
+      from++;
+      to++;
+    } else if (
+      now !== undefined &&
+      (old === undefined || (surplusOf(old) <= 0 && surplusOf(now) < 0))
+    ) {
+      edits.push(`+${now}`);
+      count(now, 1);
+      to++;
+    } else if (old !== undefined) {
+      edits.push(`-${old}`);
+      count(old, -1);
+      from++;
+    }
+  }
+  return edits;
+}
+
+/** Each begins with its position. */
+function hunksOf(edits: readonly string[]): string[][] {
+  const isShown = new Uint8Array(edits.length);
+  for (const [at, edit] of edits.entries())
+    if (!edit.startsWith(" "))
+      isShown.fill(1, Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1);
+  const hunks: string[][] = [];
+  let grown = 0;
+  for (
+    let from = isShown.indexOf(1), oldLine = 1, done = 0;
+    from >= 0;
+    from = isShown.indexOf(1, done)
+  ) {
+    oldLine += from - done;
+    const end = isShown.indexOf(0, from);
+    done = end < 0 ? edits.length : end;
+    const lines = edits.slice(from, done);
+    const oldLines = lines.filter((line) => !line.startsWith("+")).length;
+    const newLines = lines.filter((line) => !line.startsWith("-")).length;
+    hunks.push([`@@ -${oldLine},${oldLines} +${oldLine + grown},${newLines} @@`].concat(lines));
+    oldLine += oldLines;
+    grown += newLines - oldLines;
+  }
+  return hunks;
+}
+
+/** At most `LINES_MAX`. A line that begins with "@@" counts the rest of each long run of removed or added lines. */
+function withShortRuns(all: readonly string[]): string[] {
+  const kept: string[] = [];
+  let run = 0;
+  for (const [at, line] of all.entries()) {
+    if (kept.length >= LINES_MAX) break;
+    const sign = line.charAt(0);
+    if (++run <= RUN_LINES_MAX) kept.push(line);
+    if (all[at + 1]?.startsWith(sign)) continue;
+    const rest = run - RUN_LINES_MAX;
+    const verb = sign === "+" ? "added" : "removed";
+    if (rest > 0) kept.push(`@@ ${rest} more ${rest === 1 ? "line" : "lines"} ${verb} @@`);
+    run = 0;
+  }
+  return kept;
+}
+
+/** A long line begins shortly before it departs from the most similar line of the other text. */
+function narrowed(line: string, all: readonly string[]): string {
+  if (line.length <= LINE_CHARACTERS_MAX) return line;
+  const sign = line.charAt(0);
+  const opposite = { "+": "-", "-": "+" }[sign];
+  const others = all.filter((other) => other.charAt(0) === opposite);
+  const change = Math.max(1, ...others.map((other) => firstChange(line, other)));
+  const from = Math.max(1, change - LEAD_CHARACTERS);
+  const end = from + LINE_CHARACTERS_MAX - 3;
+  const part = line.slice(from, end).replaceAll(/\p{Surrogate}/gu, "");
+  return `${sign}${from > 1 ? "…" : ""}${part}${end < line.length ? "…" : ""}`;
+}
+
+/** The first column after the sign in which two lines differ; 1 for a line that was only moved. */
+function firstChange(line: string, other: string): number {
+  let at = 1;
+  while (at < line.length && line.charCodeAt(at) === other.charCodeAt(at)) at++;
+  return at === line.length && at === other.length ? 1 : at;
 }

@@ -1,4 +1,4 @@
-/** The command history: who changed a key when and how, and one of its versions to write back. */
+/** The command history: who changed a key when and how, or one of its versions. */
 import { CLUSTER_ID, PLACE, STORE } from "../../../src/backup/flags.ts";
 import { size } from "../../../src/base/columns.ts";
 import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
@@ -6,10 +6,11 @@ import { timeText } from "../../../src/base/time-text.ts";
 import type { HistoryPoint, KeyArchive } from "../../../src/reports/archived-changes.ts";
 import type { HistoryReport, KeyVersion } from "../../../src/reports/history-report.ts";
 import type { Change } from "../../../src/reports/key-changes.ts";
-import { fromPrintable, printable, shownKey } from "../../../src/reports/report.ts";
+import { shownKey } from "../../../src/reports/report.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
+import { keyOf, LITERAL_FLAG, pointOf } from "./past.ts";
 import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 
 const ARCHIVE_FLAGS = {
@@ -30,10 +31,7 @@ const FLAGS = {
     min: 1,
     max: Number.MAX_SAFE_INTEGER - 1,
   }),
-  literal: flag.boolean(
-    false,
-    "take KEY as it is, even if it looks like a Kubernetes object or has \\xNN",
-  ),
+  ...LITERAL_FLAG,
   raw: flag.boolean(
     false,
     "print that version's stored bytes, even if KEY names a Kubernetes object",
@@ -61,36 +59,26 @@ const INDENT = "    ";
 export const HISTORY_COMMAND = command({
   words: "history",
   usage: "KEY",
-  help: "lists the versions of a key with time, user and diff, or prints one to write it back",
+  help: "lists the versions of a key with time, user and diff, or prints one of them",
   misuse: "history needs one argument: a key, or a Kubernetes object as deployments/NAMESPACE/NAME",
   flags: FLAGS,
   formats: REPORT_FORMATS,
   // An archive is restored in a temporary folder.
   atSignal: "cleansUp",
   async run(ctl, [name]) {
-    const point = pointOf(ctl);
-    if (name === "") throw badArgs("the key is empty");
+    const { raw, manifest } = ctl.flags;
+    if (raw && manifest) throw badArgs("--raw and --manifest exclude each other: leave one out");
+    const point = pointOf(ctl.flags);
+    if (point === null && (raw || manifest))
+      throw badArgs(`--${raw ? "raw" : "manifest"} needs --at or --revision`);
     using archive = await openArchive(ctl);
-    const { resolveKey } = await import("../../../src/reports/object-name.ts");
-    const resolved = ctl.flags.literal ? name : await resolveKey(await ctl.client(), name);
-    if (resolved !== name) ctl.warn(`Key: ${printable(resolved)} (see --literal)`);
-    const key = ctl.flags.literal ? Buffer.from(name) : fromPrintable(resolved);
+    const { key, isObject } = await keyOf(ctl, name);
     // The content must not decide this: a pipe to put would write the manifest in place of the value.
-    const asManifest = ctl.flags.manifest || (resolved !== name && !ctl.flags.raw);
+    const asManifest = manifest || (isObject && !raw);
     if (point === null) await list(ctl, key, archive);
     else await printVersion(ctl, key, point, archive, asManifest);
   },
 });
-
-function pointOf({ flags: { at, revision, raw, manifest } }: Ctl): HistoryPoint | null {
-  if (raw && manifest) throw badArgs("--raw and --manifest exclude each other: leave one out");
-  if (at !== null && revision !== null)
-    throw badArgs("--at and --revision exclude each other: leave one out");
-  if (at !== null) return { kind: "time", unixMs: at };
-  if (revision !== null) return { kind: "revision", revision };
-  if (raw || manifest) throw badArgs(`--${raw ? "raw" : "manifest"} needs --at or --revision`);
-  return null;
-}
 
 async function openArchive({ flags, io }: Ctl): Promise<(KeyArchive & Disposable) | undefined> {
   if (flags["no-archive"]) return undefined;
@@ -116,8 +104,15 @@ async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined):
     signal: io.signal,
   });
   showReport(ctl, report, (width) => historyText(report, !flags["no-diff"], width));
-  if (ctl.format === "simple" && report.nextBeforeRevision !== null)
+  if (ctl.format !== "simple") return;
+  if (report.nextBeforeRevision !== null)
     ctl.warn(`Older versions: --before-revision=${report.nextBeforeRevision}`);
+  if (flags["before-revision"] !== null) return;
+  const [latest] = report.versions;
+  if (latest === undefined)
+    ctl.warn("history takes one whole key. For deletions under a prefix, use undo with --prefix.");
+  else if (latest.kind === "deleted" && report.versions[1]?.source === "store")
+    ctl.warn("The command undo brings this key back.");
 }
 
 async function printVersion(
@@ -201,8 +196,13 @@ function details({ value, diff }: KeyVersion): readonly string[] {
     return [`(${size(value.bytes)}${value.isHidden ? ", hidden without --show-secrets" : ""})`];
   }
   const { lines, isCut } = diff;
-  if (isCut) return [...lines, "(more differences than are shown)"];
-  if (lines.length === 0) return ["(no visible difference)"];
+  if (lines.length === 0)
+    return [
+      isCut
+        ? "(too large to compare in full; the beginning is unchanged)"
+        : "(no visible difference)",
+    ];
+  if (isCut) return [...lines, "(there may be more differences than are shown)"];
   // The position of the first hunk adds nothing to a short value.
   return lines[0]?.startsWith("@@ -1,") ? lines.slice(1) : lines;
 }

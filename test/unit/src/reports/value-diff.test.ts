@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { diffTexts } from "../../../../src/reports/value-diff.ts";
+import { applyPatch } from "diff";
+import fc from "fast-check";
+import { diffTexts, diffValues } from "../../../../src/reports/value-diff.ts";
+import { showValue } from "../../../../src/reports/value.ts";
 
 const numbered = (prefix: string, length: number): string =>
   Array.from({ length }, (_, at) => `${prefix}${at}`).join("\n");
@@ -13,12 +16,52 @@ describe("the diff of two values", () => {
     });
   });
 
-  it("says when it is too long, or takes too long", () => {
-    const long = diffTexts("", numbered("a", 300));
-    assert.deepEqual([long.lines.length, long.isCut], [200, true]);
-    const wide = diffTexts("", "x".repeat(100_000));
-    assert.deepEqual([wide.lines.at(-1)?.length, wide.isCut], [2_000, true]);
-    const unrelated = diffTexts(numbered("a", 50_000), numbered("b", 50_000));
-    assert.deepEqual(unrelated, { lines: [], isCut: true });
+  it("shows both sides of a change that is too long", () => {
+    const { lines, isCut } = diffTexts(numbered("a", 50_000), numbered("b", 50_000));
+    assert.ok(isCut && lines.length <= 200);
+    assert.deepEqual(lines.slice(0, 2), ["@@ -1,50000 +1,50000 @@", "-a0"]);
+    assert.deepEqual(lines.slice(80, 83), ["-a79", "@@ 49920 more lines removed @@", "+b0"]);
+  });
+
+  it("shows only changed lines as changed, however many there are", () => {
+    const before = numbered("", 30_000);
+    const { lines, isCut } = diffTexts(before, `${numbered("new", 3_000)}\n${before}0`);
+    assert.ok(isCut);
+    assert.deepEqual(
+      lines.filter((line) => line.startsWith("-")),
+      ["-29999"],
+    );
+    const scattered = diffTexts(before, before.replaceAll(/9$/gm, "nine")).lines;
+    assert.deepEqual(scattered.slice(0, 5), ["@@ -8,5 +8,5 @@", " 7", " 8", "-9", "+nine"]);
+    assert.equal(scattered.length, 200);
+  });
+
+  it("turns the old text into the new one", () => {
+    const text = fc.array(fc.constantFrom("a", "b", "c", ""), { maxLength: 40, size: "max" });
+    const property = fc.property(text, text, (one, other) => {
+      const [before, after] = [one.join("\n"), other.join("\n")];
+      const patch = diffTexts(before, after).lines.join("\n");
+      assert.equal(applyPatch(`${before}\n`, patch), `${after}\n`);
+    });
+    fc.assert(property, { seed: 1 });
+  });
+
+  it("shows a long line from shortly before its change", () => {
+    const line = (middle: string): string => `${"😀".repeat(5_000)}${middle}${"y".repeat(5_000)}`;
+    const { lines, isCut } = diffTexts(`gone\n${line(" old ")}`, line(" new "));
+    assert.ok(isCut && lines.every((one) => one.length <= 2_000 && !one.includes("\ufffd")));
+    assert.match(lines[2] ?? "", /^-…😀+ old y+…$/u);
+    assert.match(lines[3] ?? "", /^\+…😀+ new y+…$/u);
+  });
+
+  it("does not take the end of a text that was cut for a change", async () => {
+    const show = async (text: string) => showValue(Buffer.from("key"), Buffer.from(text));
+    const text = numbered("line ", 120_000);
+    const before = await show(text);
+    assert.deepEqual(diffValues(before, await show(`${numbered("new ", 2)}\n${text}`)), {
+      lines: ["@@ -1,2 +1,4 @@", "+new 0", "+new 1", " line 0", " line 1"],
+      isCut: true,
+    });
+    assert.deepEqual(diffValues(before, await show(`${text}!`)), { lines: [], isCut: true });
   });
 });
