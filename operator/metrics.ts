@@ -1,4 +1,4 @@
-/** The operator's metrics. docs/monitoring.md lists them. */
+/** The operator's metrics. docs/reference/operator-metrics.md lists them. */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from "prom-client";
 import { BackupMetrics } from "./backup-metrics.ts";
 import type { Resource } from "./kube/api.ts";

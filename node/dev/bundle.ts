@@ -18,7 +18,7 @@ rmSync(OUTPUT, { recursive: true, force: true });
 const { metafile } = await build({
   ...MODULES,
   entryPoints: Object.entries(SCRIPTS).map(([out, path]) => ({ in: `dist/${path}.js`, out })),
-  // Other packages become part of the build: see "Dependencies" in docs/development.md.
+  // Other packages become part of the build: see "Dependencies" in CONTRIBUTING.md.
   external: [...Object.keys(MANIFEST.dependencies), "*/bundle-page.js"],
   outdir: OUTPUT,
 });

@@ -1,14 +1,15 @@
 /** npm reads each package.json by itself, so what two of them share stands in both. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, matchesGlob } from "node:path";
 import { it } from "node:test";
-import { ROOT } from "./scan.ts";
+import { ROOT, readTree } from "./scan.ts";
 
 interface Manifest {
   readonly version: string;
   readonly license: string;
   readonly engines: object;
+  readonly files: readonly string[];
   readonly dependencies: Readonly<Record<string, string>>;
 }
 
@@ -20,4 +21,21 @@ it("quorate-client has the version, license, Node and @grpc/grpc-js of quorate, 
   for (const field of ["version", "license", "engines"] as const)
     assert.deepEqual(client[field], whole[field], field);
   assert.deepEqual(client.dependencies, { "@grpc/grpc-js": whole.dependencies["@grpc/grpc-js"] });
+});
+
+it("quorate has every page and manifest that its manual links to", () => {
+  const { files } = read(".");
+  const isPacked = (path: string): boolean =>
+    path === "README.md" ||
+    files.some((entry) => path.startsWith(`${entry}/`) || matchesGlob(path, entry));
+  const targets = readTree(["docs"], /\.md$/).flatMap(({ path, text }) =>
+    [...text.matchAll(/\]\((?!https?:)([^)#\s]+)/g)].map(([, link = ""]) =>
+      join(dirname(path), link),
+    ),
+  );
+  assert.ok(targets.includes("node/DESIGN.md"));
+  assert.deepEqual(
+    targets.filter((target) => /\.(md|yaml|json)$/.test(target) && !isPacked(target)),
+    [],
+  );
 });

@@ -1,4 +1,4 @@
-/** The runner behind `.ci/run`. It finds every test file; docs/testing.md explains which of them it runs. */
+/** The runner behind `.ci/run`. It finds every test file; test/README.md explains which of them it runs. */
 import { setMaxListeners } from "node:events";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";

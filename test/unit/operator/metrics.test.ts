@@ -1,23 +1,19 @@
-/** docs/monitoring.md lists the operator's metrics as the code defines them. */
+/** The reference lists the operator's metrics as the code defines them. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
-import { Metrics } from "../../../operator/metrics.ts";
+import { METRICS_REFERENCE, renderMetricsReference } from "../../../operator/metrics-reference.ts";
+import { ROOT } from "../../conventions/scan.ts";
 
-describe("docs/monitoring.md", () => {
-  it("has a row for each metric of the operator", async () => {
-    const manual = readFileSync(new URL("../../../docs/monitoring.md", import.meta.url), "utf8");
-    const rows = manual.split("\n").filter((line) => line.startsWith("| `quorate_operator_"));
-    const { registry } = new Metrics("0.0.0");
-    const all = await registry.getMetricsAsJSON();
-    const expected = all
-      .filter(({ name }) => name.startsWith("quorate_operator_"))
-      .map(({ name, type, help }) => {
-        const labels: unknown = Reflect.get(registry.getSingleMetric(name) ?? {}, "labelNames");
-        const named =
-          Array.isArray(labels) && labels.length > 0 ? `${name}{${labels.join(",")}}` : name;
-        return `| \`${named}\` | ${type} | ${help} |`;
-      });
-    assert.deepEqual(rows, expected);
+describe(METRICS_REFERENCE, () => {
+  const page = readFileSync(join(ROOT, METRICS_REFERENCE), "utf8");
+
+  it("lists what the code defines; if not, run `npm run generate`", () => {
+    assert.equal(page, renderMetricsReference());
+  });
+
+  it("has the labels and the type of a metric", () => {
+    assert.ok(page.includes("`quorate_operator_reconciles_total{controller,result}` | counter |"));
   });
 });
