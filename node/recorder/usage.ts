@@ -18,6 +18,8 @@ import { OPEN_END } from "../../src/mvcc/tree-node.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import type { DataDir } from "../storage/data-dir.ts";
+import type { StoreSpace } from "../storage/store-size.ts";
+import { type Forecast, QuotaForecast } from "./quota-forecast.ts";
 import { UsageFile } from "./usage-file.ts";
 
 export type Rows = Grouping & { readonly limit: number };
@@ -55,6 +57,7 @@ const SLEEP_FACTOR = 3;
 
 interface UsageContext extends Replica {
   readonly dataDir: DataDir;
+  readonly space: StoreSpace;
   dbSize(): number;
 }
 
@@ -65,6 +68,7 @@ export class Usage {
   /** The revision of `#store`, and the number of reads so far, at each of the last seconds. */
   #revisions: { readonly atMs: number; readonly revision: number; readonly reads: number }[] = [];
   #store: Store | null = null;
+  #forecast: QuotaForecast | null = null;
   /** The end of the last periodic count, or the start; what it took; and the size of all records at its beginning. */
   #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0 };
   #isCounting = false;
@@ -85,6 +89,11 @@ export class Usage {
     return this.#file?.last ?? null;
   }
 
+  /** At the latest growth; null if the store does not grow steadily. */
+  get forecast(): Forecast | null {
+    return this.#forecast?.of(this.#context.space.roomBytes) ?? null;
+  }
+
   /** Resolves once `last` and the growth are known from the file. */
   async load(): Promise<UsageFile> {
     const { dataDir, identity } = this.#context;
@@ -99,8 +108,17 @@ export class Usage {
     if (store !== this.#store) {
       this.#store = store;
       this.#revisions = [];
+      this.#forecast = new QuotaForecast(config.autoCompaction);
       void this.load();
     }
+    this.#forecast?.add({
+      atMs: nowMs,
+      usedBytes: this.#context.space.quotaUsedBytes,
+      keys: store.keyCount,
+      createdKeys: store.counts.createdKeys,
+      createdBytes: store.counts.createdBytes,
+      compactRevision: store.compactRevision,
+    });
     const reads = this.#context.stats.readActivity;
     if (this.#revisions.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
       this.#revisions.shift();

@@ -303,6 +303,16 @@ const RPCS: {
       handle: usage.count,
       onCancel: usage.cancel,
     },
+    listWriters: {
+      access: {
+        needs:
+          "any user, who gets its own writes; `read` on all keys for those of others, and role `root` for their clients",
+        check: "user",
+      },
+      learner: "served",
+      diagnostic: true,
+      handle: usage.listWriters,
+    },
   },
   Watch: {
     watch: {

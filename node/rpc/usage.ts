@@ -3,15 +3,19 @@ import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeUsageRequest,
   encodeUsageResponse,
+  encodeWritersResponse,
+  type PrefixLimitState,
   type UsageCount,
   usageGroup,
   UsageGrouping,
   type UsageRequest,
+  type WriterCount,
 } from "../../src/api/gen/usage.ts";
 import type { Interval } from "../../src/auth/permission.ts";
-import { type Key, prefixEnd, toKey } from "../../src/base/bytes.ts";
+import { fromKey, type Key, prefixEnd, toKey } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { ServerCall, UnaryCall } from "../../src/grpc/service.ts";
+import { TREND_MS_MIN } from "../../src/reports/usage-report.ts";
 import {
   bytesOf,
   PREFIX_BYTES_MAX,
@@ -19,6 +23,7 @@ import {
   ROWS_MAX,
 } from "../../src/reports/usage-tally.ts";
 import { fail, failWith } from "../consensus/propose.ts";
+import { type Forecast, soonest } from "../recorder/quota-forecast.ts";
 import type { Rows } from "../recorder/usage.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import type { MaintenanceContext } from "./context.ts";
@@ -52,6 +57,27 @@ export const count: Unary = (context, call, message, principal) => {
   const error = checkUsage(request);
   if (error !== null) fail(call, error);
   else answer(context, call, request, principal).catch((thrown: unknown) => failWith(call, thrown));
+};
+
+/** As with events, only root learns the clients of other users. What they write is for those who may read all keys. */
+export const listWriters: Unary = (context, call, _message, principal) => {
+  const { writers, usage, machine } = context;
+  const isRoot = principal === null || machine.auth.grantsOf(principal.user)?.root === true;
+  const seesAll = !readableKeys(context, principal, "" as Key).isPartial;
+  const visible = (one: WriterCount): WriterCount[] => {
+    if (isRoot || one.user === principal.user) return [one];
+    return seesAll ? [{ ...one, host: "", user: "", program: "", isOthers: true }] : [];
+  };
+  call.reply(
+    encodeWritersResponse({
+      header: headerOf(context, machine.store.revision),
+      writers: writers.counts().flatMap(visible),
+      windowMs: Math.round(performance.now() - writers.sinceMs),
+      isPartial: !isRoot,
+      fullInMs: seesAll ? (usage.forecast?.fullInMs ?? -1) : -1,
+      limits: readableLimits(context, principal),
+    }),
+  );
 };
 
 export function cancel(call: ServerCall): void {
@@ -90,6 +116,8 @@ async function answer(
     ? null
     : file.earlier(sinceUnixMs || Date.now() - DAY_MS, found.unixMs);
   const whole = prefix === "" ? found : usage.last;
+  const trend = earlier && whole && trendOf(context, whole, earlier);
+  const forecast = seesAll ? soonest([usage.forecast, trend]) : null;
   call.reply(
     encodeUsageResponse({
       header: headerOf(context, context.machine.store.revision),
@@ -100,7 +128,9 @@ async function answer(
       dbBytes: context.dbSize(),
       quotaBytes: Number.isFinite(config.quotaBytes) ? config.quotaBytes : -1,
       quotaUsedBytes: context.space.quotaUsedBytes,
-      fullInMs: earlier && whole && seesAll ? fullInMs(context, whole, earlier) : -1,
+      fullInMs: forecast?.fullInMs ?? -1,
+      growthMs: forecast?.growthMs ?? 0,
+      limits: readableLimits(context, principal),
     }),
   );
 }
@@ -120,6 +150,19 @@ function readableKeys(
   if (principal === null || grants?.root === true || grants?.read.covers(all) === true)
     return { ranges: [all], isPartial: false };
   return { ranges: grants?.read.within(all) ?? [], isPartial: true };
+}
+
+function readableLimits(
+  context: MaintenanceContext,
+  principal: Principal | null,
+): PrefixLimitState[] {
+  return context.prefixLimits.states
+    .filter(({ prefix }) => !readableKeys(context, principal, prefix).isPartial)
+    .map(({ prefix, limitBytes, usedBytes }) => ({
+      prefix: fromKey(prefix),
+      limitBytes,
+      usedBytes,
+    }));
 }
 
 interface Wanted extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
@@ -162,10 +205,16 @@ async function countOrRecall(
   }
 }
 
-/** `now` and `earlier` are counts of all keys. -1 if the quota is never reached at that growth. */
-function fullInMs(context: MaintenanceContext, now: UsageCount, earlier: UsageCount): number {
+/** `now` and `earlier` are counts of all keys. Null if the quota is never reached at that growth. */
+function trendOf(
+  context: MaintenanceContext,
+  now: UsageCount,
+  earlier: UsageCount,
+): Forecast | null {
   const grewBytes = bytesOf(now.total ?? usageGroup()) - bytesOf(earlier.total ?? usageGroup());
   const leftBytes = Math.max(0, context.space.roomBytes);
-  const ms = Math.round((leftBytes / grewBytes) * (now.unixMs - earlier.unixMs));
-  return grewBytes > 0 && Number.isSafeInteger(ms) && ms >= 0 ? ms : -1;
+  const growthMs = now.unixMs - earlier.unixMs;
+  const fullInMs = Math.round((leftBytes / grewBytes) * growthMs);
+  const isTrend = growthMs >= TREND_MS_MIN && grewBytes > 0 && Number.isSafeInteger(fullInMs);
+  return isTrend ? { fullInMs, growthMs } : null;
 }

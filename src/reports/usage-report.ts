@@ -1,5 +1,11 @@
 /** What fills the store. The size of a version is that of its key and value, and about 15 bytes of revisions. */
 import type { Report, ShownKey } from "./report.ts";
+import type { ShownLimit } from "./writers-report.ts";
+
+/** A forecast below this is a warning, if it is that of the latest growth. */
+export const NEAR_FULL_MS = 3_600_000;
+/** Growth in less time is no trend: it may be a burst, or the history between two compactions. */
+export const TREND_MS_MIN = 3_600_000;
 
 export type UsageBy = "prefix" | "resource" | "namespace";
 
@@ -25,6 +31,8 @@ export interface UsageRow extends UsageFigures {
   readonly prefix: ShownKey | null;
   /** Set if the row is a single key. */
   readonly key: ShownKey | null;
+  /** Set if exactly this prefix has a size limit. */
+  readonly limit: ShownLimit | null;
 }
 
 export interface UsageReport extends Report {
@@ -42,6 +50,8 @@ export interface UsageReport extends Report {
   readonly other: UsageFigures | null;
   /** The keys with the largest current versions. */
   readonly largest: readonly { readonly key: ShownKey; readonly bytes: number }[];
+  /** The size limits that apply to keys under the prefix, also those of no row. */
+  readonly limits: readonly ShownLimit[];
   /** The whole store of the member that has answered; null for a snapshot file. */
   readonly space: UsageSpace | null;
 }
@@ -52,6 +62,12 @@ export interface UsageSpace {
   readonly quotaUsedBytes: number;
   /** Null if there is no quota, or the member does not tell it. */
   readonly quotaBytes: number | null;
-  /** The time until the quota is reached at the growth since `sinceUnixMs`; null if never, or if that is not known. */
+  /** The time until the quota at the latest growth, or at that since `sinceUnixMs` if that is sooner. Null if unknown or never. */
   readonly fullInMs: number | null;
+  /** The time in which that growth was measured; null if it is not known. */
+  readonly growthMs: number | null;
+}
+
+export function limitsWithoutRow({ limits, rows }: UsageReport): ShownLimit[] {
+  return limits.filter(({ prefix }) => !rows.some((row) => row.prefix?.base64 === prefix.base64));
 }

@@ -12,19 +12,18 @@ import {
   type UsageResponse,
 } from "../api/gen/usage.ts";
 import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
-import { keyAfter, toWireRange } from "../client/bytes.ts";
-import type { Client } from "../client/client.ts";
+import type { Client, KeyValue } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
 import { countedTowardQuota } from "./quota.ts";
 import { printable, shownKey } from "./report.ts";
 import { parseResourceKey, REGISTRY } from "./resource-key.ts";
 import type { UsageBy, UsageFigures, UsageReport, UsageRow } from "./usage-report.ts";
+import { scanKeys } from "./usage-scan.ts";
 import { bytesOf, restOf, rootOf, ROWS_DEFAULT, Tally } from "./usage-tally.ts";
+import { showLimits } from "./writers.ts";
 
 /** For a count that the member must finish, because it has no earlier one. */
 const COUNT_TIMEOUT_MS = 600_000;
-/** The size of kube-apiserver's pages. */
-const PAGE_ROWS = 500;
 
 export interface UsageOptions {
   readonly prefix?: Uint8Array | undefined;
@@ -51,13 +50,39 @@ export interface UsageQuery {
 }
 
 export async function readUsage(client: Client, options: UsageOptions = {}): Promise<UsageReport> {
-  const { sinceUnixMs = 0, maxAgeMs = 0, wait = false, signal } = options;
+  const { status, query } = await prepare(client, options);
+  const counted = await askMember(client, query, options);
+  return counted ?? (await scan(client, query, status, options.signal));
+}
+
+/** Like `readUsage`, but null instead of reading all keys. */
+export async function readCountedUsage(
+  client: Client,
+  options: UsageOptions,
+): Promise<UsageReport | null> {
+  return await askMember(client, (await prepare(client, options)).query, options);
+}
+
+async function prepare(
+  client: Client,
+  options: UsageOptions,
+): Promise<{ readonly status: StatusResponse; readonly query: UsageQuery }> {
+  const { signal } = options;
   // This fails within the client's usual timeout if no member answers.
   const status = await client.maintenance.status({ signal });
   const query = await usageQuery(options, async (prefix) =>
     // A user who may not count them gets rows by prefix.
     client.kv.count({ prefix: fromKey(prefix) }, { serializable: true, signal }).catch(() => NaN),
   );
+  return { status, query };
+}
+
+/** Null if the member cannot count. */
+async function askMember(
+  client: Client,
+  query: UsageQuery,
+  { sinceUnixMs = 0, maxAgeMs = 0, wait = false, signal }: UsageOptions,
+): Promise<UsageReport | null> {
   const request = { ...query, prefix: fromKey(query.prefix), by: UsageGrouping[query.by] };
   try {
     const response = await client.call(
@@ -69,8 +94,8 @@ export async function readUsage(client: Client, options: UsageOptions = {}): Pro
     return fromMember(query, response);
   } catch (thrown) {
     if (toClientError(thrown).code !== "unimplemented") throw thrown;
+    return null;
   }
-  return await scan(client, query, status, signal);
 }
 
 /** `countKeys` tells the number of keys with a prefix. */
@@ -90,7 +115,7 @@ export function tallyFor(query: UsageQuery): Tally {
   return new Tally([{ ...query, by: UsageGrouping[query.by] }]);
 }
 
-/** The report of a count by itself: without its age, and without the member's space. */
+/** The report of a count by itself: without its age, and without the member's space and limits. */
 export function reportOf(
   query: UsageQuery,
   count: UsageCount,
@@ -113,26 +138,33 @@ export function reportOf(
     ageMs: null,
     sinceUnixMs: null,
     total: figuresOf(total),
-    rows: count.rows.map((row) => ({ ...namesOf(query, row), ...figuresOf(row) })),
+    rows: count.rows.map((row) => ({ ...namesOf(query, row), ...figuresOf(row), limit: null })),
     other: bytesOf(other) > 0 ? figuresOf(other) : null,
     largest: count.largest.map(({ name, liveBytes }) => ({
       key: shownKey(name),
       bytes: liveBytes,
     })),
+    limits: [],
     space: null,
     gaps: [],
   };
 }
 
 function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
-  const { ageMs, earlierUnixMs, dbBytes, quotaBytes, fullInMs } = response;
+  const { ageMs, earlierUnixMs, dbBytes, quotaBytes, fullInMs, growthMs } = response;
   const count = response.count ?? usageCount();
   const growth = earlierUnixMs > 0;
   const gap = response.isPartial
     ? "The figures leave out the growth, and the keys that this user may not read."
-    : "The member has no earlier count yet, from which it could tell the growth.";
+    : "The growth is not known yet, because the member has no earlier count.";
+  const report = reportOf(query, count, { history: true, growth });
+  const limits = showLimits(response.limits, query.prefix);
+  const limitOf = (row: UsageRow): UsageRow["limit"] =>
+    limits.find(({ prefix }) => prefix.base64 === row.prefix?.base64) ?? null;
   return {
-    ...reportOf(query, count, { history: true, growth }),
+    ...report,
+    rows: report.rows.map((row) => ({ ...row, limit: limitOf(row) })),
+    limits,
     ageMs,
     sinceUnixMs: growth ? earlierUnixMs : null,
     space: {
@@ -140,6 +172,7 @@ function fromMember(query: UsageQuery, response: UsageResponse): UsageReport {
       quotaUsedBytes: countedTowardQuota(response.quotaUsedBytes, dbBytes),
       quotaBytes: quotaBytes > 0 ? quotaBytes : null,
       fullInMs: fullInMs >= 0 ? fullInMs : null,
+      growthMs: growthMs || null,
     },
     gaps: growth ? [] : [gap],
   };
@@ -153,24 +186,8 @@ async function scan(
 ): Promise<UsageReport> {
   const beganMs = performance.now();
   const tally = tallyFor(query);
-  const options = { pageSize: PAGE_ROWS, serializable: true, signal };
-  const { key, rangeEnd: end } = toWireRange({ prefix: fromKey(query.prefix) });
-  let revision = 0;
-  for (let from: Uint8Array | null = key; from !== null;) {
-    const first: Uint8Array = from;
-    try {
-      for await (const page of client.kv.pages({ from: first, end }, options)) {
-        revision = page.revision;
-        for (const row of page.rows) tally.add(toKey(row.key), encodeKeyValue(row).length, 0, 0);
-        const last = page.rows.at(-1);
-        if (last !== undefined) from = keyAfter(last.key);
-      }
-      from = null;
-    } catch (thrown) {
-      // kube-apiserver compacts every five minutes, and a large scan takes longer. It goes on at the newest revision.
-      if (from === first || !toClientError(thrown).is("compacted")) throw thrown;
-    }
-  }
+  const add = (row: KeyValue): void => tally.add(toKey(row.key), encodeKeyValue(row).length, 0, 0);
+  const revision = await scanKeys(client, query.prefix, add, signal);
   const count = { ...tally.finish(), revision };
   return {
     ...reportOf(query, count, { history: false, growth: false }),
@@ -180,9 +197,10 @@ async function scan(
       quotaUsedBytes: dbSize,
       quotaBytes: dbSizeQuota > 0 ? dbSizeQuota : null,
       fullInMs: null,
+      growthMs: null,
     },
     gaps: [
-      "The member does not tell history, growth and write rates: it runs etcd or an older release of Quorate. 'quorate snapshot usage' shows the history in a snapshot.",
+      "Could not get history, growth, and write rates: the member runs etcd or an older release of Quorate. 'quorate snapshot usage' shows the history in a snapshot.",
     ],
   };
 }

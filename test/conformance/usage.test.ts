@@ -62,7 +62,7 @@ describe("usage of etcd", () => {
     assert.deepEqual(saved, ours);
     assert.equal(saved.total.historyBytes, counted.total.historyBytes);
     assert.equal(scanned.total.historyBytes, null);
-    assert.match(scanned.gaps.join(), /does not tell history/);
+    assert.match(scanned.gaps.join(), /Could not get history/);
   });
 
   it("goes on if a compaction removes the revision of the scan", async (t) => {

@@ -3,9 +3,17 @@ import { age, columns, size } from "../../../src/base/columns.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
 import { fitText } from "../../../src/base/terminal-text.ts";
 import { fromPrintable } from "../../../src/reports/report.ts";
-import type { UsageFigures, UsageReport } from "../../../src/reports/usage-report.ts";
+import {
+  limitsWithoutRow,
+  NEAR_FULL_MS,
+  TREND_MS_MIN,
+  type UsageFigures,
+  type UsageReport,
+  type UsageSpace,
+} from "../../../src/reports/usage-report.ts";
 import { ROWS_DEFAULT, ROWS_MAX } from "../../../src/reports/usage-tally.ts";
 import type { UsageOptions } from "../../../src/reports/usage.ts";
+import type { ShownLimit } from "../../../src/reports/writers-report.ts";
 import * as flag from "../../../src/process/flag.ts";
 
 const LARGEST_SHOWN = 3;
@@ -47,28 +55,62 @@ const FIGURES: readonly (readonly [string, keyof UsageFigures, (figure: number) 
   ["LARGEST", "largestBytes", size],
 ];
 
+/** `writers` is the table of those that write, if there is one. A warning comes last, where a terminal leaves it in sight. */
+export function usageText(report: UsageReport, width: number | null, writers: string = ""): string {
+  const { rows, other, largest } = report;
+  const limits = limitsWithoutRow(report).map((limit) => [
+    limit.prefix.text,
+    size(limit.usedBytes),
+    limitText(limit),
+  ]);
+  const values = largest.slice(0, LARGEST_SHOWN).map(({ key, bytes }) => [key.text, size(bytes)]);
+  const details = [
+    limits.length === 0 ? "" : columns(["LIMITED PREFIX", "LIVE", "LIMIT"], limits, width),
+    values.length === 0 ? "" : columns(["LARGEST VALUES", "SIZE"], values, width),
+    writers,
+    ...[sentences(report).join(" "), warningOf(report)].map(
+      (text) => text && `${fitText(text, width)}\n`,
+    ),
+  ]
+    .filter((part) => part !== "")
+    .join("\n");
+  const isEmpty = rows.length === 0 && other === null;
+  return `${isEmpty ? "No keys found." : sizesText(report, width)}\n${details}`;
+}
+
 /** Leaves out the columns of which nothing is known. */
-export function usageText(report: UsageReport, width: number | null): string {
-  const { rows, other, total, largest } = report;
-  const summary = `${fitText(sentences(report).join(" "), width)}\n`;
-  if (rows.length === 0 && other === null) return `No keys found.\n${summary}`;
+function sizesText({ by, rows, other, total }: UsageReport, width: number | null): string {
   const lines = [
     ...rows,
-    ...(other === null ? [] : [{ ...other, name: "(other)" }]),
-    { ...total, name: "(total)" },
+    ...(other === null ? [] : [{ ...other, name: "(other)", limit: null }]),
+    { ...total, name: "(total)", limit: null },
   ];
   const known = FIGURES.filter(([, field]) => lines.some((line) => line[field] !== null));
-  const table = columns(
-    [report.by.toUpperCase(), ...known.map(([title]) => title)],
+  const hasLimits = rows.some(({ limit }) => limit !== null);
+  return columns(
+    [by.toUpperCase(), ...known.map(([title]) => title), ...(hasLimits ? ["LIMIT"] : [])],
     lines.map((line) => [
       line.name,
       ...known.map(([, field, text]) => (line[field] === null ? "-" : text(line[field]))),
+      ...(hasLimits ? [line.limit === null ? "-" : limitText(line.limit)] : []),
     ]),
     width,
   );
-  const keys = largest.slice(0, LARGEST_SHOWN).map(({ key, bytes }) => [key.text, size(bytes)]);
-  const values = keys.length === 0 ? [] : [columns(["LARGEST VALUES", "SIZE"], keys, width)];
-  return [table, ...values, summary].join("\n");
+}
+
+function limitText({ usedBytes, limitBytes }: ShownLimit): string {
+  const used =
+    usedBytes >= limitBytes ? "reached" : `${Math.floor((100 * usedBytes) / limitBytes)}% used`;
+  return `${size(limitBytes)} (${used})`;
+}
+
+function warningOf({ space }: UsageReport): string {
+  if (space === null || !isNearlyFull(space)) return "";
+  return `WARNING: The database reaches its quota in ${age(space.fullInMs ?? 0)} at the current rate. The cluster then rejects writes.`;
+}
+
+function isNearlyFull({ fullInMs, growthMs }: UsageSpace): boolean {
+  return (fullInMs ?? Infinity) < NEAR_FULL_MS && (growthMs ?? Infinity) < TREND_MS_MIN;
 }
 
 function sentences(report: UsageReport): string[] {
@@ -78,11 +120,13 @@ function sentences(report: UsageReport): string[] {
   if (sinceUnixMs !== null)
     said.push(`Growth is since ${age(Date.now() - sinceUnixMs)} ago${growerOf(report)}.`);
   if (space === null) return said;
-  const { dbBytes, quotaUsedBytes, quotaBytes, fullInMs } = space;
+  const { dbBytes, quotaUsedBytes, quotaBytes, fullInMs, growthMs } = space;
   const takes = `The database takes ${size(quotaBytes === null ? dbBytes : quotaUsedBytes)}`;
   if (quotaBytes === null) return [...said, `${takes}.`];
   const isDue = fullInMs !== null && fullInMs > 0 && fullInMs < FORECAST_MS_MAX;
-  const due = isDue ? `, and reaches it in ${age(fullInMs)} at this rate` : "";
+  const rate = growthMs === null ? "this rate" : `the rate of the last ${age(growthMs)}`;
+  const due =
+    isDue && !isNearlyFull(space) ? `, and reaches it in ${age(fullInMs)} at ${rate}` : "";
   return [...said, `${takes} of its quota of ${size(quotaBytes)}${due}.`];
 }
 

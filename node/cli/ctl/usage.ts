@@ -1,14 +1,18 @@
 /** The command usage. */
+import { whyUntold } from "../../../src/reports/members.ts";
 import { readUsage } from "../../../src/reports/usage.ts";
+import type { WritersReport } from "../../../src/reports/writers-report.ts";
+import { readWriters } from "../../../src/reports/writers.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { USAGE_FLAGS, usageOptions, usageText } from "../base/usage-text.ts";
+import { writersText } from "../base/writers-text.ts";
 import { command, type CtlCommand } from "./context.ts";
 import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 
 export const USAGE_COMMAND: CtlCommand = command({
   words: "usage",
   usage: "[PREFIX]",
-  help: "shows what fills the store, what grows, and what is written most",
+  help: "shows what fills the store, what grows, and which clients write most",
   misuse: "usage takes at most one prefix",
   formats: REPORT_FORMATS,
   flags: {
@@ -19,7 +23,18 @@ export const USAGE_COMMAND: CtlCommand = command({
   async run(ctl, [prefix]) {
     const { since: sinceUnixMs, wait } = ctl.flags;
     const options = { ...usageOptions(ctl.flags, prefix), sinceUnixMs, wait };
-    const report = await readUsage(await ctl.client(), { ...options, signal: ctl.io.signal });
-    showReport(ctl, report, (width) => usageText(report, width));
+    const client = await ctl.client();
+    const [usage, writing] = await Promise.all([
+      readUsage(client, { ...options, signal: ctl.io.signal }),
+      readWriters(client, { prefix: options.prefix }).catch(noWriters),
+    ]);
+    const { writers, windowMs: writersWindowMs } = writing;
+    const report = { ...usage, writers, writersWindowMs, gaps: [...usage.gaps, ...writing.gaps] };
+    showReport(ctl, report, (width) => usageText(usage, width, writersText(writing, width)));
   },
 });
+
+function noWriters(thrown: unknown): WritersReport {
+  const gaps = [`Could not get the list of writers: ${whyUntold(thrown)}.`];
+  return { writers: [], windowMs: 0, fullInMs: null, limits: [], gaps };
+}

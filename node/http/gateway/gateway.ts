@@ -74,7 +74,12 @@ function reject(
 }
 
 const METADATA = "grpc-metadata-";
-const UNPREFIXED: ReadonlySet<string> = new Set(["authorization", "traceparent", "tracestate"]);
+const UNPREFIXED: ReadonlySet<string> = new Set([
+  "authorization",
+  "traceparent",
+  "tracestate",
+  "user-agent",
+]);
 
 /**
  * The caller, for the gRPC services. Metadata are the headers `Grpc-Metadata-…`, and those of `UNPREFIXED`. As in etcd, the

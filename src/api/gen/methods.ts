@@ -31,8 +31,8 @@ import { encodeCondemnRequest, decodeCondemnRequest, encodeCondemnResponse, deco
 import type { CondemnRequest, CondemnResponse, DescribeRequest, DescribeResponse, FollowCatchUpRequest, FollowCatchUpResponse, LeaseRenewRequest, LeaseRenewResponse, PeerMessages, RebuildRequest, SnapshotChunk, SnapshotReply, TakeOverRequest, TakeOverResponse } from "./peer.ts";
 import { encodeServerReflectionRequest, decodeServerReflectionRequest, encodeServerReflectionResponse, decodeServerReflectionResponse } from "./reflection.ts";
 import type { ServerReflectionRequest, ServerReflectionResponse } from "./reflection.ts";
-import { encodeUsageRequest, decodeUsageRequest, encodeUsageResponse, decodeUsageResponse } from "./usage.ts";
-import type { UsageRequest, UsageResponse } from "./usage.ts";
+import { encodeUsageRequest, decodeUsageRequest, encodeUsageResponse, decodeUsageResponse, encodeWritersRequest, decodeWritersRequest, encodeWritersResponse, decodeWritersResponse } from "./usage.ts";
+import type { UsageRequest, UsageResponse, WritersRequest, WritersResponse } from "./usage.ts";
 import { encodeWatchRequest, decodeWatchRequest, encodeWatchResponse, decodeWatchResponse } from "./watch.ts";
 import type { WatchRequest, WatchResponse } from "./watch.ts";
 
@@ -1232,6 +1232,7 @@ export const ServerReflection: {
 
 export const Usage: {
   readonly count: MethodSpec<UsageRequest, UsageResponse, "unary">;
+  readonly listWriters: MethodSpec<WritersRequest, WritersResponse, "unary">;
 } = {
   count: {
     path: "/quorate.Usage/Count",
@@ -1245,6 +1246,19 @@ export const Usage: {
     decodeRequest: decodeUsageRequest,
     encodeResponse: encodeUsageResponse,
     decodeResponse: decodeUsageResponse,
+  },
+  listWriters: {
+    path: "/quorate.Usage/ListWriters",
+    service: "quorate.Usage",
+    name: "ListWriters",
+    kind: "unary",
+    rest: [],
+    requestType: "WritersRequest",
+    responseType: "WritersResponse",
+    encodeRequest: encodeWritersRequest,
+    decodeRequest: decodeWritersRequest,
+    encodeResponse: encodeWritersResponse,
+    decodeResponse: decodeWritersResponse,
   },
 };
 

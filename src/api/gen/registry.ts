@@ -8,7 +8,7 @@ import { member, encodeMember, decodeMember, memberAddRequest, encodeMemberAddRe
 import { command, encodeCommand, decodeCommand, leaseCheckpoint, encodeLeaseCheckpoint, decodeLeaseCheckpoint, leaseRemaining, encodeLeaseRemaining, decodeLeaseRemaining, memberAttributes, encodeMemberAttributes, decodeMemberAttributes, membershipChange, encodeMembershipChange, decodeMembershipChange, clusterVersionSet, encodeClusterVersionSet, decodeClusterVersionSet, tokenGrant, encodeTokenGrant, decodeTokenGrant, storedLease, encodeStoredLease, decodeStoredLease, storedMember, encodeStoredMember, decodeStoredMember, storedFollow, encodeStoredFollow, decodeStoredFollow, followChange, encodeFollowChange, decodeFollowChange, promotion, encodePromotion, decodePromotion, followedEntry, encodeFollowedEntry, decodeFollowedEntry, followedRevision, encodeFollowedRevision, decodeFollowedRevision, followedUsers, encodeFollowedUsers, decodeFollowedUsers, followedRecord, encodeFollowedRecord, decodeFollowedRecord } from "./command.ts";
 import { fileDescriptorProto, encodeFileDescriptorProto, decodeFileDescriptorProto, descriptorProto, encodeDescriptorProto, decodeDescriptorProto, fieldDescriptorProto, encodeFieldDescriptorProto, decodeFieldDescriptorProto, oneofDescriptorProto, encodeOneofDescriptorProto, decodeOneofDescriptorProto, enumDescriptorProto, encodeEnumDescriptorProto, decodeEnumDescriptorProto, enumValueDescriptorProto, encodeEnumValueDescriptorProto, decodeEnumValueDescriptorProto, serviceDescriptorProto, encodeServiceDescriptorProto, decodeServiceDescriptorProto, methodDescriptorProto, encodeMethodDescriptorProto, decodeMethodDescriptorProto } from "./descriptor.ts";
 import { leaderKey, encodeLeaderKey, decodeLeaderKey, campaignRequest, encodeCampaignRequest, decodeCampaignRequest, campaignResponse, encodeCampaignResponse, decodeCampaignResponse, proclaimRequest, encodeProclaimRequest, decodeProclaimRequest, proclaimResponse, encodeProclaimResponse, decodeProclaimResponse, leaderRequest, encodeLeaderRequest, decodeLeaderRequest, leaderResponse, encodeLeaderResponse, decodeLeaderResponse, resignRequest, encodeResignRequest, decodeResignRequest, resignResponse, encodeResignResponse, decodeResignResponse } from "./election.ts";
-import { eventsRequest, encodeEventsRequest, decodeEventsRequest, eventsResponse, encodeEventsResponse, decodeEventsResponse, memberEvent, encodeMemberEvent, decodeMemberEvent, memberVitals, encodeMemberVitals, decodeMemberVitals, peerVitals, encodePeerVitals, decodePeerVitals, diskVitals, encodeDiskVitals, decodeDiskVitals, processVitals, encodeProcessVitals, decodeProcessVitals, certificateVitals, encodeCertificateVitals, decodeCertificateVitals, trafficVitals, encodeTrafficVitals, decodeTrafficVitals } from "./events.ts";
+import { eventsRequest, encodeEventsRequest, decodeEventsRequest, eventsResponse, encodeEventsResponse, decodeEventsResponse, memberEvent, encodeMemberEvent, decodeMemberEvent, memberVitals, encodeMemberVitals, decodeMemberVitals, limitVitals, encodeLimitVitals, decodeLimitVitals, peerVitals, encodePeerVitals, decodePeerVitals, diskVitals, encodeDiskVitals, decodeDiskVitals, processVitals, encodeProcessVitals, decodeProcessVitals, certificateVitals, encodeCertificateVitals, decodeCertificateVitals, trafficVitals, encodeTrafficVitals, decodeTrafficVitals } from "./events.ts";
 import { followStatusRequest, encodeFollowStatusRequest, decodeFollowStatusRequest, followStatusResponse, encodeFollowStatusResponse, decodeFollowStatusResponse, followSwitchRequest, encodeFollowSwitchRequest, decodeFollowSwitchRequest, followSwitchResponse, encodeFollowSwitchResponse, decodeFollowSwitchResponse, followPromoteRequest, encodeFollowPromoteRequest, decodeFollowPromoteRequest, followPromoteResponse, encodeFollowPromoteResponse, decodeFollowPromoteResponse, followBeginRequest, encodeFollowBeginRequest, decodeFollowBeginRequest, followBeginResponse, encodeFollowBeginResponse, decodeFollowBeginResponse, followRoleRequest, encodeFollowRoleRequest, decodeFollowRoleRequest, followRoleResponse, encodeFollowRoleResponse, decodeFollowRoleResponse } from "./follow.ts";
 import { responseHeader, encodeResponseHeader, decodeResponseHeader } from "./header.ts";
 import { healthCheckRequest, encodeHealthCheckRequest, decodeHealthCheckRequest, healthCheckResponse, encodeHealthCheckResponse, decodeHealthCheckResponse, healthListRequest, encodeHealthListRequest, decodeHealthListRequest, healthListResponse, encodeHealthListResponse, decodeHealthListResponse, healthListEntry, encodeHealthListEntry, decodeHealthListEntry } from "./health.ts";
@@ -22,7 +22,7 @@ import { alarmRequest, encodeAlarmRequest, decodeAlarmRequest, alarmMember, enco
 import { keyValue, encodeKeyValue, decodeKeyValue, event, encodeEvent, decodeEvent } from "./mvcc.ts";
 import { followCatchUpRequest, encodeFollowCatchUpRequest, decodeFollowCatchUpRequest, followCatchUpResponse, encodeFollowCatchUpResponse, decodeFollowCatchUpResponse, peerMessages, encodePeerMessages, decodePeerMessages, healthReport, encodeHealthReport, decodeHealthReport, handshake, encodeHandshake, decodeHandshake, standing, encodeStanding, decodeStanding, leadership, encodeLeadership, decodeLeadership, reinstatement, encodeReinstatement, decodeReinstatement, sighting, encodeSighting, decodeSighting, raftMessage, encodeRaftMessage, decodeRaftMessage, logEntry, encodeLogEntry, decodeLogEntry, raftAppend, encodeRaftAppend, decodeRaftAppend, raftAppendReply, encodeRaftAppendReply, decodeRaftAppendReply, raftHeartbeat, encodeRaftHeartbeat, decodeRaftHeartbeat, raftHeartbeatReply, encodeRaftHeartbeatReply, decodeRaftHeartbeatReply, raftVote, encodeRaftVote, decodeRaftVote, raftVoteReply, encodeRaftVoteReply, decodeRaftVoteReply, raftSnapshot, encodeRaftSnapshot, decodeRaftSnapshot, raftSnapshotMark, encodeRaftSnapshotMark, decodeRaftSnapshotMark, raftMembership, encodeRaftMembership, decodeRaftMembership, raftReadIndex, encodeRaftReadIndex, decodeRaftReadIndex, raftReadIndexReply, encodeRaftReadIndexReply, decodeRaftReadIndexReply, raftPropose, encodeRaftPropose, decodeRaftPropose, raftProposal, encodeRaftProposal, decodeRaftProposal, raftTimeoutNow, encodeRaftTimeoutNow, decodeRaftTimeoutNow, raftTransfer, encodeRaftTransfer, decodeRaftTransfer, snapshotHeader, encodeSnapshotHeader, decodeSnapshotHeader, snapshotChunk, encodeSnapshotChunk, decodeSnapshotChunk, snapshotReply, encodeSnapshotReply, decodeSnapshotReply, leaseRenewRequest, encodeLeaseRenewRequest, decodeLeaseRenewRequest, leaseRenewResponse, encodeLeaseRenewResponse, decodeLeaseRenewResponse, describeRequest, encodeDescribeRequest, decodeDescribeRequest, describeResponse, encodeDescribeResponse, decodeDescribeResponse, rebuildRequest, encodeRebuildRequest, decodeRebuildRequest, takeOverRequest, encodeTakeOverRequest, decodeTakeOverRequest, takeOverResponse, encodeTakeOverResponse, decodeTakeOverResponse, condemnRequest, encodeCondemnRequest, decodeCondemnRequest, condemnResponse, encodeCondemnResponse, decodeCondemnResponse } from "./peer.ts";
 import { serverReflectionRequest, encodeServerReflectionRequest, decodeServerReflectionRequest, extensionRequest, encodeExtensionRequest, decodeExtensionRequest, serverReflectionResponse, encodeServerReflectionResponse, decodeServerReflectionResponse, fileDescriptorResponse, encodeFileDescriptorResponse, decodeFileDescriptorResponse, extensionNumberResponse, encodeExtensionNumberResponse, decodeExtensionNumberResponse, listServiceResponse, encodeListServiceResponse, decodeListServiceResponse, serviceResponse, encodeServiceResponse, decodeServiceResponse, errorResponse, encodeErrorResponse, decodeErrorResponse } from "./reflection.ts";
-import { usageRequest, encodeUsageRequest, decodeUsageRequest, usageResponse, encodeUsageResponse, decodeUsageResponse, usageCount, encodeUsageCount, decodeUsageCount, usageGroup, encodeUsageGroup, decodeUsageGroup, storedUsage, encodeStoredUsage, decodeStoredUsage, storedUsageSample, encodeStoredUsageSample, decodeStoredUsageSample } from "./usage.ts";
+import { usageRequest, encodeUsageRequest, decodeUsageRequest, usageResponse, encodeUsageResponse, decodeUsageResponse, prefixLimitState, encodePrefixLimitState, decodePrefixLimitState, writersRequest, encodeWritersRequest, decodeWritersRequest, writersResponse, encodeWritersResponse, decodeWritersResponse, writerCount, encodeWriterCount, decodeWriterCount, usageCount, encodeUsageCount, decodeUsageCount, usageGroup, encodeUsageGroup, decodeUsageGroup, storedUsage, encodeStoredUsage, decodeStoredUsage, storedUsageSample, encodeStoredUsageSample, decodeStoredUsageSample } from "./usage.ts";
 import { watchRequest, encodeWatchRequest, decodeWatchRequest, watchCreateRequest, encodeWatchCreateRequest, decodeWatchCreateRequest, watchCancelRequest, encodeWatchCancelRequest, decodeWatchCancelRequest, watchProgressRequest, encodeWatchProgressRequest, decodeWatchProgressRequest, watchResponse, encodeWatchResponse, decodeWatchResponse } from "./watch.ts";
 
 export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
@@ -441,6 +441,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"ttl_seconds","property":"ttlSeconds","number":24,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"keys","property":"keys","number":25,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"revision","property":"revision","number":26,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"all_calls","property":"allCalls","number":27,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"detail","property":"detail","number":30,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   MemberVitals: defineMessage("quorate.MemberVitals", memberVitals, encodeMemberVitals, decodeMemberVitals, [
@@ -458,6 +459,13 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"certificates","property":"certificates","number":12,"type":"message","typeName":"CertificateVitals","repeated":true,"id":false,"oneof":null},
     {"name":"traffic","property":"traffic","number":13,"type":"message","typeName":"TrafficVitals","repeated":false,"id":false,"oneof":null},
     {"name":"impairment","property":"impairment","number":14,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"limits","property":"limits","number":15,"type":"message","typeName":"LimitVitals","repeated":false,"id":false,"oneof":null},
+    {"name":"has_other_cluster","property":"hasOtherCluster","number":16,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  LimitVitals: defineMessage("quorate.LimitVitals", limitVitals, encodeLimitVitals, decodeLimitVitals, [
+    {"name":"open_files","property":"openFiles","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"open_files_max","property":"openFilesMax","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"connections_max","property":"connectionsMax","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   PeerVitals: defineMessage("quorate.PeerVitals", peerVitals, encodePeerVitals, decodePeerVitals, [
     {"name":"id","property":"id","number":1,"type":"uint64","typeName":null,"repeated":false,"id":true,"oneof":null},
@@ -477,6 +485,8 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"total_bytes","property":"totalBytes","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"is_full","property":"isFull","number":7,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"quota_used_bytes","property":"quotaUsedBytes","number":8,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"write_median_micros","property":"writeMedianMicros","number":9,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"median_writes","property":"medianWrites","number":10,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   ProcessVitals: defineMessage("quorate.ProcessVitals", processVitals, encodeProcessVitals, decodeProcessVitals, [
     {"name":"cpu_micros","property":"cpuMicros","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
@@ -1247,6 +1257,34 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"quota_bytes","property":"quotaBytes","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"full_in_ms","property":"fullInMs","number":8,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"quota_used_bytes","property":"quotaUsedBytes","number":9,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"growth_ms","property":"growthMs","number":10,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"limits","property":"limits","number":11,"type":"message","typeName":"PrefixLimitState","repeated":true,"id":false,"oneof":null},
+  ]),
+  PrefixLimitState: defineMessage("quorate.PrefixLimitState", prefixLimitState, encodePrefixLimitState, decodePrefixLimitState, [
+    {"name":"prefix","property":"prefix","number":1,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"limit_bytes","property":"limitBytes","number":2,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"used_bytes","property":"usedBytes","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+  ]),
+  WritersRequest: defineMessage("quorate.WritersRequest", writersRequest, encodeWritersRequest, decodeWritersRequest, [
+  ]),
+  WritersResponse: defineMessage("quorate.WritersResponse", writersResponse, encodeWritersResponse, decodeWritersResponse, [
+    {"name":"header","property":"header","number":1,"type":"message","typeName":"ResponseHeader","repeated":false,"id":false,"oneof":null},
+    {"name":"writers","property":"writers","number":2,"type":"message","typeName":"WriterCount","repeated":true,"id":false,"oneof":null},
+    {"name":"window_ms","property":"windowMs","number":3,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_partial","property":"isPartial","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"full_in_ms","property":"fullInMs","number":5,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"limits","property":"limits","number":6,"type":"message","typeName":"PrefixLimitState","repeated":true,"id":false,"oneof":null},
+  ]),
+  WriterCount: defineMessage("quorate.WriterCount", writerCount, encodeWriterCount, decodeWriterCount, [
+    {"name":"host","property":"host","number":1,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"user","property":"user","number":2,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"program","property":"program","number":3,"type":"string","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"is_others","property":"isOthers","number":4,"type":"bool","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"prefix","property":"prefix","number":5,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"writes","property":"writes","number":6,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"bytes","property":"bytes","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"inner","property":"inner","number":8,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"lead","property":"lead","number":9,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   UsageCount: defineMessage("quorate.UsageCount", usageCount, encodeUsageCount, decodeUsageCount, [
     {"name":"unix_ms","property":"unixMs","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},

@@ -121,18 +121,33 @@ export interface UsageResponse {
   /** As `dbSize` and `dbSizeQuota` of Status. */
   dbBytes: number;
   quotaBytes: number;
-  /** The time until the quota is reached, at the growth of all keys since `earlier_unix_ms`; -1 if never, or if that is not known. */
+  /**
+   * The time until the quota is reached, at the latest growth or at that since `earlier_unix_ms`, whichever is sooner; -1 if never,
+   * or if that is not known.
+   */
   fullInMs: number;
   /** What counts toward the quota; 0 from earlier releases, where `db_bytes` does. */
   quotaUsedBytes: number;
+  /** The time in which the growth behind `full_in_ms` was measured; 0 from earlier releases. */
+  growthMs: number;
+  /** Those whose keys the user may all read. */
+  limits: readonly PrefixLimitState[];
 }
 
 export function usageResponse(init: Partial<UsageResponse> | null = null): UsageResponse {
-  const m: UsageResponse = { header: null, count: null, ageMs: 0, isPartial: false, earlierUnixMs: 0, dbBytes: 0, quotaBytes: 0, fullInMs: 0, quotaUsedBytes: 0 };
+  const m: UsageResponse = { header: null, count: null, ageMs: 0, isPartial: false, earlierUnixMs: 0, dbBytes: 0, quotaBytes: 0, fullInMs: 0, quotaUsedBytes: 0, growthMs: 0, limits: [] };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendUsageResponse(w: Writer, m: UsageResponse): void {
+  for (let at = m.limits.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendPrefixLimitState(w, m.limits[at] as PrefixLimitState);
+    w.wrap(90, before);
+  }
+  if (m.growthMs !== 0) {
+    w.int(80, m.growthMs);
+  }
   if (m.quotaUsedBytes !== 0) {
     w.int(72, m.quotaUsedBytes);
   }
@@ -172,9 +187,10 @@ export function encodeUsageResponse(m: UsageResponse): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_UsageResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+const KNOWN_UsageResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
 
 export function mergeUsageResponse(r: Reader, m: UsageResponse): UsageResponse {
+  let limitsList: PrefixLimitState[] | null = null;
   while (r.at < r.end) {
     const tag = r.tag();
     switch (tag) {
@@ -218,6 +234,16 @@ export function mergeUsageResponse(r: Reader, m: UsageResponse): UsageResponse {
         m.quotaUsedBytes = r.int64();
         break;
       }
+      case 80: {
+        m.growthMs = r.int64();
+        break;
+      }
+      case 90: {
+        const outer = r.enter();
+        m.limits = limitsList = appended(limitsList, m.limits, mergePrefixLimitState(r, prefixLimitState()));
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_UsageResponse);
     }
@@ -227,6 +253,314 @@ export function mergeUsageResponse(r: Reader, m: UsageResponse): UsageResponse {
 
 export function decodeUsageResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): UsageResponse {
   return mergeUsageResponse(openReader(buffer, start, end), usageResponse());
+}
+
+export interface PrefixLimitState {
+  prefix: Uint8Array;
+  limitBytes: number;
+  /** The current versions. */
+  usedBytes: number;
+}
+
+export function prefixLimitState(init: Partial<PrefixLimitState> | null = null): PrefixLimitState {
+  const m: PrefixLimitState = { prefix: EMPTY, limitBytes: 0, usedBytes: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendPrefixLimitState(w: Writer, m: PrefixLimitState): void {
+  if (m.usedBytes !== 0) {
+    w.int(24, m.usedBytes);
+  }
+  if (m.limitBytes !== 0) {
+    w.int(16, m.limitBytes);
+  }
+  if (m.prefix.length > 0) {
+    w.bytes(10, m.prefix);
+  }
+}
+
+export function encodePrefixLimitState(m: PrefixLimitState): Uint8Array {
+  const w = openWriter();
+  appendPrefixLimitState(w, m);
+  return w.finish();
+}
+
+const KNOWN_PrefixLimitState: ReadonlySet<number> = new Set([1, 2, 3]);
+
+export function mergePrefixLimitState(r: Reader, m: PrefixLimitState): PrefixLimitState {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.prefix = r.bytes();
+        break;
+      }
+      case 16: {
+        m.limitBytes = r.int64();
+        break;
+      }
+      case 24: {
+        m.usedBytes = r.int64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_PrefixLimitState);
+    }
+  }
+  return m;
+}
+
+export function decodePrefixLimitState(buffer: Uint8Array, start = 0, end: number = buffer.length): PrefixLimitState {
+  return mergePrefixLimitState(openReader(buffer, start, end), prefixLimitState());
+}
+
+export interface WritersRequest {
+}
+
+export function writersRequest(init: Partial<WritersRequest> | null = null): WritersRequest {
+  const m: WritersRequest = {};
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendWritersRequest(_w: Writer, _m: WritersRequest): void {
+}
+
+export function encodeWritersRequest(m: WritersRequest): Uint8Array {
+  const w = openWriter();
+  appendWritersRequest(w, m);
+  return w.finish();
+}
+
+const KNOWN_WritersRequest: ReadonlySet<number> = new Set([]);
+
+export function mergeWritersRequest(r: Reader, m: WritersRequest): WritersRequest {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      default:
+        r.skip(tag, KNOWN_WritersRequest);
+    }
+  }
+  return m;
+}
+
+export function decodeWritersRequest(buffer: Uint8Array, start = 0, end: number = buffer.length): WritersRequest {
+  return mergeWritersRequest(openReader(buffer, start, end), writersRequest());
+}
+
+export interface WritersResponse {
+  header: ResponseHeader | null;
+  /** A client and a prefix may have several counts, which add up. */
+  writers: readonly WriterCount[];
+  /** The time in which the writes happened. */
+  windowMs: number;
+  /** The clients of other users are not named. Their writes are left out, unless the user may read all keys. */
+  isPartial: boolean;
+  /** The time until the quota is reached at the latest growth; -1 if never, or if that is not known. */
+  fullInMs: number;
+  /** Those whose keys the user may all read. */
+  limits: readonly PrefixLimitState[];
+}
+
+export function writersResponse(init: Partial<WritersResponse> | null = null): WritersResponse {
+  const m: WritersResponse = { header: null, writers: [], windowMs: 0, isPartial: false, fullInMs: 0, limits: [] };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendWritersResponse(w: Writer, m: WritersResponse): void {
+  for (let at = m.limits.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendPrefixLimitState(w, m.limits[at] as PrefixLimitState);
+    w.wrap(50, before);
+  }
+  if (m.fullInMs !== 0) {
+    w.int(40, m.fullInMs);
+  }
+  if (m.isPartial) {
+    w.bool(32, m.isPartial);
+  }
+  if (m.windowMs !== 0) {
+    w.int(24, m.windowMs);
+  }
+  for (let at = m.writers.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendWriterCount(w, m.writers[at] as WriterCount);
+    w.wrap(18, before);
+  }
+  if (m.header !== null) {
+    const before = w.size;
+    appendResponseHeader(w, m.header);
+    w.wrap(10, before);
+  }
+}
+
+export function encodeWritersResponse(m: WritersResponse): Uint8Array {
+  const w = openWriter();
+  appendWritersResponse(w, m);
+  return w.finish();
+}
+
+const KNOWN_WritersResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6]);
+
+export function mergeWritersResponse(r: Reader, m: WritersResponse): WritersResponse {
+  let writersList: WriterCount[] | null = null;
+  let limitsList: PrefixLimitState[] | null = null;
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = mergeResponseHeader(r, (m.header) ?? responseHeader());
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.writers = writersList = appended(writersList, m.writers, mergeWriterCount(r, writerCount()));
+        r.leave(outer);
+        break;
+      }
+      case 24: {
+        m.windowMs = r.int64();
+        break;
+      }
+      case 32: {
+        m.isPartial = r.bool();
+        break;
+      }
+      case 40: {
+        m.fullInMs = r.int64();
+        break;
+      }
+      case 50: {
+        const outer = r.enter();
+        m.limits = limitsList = appended(limitsList, m.limits, mergePrefixLimitState(r, prefixLimitState()));
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_WritersResponse);
+    }
+  }
+  return m;
+}
+
+export function decodeWritersResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): WritersResponse {
+  return mergeWritersResponse(openReader(buffer, start, end), writersResponse());
+}
+
+export interface WriterCount {
+  /** Without the port. Empty for a Unix socket. */
+  host: string;
+  /** While authentication is off, the common name of the client's certificate. */
+  user: string;
+  /** The first word of its user agent. */
+  program: string;
+  /** The count is that of clients that are not named. */
+  isOthers: boolean;
+  /** A Kubernetes resource or a first segment. Empty for the client's remaining keys. */
+  prefix: Uint8Array;
+  /** Puts, and deleted keys. */
+  writes: number;
+  /** Keys and values of the puts. */
+  bytes: number;
+  /** The state of a majority vote on the next segment: see src/reports/writers-load.ts. */
+  inner: Uint8Array;
+  lead: number;
+}
+
+export function writerCount(init: Partial<WriterCount> | null = null): WriterCount {
+  const m: WriterCount = { host: "", user: "", program: "", isOthers: false, prefix: EMPTY, writes: 0, bytes: 0, inner: EMPTY, lead: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendWriterCount(w: Writer, m: WriterCount): void {
+  if (m.lead !== 0) {
+    w.int(72, m.lead);
+  }
+  if (m.inner.length > 0) {
+    w.bytes(66, m.inner);
+  }
+  if (m.bytes !== 0) {
+    w.int(56, m.bytes);
+  }
+  if (m.writes !== 0) {
+    w.int(48, m.writes);
+  }
+  if (m.prefix.length > 0) {
+    w.bytes(42, m.prefix);
+  }
+  if (m.isOthers) {
+    w.bool(32, m.isOthers);
+  }
+  if (m.program !== "") {
+    w.string(26, m.program);
+  }
+  if (m.user !== "") {
+    w.string(18, m.user);
+  }
+  if (m.host !== "") {
+    w.string(10, m.host);
+  }
+}
+
+export function encodeWriterCount(m: WriterCount): Uint8Array {
+  const w = openWriter();
+  appendWriterCount(w, m);
+  return w.finish();
+}
+
+const KNOWN_WriterCount: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+
+export function mergeWriterCount(r: Reader, m: WriterCount): WriterCount {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.host = r.string();
+        break;
+      }
+      case 18: {
+        m.user = r.string();
+        break;
+      }
+      case 26: {
+        m.program = r.string();
+        break;
+      }
+      case 32: {
+        m.isOthers = r.bool();
+        break;
+      }
+      case 42: {
+        m.prefix = r.bytes();
+        break;
+      }
+      case 48: {
+        m.writes = r.int64();
+        break;
+      }
+      case 56: {
+        m.bytes = r.int64();
+        break;
+      }
+      case 66: {
+        m.inner = r.bytes();
+        break;
+      }
+      case 72: {
+        m.lead = r.int64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_WriterCount);
+    }
+  }
+  return m;
+}
+
+export function decodeWriterCount(buffer: Uint8Array, start = 0, end: number = buffer.length): WriterCount {
+  return mergeWriterCount(openReader(buffer, start, end), writerCount());
 }
 
 export interface UsageCount {

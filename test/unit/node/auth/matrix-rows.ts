@@ -255,6 +255,7 @@ const MAINTENANCE_ROWS: readonly Row[] = [
     "permitted",
     usage.encodeUsageRequest(usage.usageRequest({ prefix: KEY })),
   ),
+  row("quorate.Usage/ListWriters", "user", usage.encodeWritersRequest({})),
   row("quorate.Follow/Role", "public", follow.encodeFollowRoleRequest({})),
   row("quorate.Follow/Status", "root", follow.encodeFollowStatusRequest({})),
   row(

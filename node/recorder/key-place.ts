@@ -1,0 +1,51 @@
+/** Where a key is written. This runs for each write, so it parses and allocates only for a folder that it has not seen lately. */
+import { keyIn } from "../../src/base/bytes.ts";
+import { rowPrefix } from "../../src/reports/usage-tally.ts";
+import { BY_RESOURCE } from "./usage.ts";
+
+const SLASH = 0x2f;
+/** As in `/registry/GROUP/RESOURCE/NAMESPACE/`. */
+const SLASHES_MAX = 5;
+const FOLDER_BYTES_MAX = 256;
+/** A power of two. */
+const SLOTS = 1_024;
+
+export interface Place {
+  /** The beginning of the key that decides the place, up to a slash. */
+  readonly folder: string;
+  /** The Kubernetes resource or the first segment, as in the rows of `usage`. Empty for a key without a slash. */
+  readonly prefix: string;
+  /** The prefix with the namespace or the second segment; empty if the key has none. */
+  readonly inner: string;
+}
+
+export class Places {
+  readonly #slots = Array.from({ length: SLOTS }, () => placeIn(""));
+
+  of(key: Uint8Array): Place {
+    const limit = Math.min(key.length, FOLDER_BYTES_MAX);
+    let end = 0;
+    let slot = 0;
+    for (let at = 0, hash = 0, slashes = 0; at < limit; at++) {
+      const byte = key[at] as number;
+      hash = ((hash << 5) - hash + byte) | 0;
+      if (byte !== SLASH) continue;
+      end = at + 1;
+      slot = hash & (SLOTS - 1);
+      if (++slashes === SLASHES_MAX) break;
+    }
+    const known = this.#slots[slot] as Place;
+    if (known.folder.length === end && startsWith(key, known.folder)) return known;
+    return (this.#slots[slot] = placeIn(keyIn(key, 0, end)));
+  }
+}
+
+function placeIn(folder: string): Place {
+  const prefix = rowPrefix(BY_RESOURCE, folder) ?? folder;
+  return { folder, prefix, inner: folder.slice(0, folder.indexOf("/", prefix.length) + 1) };
+}
+
+function startsWith(key: Uint8Array, folder: string): boolean {
+  for (let at = 0; at < folder.length; at++) if (key[at] !== folder.charCodeAt(at)) return false;
+  return true;
+}

@@ -1,0 +1,113 @@
+/**
+ * When the quota is reached at the latest growth. Only growth that has lasted and still goes on counts. A busy store also grows
+ * between any two compactions, so history counts only if the next compaction would come too late.
+ */
+import type { Config } from "../config/config.ts";
+
+/** Growth counts at its least in the last three slices. The long ones see a client that writes in batches. */
+const SLICE_SECONDS = [5, 60];
+const SLICES = 3;
+const SAMPLES_MAX = SLICES * Math.max(...SLICE_SECONDS) + 1;
+/** A forecast reaches at most this multiple of the time that it is based on. */
+const REACH = 1_000;
+/** The interval of kube-apiserver's compactions, and of automatic ones by revision. */
+const USUAL_INTERVAL_MS = 300_000;
+const AUTOMATIC_INTERVAL_MS_MAX = 3_600_000;
+const COMPACTIONS_KEPT = 4;
+
+export interface Forecast {
+  readonly fullInMs: number;
+  /** The time in which the growth was measured. */
+  readonly growthMs: number;
+}
+
+export interface SpaceSample {
+  readonly atMs: number;
+  /** What counts toward the quota. */
+  readonly usedBytes: number;
+  readonly keys: number;
+  /** The puts so far that have created a key, and their size. */
+  readonly createdKeys: number;
+  readonly createdBytes: number;
+  /** Not positive if the store was never compacted. */
+  readonly compactRevision: number;
+}
+
+/** Null if there is none. */
+export function soonest(forecasts: readonly (Forecast | null)[]): Forecast | null {
+  const known = forecasts.filter((forecast) => forecast !== null);
+  return known.toSorted((a, b) => a.fullInMs - b.fullInMs)[0] ?? null;
+}
+
+export class QuotaForecast {
+  readonly #automatic: Config["autoCompaction"];
+  readonly #samples: SpaceSample[] = [];
+  #beganMs: number | null = null;
+  readonly #compactionsMs: number[] = [];
+
+  constructor(automatic: Config["autoCompaction"]) {
+    this.#automatic = automatic;
+  }
+
+  /** Called once a second. */
+  add(sample: SpaceSample): void {
+    const last = this.#samples.at(-1) ?? sample;
+    this.#beganMs ??= sample.atMs;
+    if (this.#samples.push(sample) > SAMPLES_MAX) this.#samples.shift();
+    if (sample.compactRevision <= last.compactRevision) return;
+    if (this.#compactionsMs.push(sample.atMs) > COMPACTIONS_KEPT) this.#compactionsMs.shift();
+  }
+
+  /** Null if the store does not grow steadily. */
+  of(roomBytes: number): Forecast | null {
+    return soonest(SLICE_SECONDS.map((seconds) => this.#over(seconds, Math.max(0, roomBytes))));
+  }
+
+  #over(sliceSeconds: number, roomBytes: number): Forecast | null {
+    const now = this.#samples.at(-1);
+    if (now === undefined) return null;
+    // Both in bytes per millisecond.
+    let all = Infinity;
+    let lasting = Infinity;
+    let to = now;
+    for (let slice = 1; slice <= SLICES; slice++) {
+      const from = this.#samples.at(-1 - slice * sliceSeconds);
+      if (from === undefined) return null;
+      const ms = to.atMs - from.atMs;
+      all = Math.min(all, (to.usedBytes - from.usedBytes) / ms);
+      lasting = Math.min(lasting, addedKeyBytes(from, to) / ms);
+      to = from;
+    }
+    const timeAt = (rate: number): number => (rate > 0 ? Math.round(roomBytes / rate) : Infinity);
+    const isBeforeRelief = timeAt(all) < this.#reliefInMs(now);
+    const fullInMs = timeAt(isBeforeRelief ? all : lasting);
+    const growthMs = Math.round(now.atMs - to.atMs);
+    return fullInMs <= REACH * growthMs ? { fullInMs, growthMs } : null;
+  }
+
+  /** The time within which a compaction can be relied on; infinite if none is expected. */
+  #reliefInMs({ atMs, compactRevision }: SpaceSample): number {
+    const automatic = this.#automatic;
+    if (compactRevision <= 0 && automatic.mode === "off") return Infinity;
+    const beganMs = this.#beganMs ?? atMs;
+    const times = this.#compactionsMs;
+    const lastMs = times.at(-1) ?? beganMs;
+    const gaps = times.slice(1).map((ms, at) => ms - (times[at] as number));
+    const assumedMs =
+      automatic.mode === "periodic"
+        ? Math.min(automatic.periodMs, AUTOMATIC_INTERVAL_MS_MAX)
+        : Math.max(USUAL_INTERVAL_MS, lastMs - beganMs);
+    const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedMs;
+    const dueInMs = lastMs + intervalMs - atMs;
+    // One compaction may be left out, as after a change of the leader.
+    if (dueInMs < -1.5 * intervalMs) return Infinity;
+    return Math.max(0, dueInMs) + intervalMs / 2;
+  }
+}
+
+/** About the size of the keys that were added, which no compaction frees. The size of deleted keys is not known. */
+function addedKeyBytes(from: SpaceSample, to: SpaceSample): number {
+  const meanBytes =
+    (to.createdBytes - from.createdBytes) / Math.max(1, to.createdKeys - from.createdKeys);
+  return (to.keys - from.keys) * meanBytes;
+}

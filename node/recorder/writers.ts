@@ -1,0 +1,205 @@
+/**
+ * Counts what this member's clients write, by client and prefix. A client is a user at a host, so more connections do not split it.
+ * Whatever is dropped from a summary goes to its rest: a client's total survives any number of prefixes.
+ */
+import type { RequestOp } from "../../src/api/gen/kv.ts";
+import type { WriterCount } from "../../src/api/gen/usage.ts";
+import { fromKey, type Key, toKey } from "../../src/base/bytes.ts";
+import { withoutPort } from "../../src/base/urls.ts";
+import type { ServerCall } from "../../src/grpc/service.ts";
+import { weightOf, WriteLoad } from "../../src/reports/writers-load.ts";
+import type { Write } from "../../src/state-machine/portable-write.ts";
+import type { OpReply } from "../../src/state-machine/reply.ts";
+import { Heaviest } from "./heaviest.ts";
+import { type Place, Places } from "./key-place.ts";
+
+/** The counts are those of the current period and the one before. */
+const PERIOD_MS = 30_000;
+const CLIENTS_KEPT = 32;
+const PREFIXES_KEPT = 16;
+const CALLERS_MAX = 2_048;
+const PROGRAM = /^\S{0,64}/;
+
+interface Caller {
+  /** Tells clients apart. */
+  readonly id: string;
+  readonly host: string;
+  readonly user: string;
+  readonly program: string;
+}
+
+const OTHERS: Caller = { id: "", host: "", user: "", program: "" };
+
+/**
+ * What an operation writes if it is executed. The request's bytes are borrowed, so this is taken from them before it is proposed.
+ * The operations of a branch that may write form a list.
+ */
+export class Intent {
+  readonly caller: Caller;
+  /** Null for a transaction. */
+  readonly place: Place | null;
+  readonly bytes: number;
+  success: Intent | null = null;
+  failure: Intent | null = null;
+  /** The position in its branch. */
+  at = 0;
+  next: Intent | null = null;
+
+  constructor(caller: Caller, place: Place | null, bytes: number) {
+    this.caller = caller;
+    this.place = place;
+    this.bytes = bytes;
+  }
+}
+
+class ClientWrites {
+  caller = OTHERS;
+  readonly rest = new WriteLoad();
+  readonly prefixes = new Heaviest(
+    PREFIXES_KEPT,
+    () => new WriteLoad(),
+    ({ writes, bytes }) => this.rest.add(writes, bytes, "", 0),
+  );
+
+  absorb({ rest, prefixes }: ClientWrites): void {
+    this.rest.add(rest.writes, rest.bytes, "", 0);
+    for (const [prefix, { writes, bytes, inner, lead, weight }] of prefixes)
+      this.prefixes.add(prefix, weight).add(writes, bytes, inner, lead);
+  }
+}
+
+class Period {
+  readonly beganMs: number;
+  readonly rest = new ClientWrites();
+  readonly clients = new Heaviest(
+    CLIENTS_KEPT,
+    () => new ClientWrites(),
+    (dropped) => this.rest.absorb(dropped),
+  );
+
+  constructor(beganMs: number) {
+    this.beganMs = beganMs;
+  }
+}
+
+export class Writers {
+  readonly #sizeOf: (key: Key) => number | null;
+  readonly #places = new Places();
+  /** By the address of the connection. */
+  readonly #callers = new Map<string, Caller>();
+  #current: Period;
+  #before: Period;
+
+  /** `sizeOf` tells the size of a key's current version, if that is known. */
+  constructor(nowMs: number, sizeOf: (key: Key) => number | null) {
+    this.#sizeOf = sizeOf;
+    this.#current = new Period(nowMs);
+    this.#before = new Period(nowMs);
+  }
+
+  /** The time since which `counts` has counted. */
+  get sinceMs(): number {
+    return this.#before.beganMs;
+  }
+
+  /** Called once a second. */
+  tick(nowMs: number): void {
+    if (nowMs - this.#current.beganMs < PERIOD_MS) return;
+    this.#before = this.#current;
+    this.#current = new Period(nowMs);
+    // Another program may get the address of a closed connection.
+    this.#callers.clear();
+  }
+
+  /** Pass the result to `onApplied` if the write succeeds. */
+  intentOf(
+    call: Pick<ServerCall, "header" | "remoteAddress">,
+    user: string,
+    write: Write,
+  ): Intent | null {
+    let caller = this.#callers.get(call.remoteAddress);
+    if (caller?.user !== user) {
+      const host = withoutPort(call.remoteAddress);
+      const program = PROGRAM.exec(call.header("user-agent") ?? "")?.[0] ?? "";
+      // A slice of a string would keep the whole header in memory.
+      caller = { id: `${host} ${user}`, host, user, program: Buffer.from(program).toString() };
+      if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
+      this.#callers.set(call.remoteAddress, caller);
+    }
+    return this.#intentOf(caller, write);
+  }
+
+  onApplied(intent: Intent, reply: OpReply): void {
+    if (reply.kind === "put") this.#count(intent, 1);
+    else if (reply.kind === "deleteRange") this.#count(intent, reply.deleted);
+    else if (reply.kind === "txn") {
+      for (let op = reply.succeeded ? intent.success : intent.failure; op !== null; op = op.next)
+        this.onApplied(op, reply.responses[op.at] as OpReply);
+    }
+  }
+
+  /** A client and a prefix may have several counts. */
+  counts(): WriterCount[] {
+    return [this.#before, this.#current].flatMap((period) =>
+      [...period.clients, ["", period.rest] as const].flatMap(([, { caller, prefixes, rest }]) =>
+        [...prefixes, ["", rest] as const]
+          .filter(([, { writes }]) => writes > 0)
+          .map(([prefix, { writes, bytes, inner, lead }]) => ({
+            host: caller.host,
+            user: caller.user,
+            program: caller.program,
+            isOthers: caller === OTHERS,
+            prefix: fromKey(prefix as Key),
+            writes,
+            bytes,
+            inner: fromKey(inner as Key),
+            lead,
+          })),
+      ),
+    );
+  }
+
+  #intentOf(caller: Caller, op: Write | RequestOp["request"]): Intent | null {
+    switch (op?.kind) {
+      case "put":
+      case "requestPut": {
+        const { key, value, ignoreValue } = op.value;
+        // The store copies the old value.
+        const copiedBytes = ignoreValue ? this.#sizeOf(toKey(key)) : null;
+        return new Intent(caller, this.#places.of(key), copiedBytes ?? key.length + value.length);
+      }
+      case "deleteRange":
+      case "requestDeleteRange":
+        return new Intent(caller, this.#places.of(op.value.key), 0);
+      case "txn":
+      case "requestTxn": {
+        const intent = new Intent(caller, null, 0);
+        intent.success = this.#branchOf(caller, op.value.success);
+        intent.failure = this.#branchOf(caller, op.value.failure);
+        return intent;
+      }
+      default:
+        return null;
+    }
+  }
+
+  #branchOf(caller: Caller, ops: readonly RequestOp[]): Intent | null {
+    let first: Intent | null = null;
+    for (let at = ops.length - 1; at >= 0; at--) {
+      const intent = this.#intentOf(caller, (ops[at] as RequestOp).request);
+      if (intent === null) continue;
+      intent.at = at;
+      intent.next = first;
+      first = intent;
+    }
+    return first;
+  }
+
+  #count({ caller, place, bytes }: Intent, writes: number): void {
+    if (place === null || writes === 0) return;
+    const weight = weightOf(writes, bytes);
+    const client = this.#current.clients.add(caller.id, weight);
+    client.caller = caller;
+    client.prefixes.add(place.prefix, weight).add(writes, bytes, place.inner, weight);
+  }
+}

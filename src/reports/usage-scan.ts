@@ -1,0 +1,59 @@
+/** Reads all keys under a prefix from a member that cannot count them, in requests that cost it little memory and time. */
+import { fromKey, type Key, prefixEnd, successor, toKey } from "../base/bytes.ts";
+import type { Client, KeyValue } from "../client/client.ts";
+import { toClientError } from "../client/error.ts";
+
+const PAGE_BYTES = 4 * 1024 * 1024;
+const FIRST_PAGE_ROWS = 4;
+/**
+ * etcd limits a page only by rows, and has no way to tell the size of a value without loading it. So this is the only bound on the
+ * page in which large values follow small ones.
+ */
+const PAGE_ROWS_MAX = 64;
+/** For each page, etcd counts all keys up to the end of the range. With more than these left, the range is narrowed. */
+const COUNTED_KEYS_MAX = 2_048;
+/** As the first key it is the lowest, and as an end it is none. */
+const ZERO = "\0" as Key;
+
+/** Visits the keys in order, and returns the revision of the last page. */
+export async function scanKeys(
+  client: Client,
+  prefix: Key,
+  visit: (row: KeyValue) => void,
+  signal: AbortSignal | undefined,
+): Promise<number> {
+  /** Ever longer prefixes of the last key. A request ends where the last of them does. */
+  const scopes = [prefix];
+  let from = prefix || ZERO;
+  let limit = FIRST_PAGE_ROWS;
+  let revision = 0;
+  for (let scope: Key | undefined = prefix; scope !== undefined; scope = scopes.at(-1)) {
+    const end = prefixEnd(scope);
+    const range = { from: fromKey(from), end: fromKey(end ?? ZERO) };
+    const options = { limit, serializable: true, signal };
+    const page = await client.kv.range(range, { ...options, revision }).catch((thrown: unknown) => {
+      // kube-apiserver compacts every five minutes, and a large scan takes longer. It goes on at the newest revision.
+      if (!toClientError(thrown).is("compacted")) throw thrown;
+      revision = 0;
+      return client.kv.range(range, options);
+    });
+    revision ||= page.revision;
+    for (const row of page.rows) visit(row);
+    const last = page.rows.at(-1);
+    if (last !== undefined) {
+      const largest = Math.max(...page.rows.map(({ key, value }) => key.length + value.length));
+      limit = Math.max(1, Math.min(Math.floor(PAGE_BYTES / largest), 2 * limit, PAGE_ROWS_MAX));
+    }
+    if (page.more && last !== undefined) {
+      const key = toKey(last.key);
+      from = successor(key);
+      if (page.count > COUNTED_KEYS_MAX && key.length > scope.length)
+        scopes.push(key.slice(0, scope.length + 1) as Key);
+    } else {
+      // Scopes that end with 0xFF share their end with the one around them.
+      while (scopes.length > 0 && prefixEnd(scopes.at(-1) as Key) === end) scopes.pop();
+      from = end ?? from;
+    }
+  }
+  return revision;
+}

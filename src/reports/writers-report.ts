@@ -1,0 +1,54 @@
+/** Which clients write most, and where. Each member knows the writes of its own clients. */
+import type { Report, ShownKey } from "./report.ts";
+import { weightOf } from "./writers-load.ts";
+
+const SHOWN_MAX = 10;
+
+/** The `client` of the rows that add up all clients that are not named. */
+export const OTHER_CLIENTS = "other clients";
+
+export interface Writer {
+  /** The client as people would name it: its user or certificate, its program, and its address. */
+  readonly client: string;
+  /** The Kubernetes resource, or the first segment of the keys. Empty for the client's keys that are in no other row. */
+  readonly prefix: ShownKey;
+  /** The prefix with the namespace or the next segment, if one has most of the writes. */
+  readonly mostlyUnder: ShownKey | null;
+  /** Puts and deletes. */
+  readonly writesPerSecond: number;
+  /** Keys and values of the puts. */
+  readonly bytesPerSecond: number;
+  /** The names of the members to which it has sent them. */
+  readonly members: readonly string[];
+}
+
+export interface ShownLimit {
+  readonly prefix: ShownKey;
+  readonly limitBytes: number;
+  /** The current versions of the keys under the prefix. */
+  readonly usedBytes: number;
+}
+
+export interface WritersReport extends Report {
+  /** Those with the most bytes first. */
+  readonly writers: readonly Writer[];
+  /** The rates are the means of this time, which is at most a minute. */
+  readonly windowMs: number;
+  /** The time until a member reaches its quota at the recent growth; null if none does, or if that is not known. */
+  readonly fullInMs: number | null;
+  /** The prefixes that have a size limit. */
+  readonly limits: readonly ShownLimit[];
+}
+
+/** The rows that people are shown, the busiest first. Many deletes count although they have no bytes. */
+export function busiestWriters(writers: readonly Writer[]): Writer[] {
+  const weigh = (one: Writer): number => weightOf(one.writesPerSecond, one.bytesPerSecond);
+  return writers.toSorted((a, b) => weigh(b) - weigh(a)).slice(0, SHOWN_MAX);
+}
+
+/** Such as "/registry/pods/ (mostly prod/)". */
+export function placeOf({ prefix, mostlyUnder }: Writer): string {
+  if (prefix.text === "") return "(other)";
+  if (mostlyUnder === null) return prefix.text;
+  return `${prefix.text} (mostly ${mostlyUnder.text.slice(prefix.text.length)})`;
+}

@@ -1,0 +1,153 @@
+/** Which clients write most, and where: adds up what each member has counted of its own clients. */
+import { Usage } from "../api/gen/methods.ts";
+import type { PrefixLimitState, WriterCount } from "../api/gen/usage.ts";
+import { fromKey, type Key, toKey } from "../base/bytes.ts";
+import type { Client } from "../client/client.ts";
+import { askEach, byName, type Survey, surveyMembers } from "./members.ts";
+import { printable, shownKey } from "./report.ts";
+import { WriteLoad } from "./writers-load.ts";
+import {
+  OTHER_CLIENTS,
+  type ShownLimit,
+  type Writer,
+  type WritersReport,
+} from "./writers-report.ts";
+
+/** Further clients share the rows of `OTHER_CLIENTS`. */
+const CLIENTS_MAX = 10;
+/** The further prefixes of a client share one row, and so do those with less than this share of its writes. */
+const PREFIXES_MAX = 5;
+const PREFIX_SHARE_MIN = 0.01;
+/** A member that has just started would show single writes as high rates. */
+const WINDOW_MS_MIN = 1_000;
+
+export interface WritersOptions {
+  /** Only the writes and limits that may concern keys with this prefix. */
+  readonly prefix?: Uint8Array | undefined;
+  /** Saves asking for the members again. */
+  readonly survey?: Survey | undefined;
+}
+
+/** A count of one member. */
+export interface MemberCount extends WriterCount {
+  readonly member: string;
+  readonly windowMs: number;
+}
+
+export async function readWriters(
+  client: Client,
+  { prefix, survey }: WritersOptions = {},
+): Promise<WritersReport> {
+  const members = survey ?? (await surveyMembers(client));
+  const { answers, gaps } = await askEach(
+    client,
+    members,
+    Usage.listWriters,
+    {},
+    "the list of writers",
+  );
+  const responses = answers.map(({ response }) => response);
+  const wanted = prefix === undefined ? "" : toKey(prefix);
+  const counts = answers.flatMap(({ member, response: { writers, windowMs } }) =>
+    writers
+      .filter((count) => overlaps(count, wanted))
+      .map((count) => ({ ...count, member: member.label, windowMs })),
+  );
+  const forecasts = responses.map(({ fullInMs }) => fullInMs).filter((ms) => ms >= 0);
+  const isPartial = responses.some((response) => response.isPartial);
+  return {
+    writers: mergeWriters(counts),
+    windowMs: Math.max(0, ...responses.map(({ windowMs }) => windowMs)),
+    fullInMs: forecasts.length === 0 ? null : Math.min(...forecasts),
+    limits: showLimits(
+      responses.flatMap(({ limits }) => limits),
+      wanted,
+    ),
+    gaps: isPartial ? [...gaps, "Only the role root sees the clients of other users."] : gaps,
+  };
+}
+
+/** Those with the most bytes first. Each count is in exactly one row. */
+export function mergeWriters(counts: readonly MemberCount[]): Writer[] {
+  const named = counts.filter(({ isOthers }) => !isOthers);
+  const clients = heaviestFirst(named, ({ host, user }) => `${host} ${user}`);
+  const others = [...clients.slice(CLIENTS_MAX).flat(), ...counts.filter((one) => one.isOthers)];
+  return [
+    ...clients.slice(0, CLIENTS_MAX).flatMap((own) => rowsOf(clientText(own), own)),
+    ...rowsOf(OTHER_CLIENTS, others),
+  ].toSorted(
+    (a, b) => b.bytesPerSecond - a.bytesPerSecond || b.writesPerSecond - a.writesPerSecond,
+  );
+}
+
+/** Those that may concern keys under `prefix`. If members differ in a limit, the one that is nearest to it counts. */
+export function showLimits(states: readonly PrefixLimitState[], prefix: string): ShownLimit[] {
+  const fullestFirst = states
+    .filter((state) => overlaps(state, prefix))
+    .toSorted((a, b) => b.usedBytes / b.limitBytes - a.usedBytes / a.limitBytes);
+  return [...Map.groupBy(fullestFirst, (state) => toKey(state.prefix)).values()]
+    .flatMap((same) => same.slice(0, 1))
+    .map((state) => ({ ...state, prefix: shownKey(state.prefix) }));
+}
+
+function overlaps({ prefix }: { readonly prefix: Uint8Array }, wanted: string): boolean {
+  const own = toKey(prefix);
+  return own.startsWith(wanted) || wanted.startsWith(own);
+}
+
+function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
+  const floor = loadOf(counts).weight * PREFIX_SHARE_MIN;
+  const kept = heaviestFirst(
+    counts.filter(({ prefix }) => prefix.length > 0),
+    ({ prefix }) => toKey(prefix),
+  ).filter((group, at) => at < PREFIXES_MAX && loadOf(group).weight >= floor);
+  const inRows = new Set(kept.flat());
+  const rest = counts
+    .filter((count) => !inRows.has(count))
+    .map((count) => ({ ...count, prefix: new Uint8Array(0), lead: 0 }));
+  return [...kept, rest].flatMap((group) => {
+    const [first] = group;
+    if (first === undefined) return [];
+    const { writes, bytes, dominant } = loadOf(group);
+    return {
+      client,
+      prefix: shownKey(first.prefix),
+      mostlyUnder: dominant === "" ? null : shownKey(fromKey(dominant as Key)),
+      writesPerSecond: writes,
+      bytesPerSecond: bytes,
+      members: [...new Set(group.map(({ member }) => member))].toSorted(byNumber),
+    };
+  });
+}
+
+function heaviestFirst(
+  counts: readonly MemberCount[],
+  idOf: (count: MemberCount) => string,
+): MemberCount[][] {
+  return [...Map.groupBy(counts, idOf).values()]
+    .map((group) => ({ group, weight: loadOf(group).weight }))
+    .toSorted((a, b) => b.weight - a.weight)
+    .map(({ group }) => group);
+}
+
+/** Per second. */
+function loadOf(counts: readonly MemberCount[]): WriteLoad {
+  const load = new WriteLoad();
+  for (const { writes, bytes, inner, lead, windowMs } of counts) {
+    const seconds = Math.max(WINDOW_MS_MIN, windowMs) / 1000;
+    load.add(writes / seconds, bytes / seconds, toKey(inner), lead / seconds);
+  }
+  return load;
+}
+
+/** Such as "apiserver at 10.0.0.7 (grpc-go/1.71.0)". All clients of a Unix socket have an empty host. */
+function clientText(counts: readonly MemberCount[]): string {
+  const { host = "", user = "", program = "" } = counts.at(-1) ?? {};
+  const where = host || "a Unix socket";
+  const who = user === "" ? where : `${user} at ${where}`;
+  return printable(program === "" ? who : `${who} (${program})`);
+}
+
+function byNumber(a: string, b: string): number {
+  return byName({ name: a }, { name: b });
+}
