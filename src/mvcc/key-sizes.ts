@@ -45,8 +45,8 @@ interface Unsized {
 }
 
 /**
- * `pause` is awaited after each slice, and ends the walk if it rejects. It gets the key at which the walk continues, or null at the
- * end. Rejects with "unavailable" if the store is closed.
+ * `pause` is awaited after each slice, and ends the walk if it rejects. It gets the key at which the walk continues, or null at
+ * the end. Rejects with "unavailable" if the store is closed.
  */
 export async function measureKeys(
   core: Core,
