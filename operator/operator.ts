@@ -177,7 +177,7 @@ export class Operator {
   #hangingControllers(): readonly string[] {
     return this.#parts
       .filter(({ controller }) => controller.slowestMs > RECONCILE_MS_MAX)
-      .map(({ controller }) => `a reconcile of controller ${controller.name} hangs`);
+      .map(({ controller }) => `a reconcile of controller ${controller.name} is stuck`);
   }
 
   /** A replica that waits for the lease is ready too: it could take over. */

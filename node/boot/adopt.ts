@@ -57,7 +57,7 @@ const NEW_LOG = "adopting";
 /** Entries are applied by its rules, which are etcd's own. Earlier cluster versions select those of Quorate's first releases. */
 const RULES_VERSION = "3.7.0";
 const NOTE = `Quorate has adopted this data directory. This file keeps etcd from starting on it.
-To go back to etcd with today's data, stop Quorate and run: quorate revert --data-dir=DIR [--wal-dir=DIR]
+To go back to etcd with the current data, stop Quorate and run: quorate revert --data-dir=DIR [--wal-dir=DIR]
 `;
 
 /**
@@ -90,7 +90,7 @@ export async function adopt<T>(
   finish(dataDir, kept);
   logger.warn(
     { kept: [dataDir.member, dataDir.wal].map((directory) => join(directory, kept)) },
-    "adopted etcd's data directory; its files are kept, and 'quorate revert' goes back with today's data",
+    "adopted etcd's data directory; its files are kept, and 'quorate revert' converts the current data back",
   );
   return checked;
 }

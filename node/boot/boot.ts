@@ -215,7 +215,7 @@ export class Boot {
 
   async #stopMember(phase: "Fenced" | "Starting", reason: string, graceful = false): Promise<void> {
     const { status, probes, logger } = this.#options;
-    logger.warn({ phase, reason }, "member stops serving");
+    logger.warn({ phase, reason }, "member is no longer serving");
     status.freeze("");
     status.set(phase, reason);
     probes.use(null);

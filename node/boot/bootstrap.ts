@@ -85,7 +85,7 @@ function initialUrls(config: Config): readonly string[] {
   if (own !== undefined) return own;
   throw new QuorateError(
     "configuration",
-    `--initial-cluster does not name this member: add ${config.name}=${config.advertisePeerUrls[0] ?? "http://…"} or change --name`,
+    `--initial-cluster does not include this member: add ${config.name}=${config.advertisePeerUrls[0] ?? "http://…"} or change --name`,
   );
 }
 
@@ -189,7 +189,7 @@ async function awaitMembership(
   }
   throw new QuorateError(
     "configuration",
-    `no member of the cluster names ${[...search.own].join(",")}: run 'member add' with these peer URLs first`,
+    `no member of the cluster has the peer URLs ${[...search.own].join(",")}: run 'member add' with these peer URLs first`,
   );
 }
 
@@ -219,7 +219,7 @@ export async function findMembership(
     }
     const self = await findSelf(described.members, [...own], urls);
     if (self === undefined) {
-      reasons.push(`${url} does not name the peer URLs of this member`);
+      reasons.push(`${url} does not list the peer URLs of this member`);
       continue;
     }
     const joined = joinAs(self.id, described);

@@ -29,7 +29,7 @@ export type BootDecision =
   /** Force a new cluster with this member alone. */
   | { readonly kind: "forceNew"; readonly ticket: BootTicket };
 
-const BY_USER = "a user has fenced this member, and may let it serve again";
+const BY_USER = "a user has fenced this member; it does not serve until it is unfenced";
 const REMOVED = "this member was removed from the cluster: its disk can be erased";
 
 export function decideBoot(file: BootFile, disk: BootDisk): BootDecision {

@@ -54,13 +54,13 @@ export function needsAdoption(dataDir: DataDir): boolean {
   if (existsSync(join(root, MIGRATED, "member")) || existsSync(join(wal, FENCE))) {
     const walDir = hasWal && wal !== join(member, "wal") ? ` --wal-dir=${join(wal, MIGRATED)}` : "";
     throw refusal(
-      `${root} holds etcd's data, which were migrated earlier: start this member with --data-dir=${join(root, MIGRATED)}${walDir}. To serve etcd's data instead, move ${join(root, MIGRATED)} elsewhere, and delete ${join(wal, FENCE)} if it exists`,
+      `${root} holds etcd's data, which was migrated earlier: start this member with --data-dir=${join(root, MIGRATED)}${walDir}. To serve etcd's data instead, move ${join(root, MIGRATED)} elsewhere, and delete ${join(wal, FENCE)} if it exists`,
     );
   }
   if (hasDatabase && hasWal) return true;
   throw refusal(
     hasWal
-      ? `${wal} holds etcd's WAL, but ${databaseOf(dataDir)} is missing: set --data-dir as it was for etcd. To start with an empty store, name new directories`
+      ? `${wal} holds etcd's WAL, but ${databaseOf(dataDir)} is missing: set --data-dir as it was for etcd. To start with an empty store, specify new directories`
       : `${root} holds etcd's database, but ${wal} has no WAL: set --wal-dir as it was for etcd. If there is no WAL, run "quorate snapshot restore ${databaseOf(dataDir)} --skip-hash-check" with a new --data-dir. If etcd has never served here, delete ${member}`,
   );
 }
@@ -87,7 +87,7 @@ export function checkOtherDirectories(config: Config, variable: string, logger: 
   if (etcdDataDir === undefined) return;
   if (!isDataDirGiven)
     throw refusal(
-      `${etcdDataDir} holds a member's data, but no setting names it: set --data-dir=${etcdDataDir} to serve them, or name a new directory for an empty store`,
+      `${etcdDataDir} holds a member's data, but no setting points to it: set --data-dir=${etcdDataDir} to serve that data, or specify a new directory for an empty store`,
     );
   const fields = { dataDir, etcdDataDir };
   logger.warn(fields, "starting without etcd's data, since --data-dir names another directory");
@@ -128,7 +128,7 @@ export async function fenceMigrated(
     if (walFilesOf(etcd.wal).some((name) => changedMs(join(etcd.wal, name)) > migratedMs))
       logger.warn(
         { etcdDataDir: root },
-        "etcd's files have changed since its data were migrated, so it may have accepted writes that this member lacks: save what you need, then delete its directory 'member'",
+        "etcd's files have changed since its data was migrated, so it may have accepted writes that this member lacks: save what you need, then delete its directory 'member'",
       );
     if (existsSync(fence)) return;
     raiseFence(etcd.wal);

@@ -121,7 +121,7 @@ async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceR
   if (dataDir.readText("REPAIR") !== null) {
     throw new QuorateError(
       "storage",
-      "its data is damaged and was about to be rebuilt from its peers: force another member, or restore a snapshot",
+      "its data is damaged and was about to be rebuilt from its peers: use another member for the new cluster, or restore a snapshot",
     );
   }
   if (!dataDir.hasLog) throw new QuorateError("storage", `${dataDir.wal} holds no log`);

@@ -71,7 +71,7 @@ function jwtOptions(
   const known = ["sign-method", "pub-key", "priv-key", "ttl"];
   for (const name of options.keys()) {
     if (!known.includes(name))
-      warnings.push(`--auth-token: '${name}' is ignored: it is none of ${known.join(", ")}`);
+      warnings.push(`--auth-token: '${name}' is ignored: it is not one of ${known.join(", ")}`);
   }
   const method = options.get("sign-method") ?? "";
   if (!JWT_METHODS.includes(method)) {

@@ -33,7 +33,7 @@ export function readDiscovery(flags: MemberFlags): Discovery | null {
   const token = flags["discovery-token"];
   if ((token !== "") !== (found === "discovery-endpoints")) {
     throwConfigError(
-      "--discovery-token and --discovery-endpoints belong together: give both or neither",
+      "--discovery-token and --discovery-endpoints must be used together: set both or neither",
     );
   }
   if (found === undefined) return null;
@@ -42,7 +42,7 @@ export function readDiscovery(flags: MemberFlags): Discovery | null {
   }
   if (flags["initial-cluster-state"] === "existing") {
     throwConfigError(
-      `--${found} is for new clusters: name the members of this one in --initial-cluster`,
+      `--${found} is only for new clusters: list the members of this one in --initial-cluster`,
     );
   }
   if (found === "discovery-endpoints") {

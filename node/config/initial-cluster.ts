@@ -27,7 +27,7 @@ export function parseInitialCluster(where: string, text: string): Map<string, st
   }
   const all = [...members.values()].flat();
   if (new Set(all).size !== all.length) {
-    throwConfigError(`${where} names one peer URL twice: give each member its own`);
+    throwConfigError(`${where} lists the same peer URL twice: give each member its own`);
   }
   return members;
 }

@@ -170,7 +170,7 @@ function rejectContradictions(settings: TlsSettings, urls: UrlsByFlag): void {
   }
   if (pair !== null && settings.allowedNames.length > 0 && settings.allowedHosts.length > 0)
     throwConfigError(
-      `--${side}-cert-allowed-cn and --${side}-cert-allowed-hostname exclude each other: remove one`,
+      `--${side}-cert-allowed-cn and --${side}-cert-allowed-hostname are mutually exclusive: remove one`,
     );
 }
 

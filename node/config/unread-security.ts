@@ -79,7 +79,7 @@ export function unreadSetting(
     file === null
       ? `set --${flag} in its place, or remove it`
       : `${file} is the only source of flags, so set it there, or remove it`;
-  return { problem: `${setting} asks for security, but is not read`, remedy };
+  return { problem: `${setting} is a security setting, but would be ignored`, remedy };
 }
 
 /** One line for each remedy. */

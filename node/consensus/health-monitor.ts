@@ -248,7 +248,7 @@ export class HealthMonitor {
     if (impairment === this.#impairment) return;
     this.#impairment = impairment;
     const { logger } = this.#context;
-    if (impairment === null) return logger.info({}, "this member no longer counts as impaired");
+    if (impairment === null) return logger.info({}, "this member is no longer impaired");
     const fields = { cause: impairment, delayMs: Math.round(own[impairment]) };
     logger.warn(fields, describeImpairment(impairment));
   }

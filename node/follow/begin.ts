@@ -21,7 +21,7 @@ import { preconditionError, proposeChange } from "./propose-change.ts";
 import { statusOfOther } from "./successor.ts";
 
 const CREATE_AGAIN =
-  "save a snapshot if you need these data, and then create this cluster again from a snapshot of the other one";
+  "save a snapshot if you need this data, and then create this cluster again from a snapshot of the other one";
 
 export async function beginFollowing(context: StandbyContext): Promise<void> {
   await linearize(context);
@@ -33,12 +33,14 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     );
   const lacking = membersWithout(context, ENTRY_RULES.follow, true);
   if (lacking.length > 0)
-    throw preconditionError(`upgrade ${lacking.join(", ")} first, or start what does not run`);
+    throw preconditionError(
+      `upgrade ${lacking.join(", ")} first, or start any of them that are not running`,
+    );
   const client = await openOther(context.config.follow);
   try {
     const status = await statusOfOther(client);
     if (status === null)
-      throw preconditionError("--follow-endpoints leads to an etcd, or to an older Quorate");
+      throw preconditionError("--follow-endpoints points to etcd, or to an older Quorate release");
     const { follow, header } = status;
     const taken = follow ?? storedFollow();
     const reason = differenceFrom(context, taken);
@@ -74,9 +76,9 @@ function differenceFrom(
   if (taken.freezeId === 0n)
     return `the other cluster was promoted without a switch, so this one may have writes that it lacks: ${CREATE_AGAIN}`;
   if (!machine.alarms.isCorrupt(taken.freezeId))
-    return `the other cluster has taken over by another switch than the one that has frozen this one: ${CREATE_AGAIN}`;
+    return `the other cluster took over in a different switch from the one that froze this cluster: ${CREATE_AGAIN}`;
   if (taken.source !== FollowSource.quorate)
-    return `the other cluster has followed this one as an etcd, so that users and leases may differ: ${CREATE_AGAIN}`;
+    return `the other cluster followed this one with --follow=etcd, so users and leases may differ: ${CREATE_AGAIN}`;
   const { revision } = machine.store;
   if (taken.endedRevision !== revision)
     return `the other cluster has taken over at revision ${taken.endedRevision}, and this one has revision ${revision}: ${CREATE_AGAIN}`;
@@ -95,7 +97,7 @@ async function assertReadable(
   } catch (error) {
     if (!(error instanceof LogGoneError)) throw error;
     throw preconditionError(
-      `the other cluster no longer has the log since the switch, which it keeps for some minutes: ${CREATE_AGAIN}`,
+      `the other cluster no longer has the log since the switch, which it keeps for only a few minutes: ${CREATE_AGAIN}`,
     );
   }
 }

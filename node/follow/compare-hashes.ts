@@ -45,7 +45,7 @@ export async function compareHashes(
   }
   const outcome = await store.hash(asked, signal);
   if (outcome.kind !== "hash")
-    return { kind: "unfit", reason: `revision ${revision} was compacted meanwhile` };
+    return { kind: "unfit", reason: `revision ${revision} was compacted during the comparison` };
   if (asked === 0 && [outcome.hash, theirs.header].some((each) => each?.revision !== revision))
     return { kind: "unfit", reason: `revision ${revision} is not the newest in both clusters` };
   if (outcome.hash.hash === theirs.hash) return { kind: "equal", revision };

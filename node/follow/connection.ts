@@ -197,7 +197,7 @@ async function identify(context: Replica, client: Client, signal: AbortSignal): 
   } else if (clusterId !== found) {
     throw new QuorateError(
       "configuration",
-      `--follow-endpoints leads to the cluster ${found.toString(16)}, but this one follows ${clusterId.toString(16)}`,
+      `--follow-endpoints points to the cluster ${found.toString(16)}, but this one follows ${clusterId.toString(16)}`,
     );
   }
 }

@@ -39,7 +39,10 @@ export class EtcdUsers {
       if (!(error instanceof ClientError) || error.code !== "unimplemented") throw error;
       this.#canAsk = false;
       const { logger } = this.#context;
-      logger.warn({}, "the followed etcd does not tell when users change: do not change them");
+      logger.warn(
+        {},
+        "the followed etcd does not report changes to users or roles: do not change them while this cluster follows it",
+      );
       return false;
     }
   }

@@ -25,7 +25,7 @@ const UNFROZEN =
 const UNIDENTIFIED =
   "This cluster has never reached the other one, which therefore cannot find out that it was replaced: stop it.";
 const REPLACED =
-  "Another standby had frozen the followed cluster, and may have taken over from it. Stop that one, or both take writes.";
+  "Another standby had frozen the followed cluster, and may have taken over from it. Stop that standby, or both clusters will accept writes.";
 
 /** `wasReplaced`: another cluster had frozen the source when this one last heard of it. */
 export async function promote(
@@ -41,7 +41,7 @@ export async function promote(
   if (lacking.length > 0) {
     await proposeChange(context, { action: FollowAction.end });
     warnings.push(
-      `The revision was not raised, because of the older release of ${lacking.join(", ")}. Revisions that clients know from the other cluster are used again: restart those clients.`,
+      `The revision was not raised, because an older release is running on ${lacking.join(", ")}. Revisions that clients have seen in the other cluster will be reused: restart those clients.`,
     );
     return {
       revision: context.machine.following.record.endedRevision,
@@ -62,6 +62,6 @@ async function assertNoRival(context: StandbyContext, { client }: Connection): P
   if (rival === null) return;
   throw new QuorateError(
     "failedPrecondition",
-    `quorate: ${describeRivalFreeze(rival)}. If the cluster that has taken over is lost, stop the followed one too, and promote this one then`,
+    `quorate: ${describeRivalFreeze(rival)}. If the cluster that has taken over is lost, stop the followed cluster too, and then promote this one`,
   );
 }

@@ -85,7 +85,10 @@ export class EtcdSource implements Source {
   async remainder(signal: AbortSignal): Promise<readonly FollowedCommand[]> {
     // To read them now would take too long, while neither cluster takes writes.
     if (await this.#users.haveChanged(signal))
-      throw new QuorateError("aborted", "users or roles have just changed there: try again");
+      throw new QuorateError(
+        "aborted",
+        "users or roles have just changed in the followed cluster: try again",
+      );
     return await this.#leaseChange(signal, true);
   }
 
@@ -148,7 +151,7 @@ function toRevision(
   }
   const command = toCommand({ revision, leases, events: events.map(toWireEvent) });
   if (command.body.length <= REVISION_BYTES_MAX) return command;
-  const reason = `revision ${revision} of the followed cluster has ${command.body.length} bytes, more than an entry of the log may have: create this cluster again from a newer snapshot`;
+  const reason = `revision ${revision} of the followed cluster has ${command.body.length} bytes, which exceeds the size limit of a log entry: create this cluster again from a newer snapshot`;
   const change = followChange({ action: FollowAction.diverge, reason });
   return { field: CommandField.follow, body: Buffer.from(encodeFollowChange(change)) };
 }

@@ -145,7 +145,7 @@ function explain(error: unknown, applied: number): unknown {
   if (error instanceof ClientError && error.code === "unimplemented")
     return new QuorateError(
       "configuration",
-      "the followed cluster does not serve its log: it is an etcd, or an older Quorate. Create this cluster again with --follow=etcd",
+      "the followed cluster does not serve its log: it is etcd, or an older Quorate release. Create this cluster again with --follow=etcd",
       error,
     );
   return error;

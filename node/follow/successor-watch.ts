@@ -107,7 +107,7 @@ export class SuccessorWatch {
     const by = successor.clusterId.toString(16);
     const lacking = membersWithout(this.#context, ENTRY_RULES.follow, false);
     if (lacking.length > 0) {
-      const text = `the cluster ${by} has taken over from this one, whose members ${lacking.join(", ")} cannot be frozen: stop it`;
+      const text = `the cluster ${by} has taken over from this one, whose members ${lacking.join(", ")} cannot be frozen: stop this cluster`;
       return { kind: "writes", text };
     }
     // With the alarm of the switch, this cluster can still follow the other one if nothing was written here.

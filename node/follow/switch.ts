@@ -123,7 +123,7 @@ async function assertSourceIsOrigin(
 }
 
 function differ({ reason }: { readonly reason: string }): QuorateError {
-  return new QuorateError("aborted", `the data differ: ${reason}`);
+  return new QuorateError("aborted", `the data differs: ${reason}`);
 }
 
 /** Resolves if the switch has happened nevertheless, and rejects with `reason` if it has not. */
@@ -139,7 +139,7 @@ async function giveUp(
     if (await hasHappened(context, id)) return;
     throw new QuorateError(
       "unavailable",
-      `quorate: the switch was interrupted (${reason}). The next leader of this cluster gives it up, unless it has happened: see the status`,
+      `quorate: the switch was interrupted (${reason}). Unless it has already completed, the next leader of this cluster will cancel it: check the follow status`,
       error,
     );
   }
@@ -149,8 +149,8 @@ async function giveUp(
   );
   const outcome = isThawed
     ? "the followed cluster takes writes again"
-    : "the followed cluster does not answer, and takes writes again as soon as it does";
-  throw preconditionError(`the switch was given up, ${outcome}: ${reason}`);
+    : "the followed cluster will take writes again as soon as it is reachable";
+  throw preconditionError(`the switch was canceled, and ${outcome}: ${reason}`);
 }
 
 /** Rejects if this member cannot reach a quorum. */
@@ -179,12 +179,12 @@ async function assertEqual(
     const comparison = await connection.compare(AbortSignal.timeout(COMPARE_MS_MAX));
     if (comparison.kind === "equal" || (comparison.kind === "unfit" && wasEqual)) return;
     if (comparison.kind === "different" || attempt === ATTEMPTS)
-      throw preconditionError(`the data could not be compared, or differ: ${comparison.reason}`);
+      throw preconditionError(`the data differs or could not be compared: ${comparison.reason}`);
     await sleep(COMPARE_AGAIN_MS); // a member of the source may be behind, or a compaction in progress
   }
 }
 
 function reasonOf(thrown: unknown, limit: AbortSignal, maxFreezeMs: number): string {
-  if (limit.aborted) return `it was not complete after ${maxFreezeMs} ms`;
+  if (limit.aborted) return `it did not complete within ${maxFreezeMs} ms`;
   return QuorateError.from(thrown).message;
 }

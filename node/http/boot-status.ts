@@ -145,7 +145,7 @@ function dnsProblemOf({ identity, machine }: LiveMember): string {
   const unanswered = hosts.find((host) => lookupFaultOf(host) === "dnsFailing");
   if (unanswered !== undefined) return `, and DNS does not answer for ${unanswered}`;
   const unknown = hosts.find((host) => lookupFaultOf(host) === "unknownName");
-  return unknown === undefined ? "" : `, and DNS does not know ${unknown}`;
+  return unknown === undefined ? "" : `, and DNS has no record for ${unknown}`;
 }
 
 function memoryOf({ config, machine }: LiveMember): MemoryReport {

@@ -154,7 +154,7 @@ export async function ready(context: HealthContext): Promise<HttpResponse> {
 async function unreadyReason(context: HealthContext): Promise<string | null> {
   if (context.admission.problem !== null) return context.admission.problem;
   if (context.leader() === NO_MEMBER) return "there is no leader";
-  if (!context.restartGate.isOpen) return "this member is catching up after its start";
+  if (!context.restartGate.isOpen) return "this member is catching up after starting";
   if (context.isLearner()) return "this member is a learner";
   if (context.machine.alarms.isCorrupt(context.identity.memberId))
     return "alarm CORRUPT of this member";

@@ -53,7 +53,7 @@ export async function listenAll(
       if (error instanceof QuorateError) throw error;
       throw new QuorateError(
         "configuration",
-        `--${flag}: cannot listen on ${label} (${codeOf(error)}): choose another address, or stop what uses it`,
+        `--${flag}: cannot listen on ${label} (${codeOf(error)}): choose another address, or stop the process that uses it`,
         error,
       );
     }

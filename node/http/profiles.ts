@@ -54,7 +54,8 @@ export class Profiles {
     const [path, query] = splitTarget(request.target);
     const given = new URLSearchParams(query).get("seconds");
     if (path === HEAP.path) {
-      if (given !== null) return text(400, "a heap profile shows one moment: remove seconds");
+      if (given !== null)
+        return text(400, "a heap profile has no duration: remove the seconds parameter");
       return await this.#take(request, "heap", () => this.#profiler.heap());
     }
     if (path === CPU.path) {

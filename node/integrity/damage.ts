@@ -82,7 +82,7 @@ export function restartToRebuild(config: Config, logger: MemberLogger, finding: 
     );
     return;
   }
-  logger.error({ reason, log }, "damaged: this member stops serving, to be rebuilt");
+  logger.error({ reason, log }, "data is damaged: this member stops serving until it is rebuilt");
   // If the restart in place fails, the process ends, and the next one finds the request.
   restartInPlace(logger);
 }

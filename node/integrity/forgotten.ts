@@ -70,6 +70,6 @@ export function forgotten(member: bigint): QuorateError {
 export function duplicate(member: bigint): QuorateError {
   return new QuorateError(
     "configuration",
-    `another process already runs as member ${member.toString(16)}, and this disk is a copy of its disk: to get a further member, run 'member add', and start with an empty data directory and --initial-cluster-state=existing`,
+    `another process already runs as member ${member.toString(16)}, and this disk is a copy of its disk: to add another member, run 'member add', and start with an empty data directory and --initial-cluster-state=existing`,
   );
 }

@@ -155,7 +155,7 @@ export class Recollection {
         },
         (error: unknown) => {
           const reason = QuorateError.from(error).message;
-          logger.warn({ reason }, "cannot save what this member has seen of its peers");
+          logger.warn({ reason }, "cannot save the last known state of the peers");
           this.#due = "later";
         },
       )

@@ -83,12 +83,12 @@ export class RebuildStream implements StreamReceiver {
       try {
         logger.info(
           { peer, index: sealed.appliedIndex },
-          "sending a snapshot to a peer that rebuilds itself",
+          "sending a snapshot to a peer that is being rebuilt",
         );
         const size = await this.#send(peer, sealed);
         logger.info(
           { peer, index: sealed.appliedIndex, size },
-          "sent a snapshot to a peer that rebuilds itself",
+          "sent a snapshot to a peer that is being rebuilt",
         );
       } finally {
         await sealed.view.close();

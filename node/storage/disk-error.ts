@@ -13,12 +13,12 @@ type Explanation = readonly [ErrorCode, (path: string) => string];
 const noPermission: Explanation = [
   "configuration",
   (path) =>
-    `user ${process.geteuid?.() ?? ""} may not use ${path}: change its owner or mode, or start as the user that owns it`,
+    `user ${process.geteuid?.() ?? ""} has no permission to use ${path}: change its owner or mode, or start as the user that owns it`,
 ];
 const noDirectory: Explanation = [
   "configuration",
   (path) =>
-    `${path} is a file, or lies below one, where a directory is needed: choose another directory`,
+    `${path} must be a directory, but it or one of its parents is a file: choose another directory`,
 ];
 const noLocks: Explanation = [
   "configuration",
@@ -28,7 +28,7 @@ const noLocks: Explanation = [
 const failed: Explanation = [
   "storage",
   (path) =>
-    `the disk failed to read or write ${path}: look into the kernel's log, and replace the disk if it fails again`,
+    `the disk failed to read or write ${path}: check the kernel log, and replace the disk if it fails again`,
 ];
 const unreachable: Explanation = [
   "storage",
@@ -53,7 +53,7 @@ const EXPLANATIONS: Readonly<Record<string, Explanation>> = {
   EROFS: [
     "configuration",
     (path) =>
-      `the file system of ${path} is read-only: mount it for writing (if it was, the disk may be failing: look into the kernel's log)`,
+      `the file system of ${path} is read-only: mount it for writing (if it was, the disk may be failing: check the kernel log)`,
   ],
   EMFILE: [
     "storage",
@@ -77,7 +77,7 @@ const EXPLANATIONS: Readonly<Record<string, Explanation>> = {
   ],
   ELOOP: [
     "configuration",
-    (path) => `the symbolic links at ${path} lead in a circle: choose another path`,
+    (path) => `the symbolic links at ${path} form a loop: choose another path`,
   ],
   ENOENT: ["storage", (path) => `${path} does not exist: is its disk mounted?`],
   ENOLCK: noLocks,

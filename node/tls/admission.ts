@@ -24,11 +24,11 @@ export function findCertificateError(
   const names: unknown = leaf.subject.CN;
   const name: unknown = Array.isArray(names) ? names.at(-1) : names;
   if (allowedNames.length > 0 && !allowedNames.includes(typeof name === "string" ? name : ""))
-    return "its certificate has no allowed common name";
+    return "its certificate does not have an allowed common name";
   if (allowedHosts.length > 0) {
     const certificate = new X509Certificate(leaf.raw);
     if (!allowedHosts.some((host) => isFor(certificate, host)))
-      return "its certificate is for no allowed host name";
+      return "its certificate is not valid for any allowed host name";
   }
   const serial = revoked.size === 0 ? null : revokedOf(leaf, revoked);
   return serial === null ? null : `its certificate with serial ${serial} is revoked`;
@@ -62,7 +62,7 @@ async function addressError(certificate: X509Certificate, address: string): Prom
   const bare = withoutZone(plainAddress(address));
   if (certificate.checkIP(bare) !== undefined) return null;
   if (names.hosts.length > 0 && (await comesFrom(bare, names.hosts))) return null;
-  return `its certificate does not name the address ${bare} that it comes from`;
+  return `its certificate is not valid for its source address ${bare}`;
 }
 
 function alternativeNames(certificate: X509Certificate): { hosts: string[]; addresses: number } {

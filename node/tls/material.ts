@@ -73,7 +73,7 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     trusted === null ? null : readAuthorities(trusted, files, now, loaded, warnings);
   if (pair !== null && presented?.leaf.subjectAltName === undefined) {
     const { flag, path } = pair.certificate;
-    warnings.push(`--${flag}=${path}: names no host, so that clients cannot verify it`);
+    warnings.push(`--${flag}=${path}: contains no host names, so clients cannot verify it`);
   }
   // Without `ca`, Node trusts the public CAs. An empty list trusts none.
   const trust =
@@ -149,7 +149,7 @@ function readPair(
     );
   }
   if (!leaf.checkPrivateKey(key)) {
-    throw wrong(pair.key, `does not belong to the certificate in ${pair.certificate.path}`);
+    throw wrong(pair.key, `does not match the certificate in ${pair.certificate.path}`);
   }
   const entry = toLoaded(pair.certificate, leaf);
   if (entry.notAfter <= now) {

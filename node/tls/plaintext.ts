@@ -25,7 +25,7 @@ export class PlaintextUse {
     const host = remoteAddress.slice(0, remoteAddress.lastIndexOf(":"));
     if (!this.#loggedHosts.has(host) && this.#loggedHosts.size < LOGGED_MAX) {
       this.#loggedHosts.add(host);
-      this.#logger.info({ side: this.#side, host }, "a host connects without TLS");
+      this.#logger.info({ side: this.#side, host }, "a host connected without TLS");
     }
     return () => void this.open--;
   }

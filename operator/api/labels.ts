@@ -115,7 +115,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     kind: "annotation",
     on: "PersistentVolumeClaims made from a VolumeSnapshot",
     means:
-      "Name of the VolumeSnapshot. The operator removes it when the data belong to the new cluster; until then no member starts with them.",
+      "Name of the VolumeSnapshot. The operator removes it when the data belongs to the new cluster; until then no member starts with it.",
   },
   {
     name: "quorate.io/schedule",
@@ -152,7 +152,7 @@ export const KEY_DOCS: readonly KeyDoc[] = [
     name: "quorate.io/inherited",
     kind: "annotation",
     on: "objects with labels or annotations from the spec",
-    means: "Which keys these are. The operator removes them when the spec has them no more.",
+    means: "Which keys these are. The operator removes them when they are no longer in the spec.",
   },
   {
     name: "quorate.io/journal-revision",

@@ -58,7 +58,7 @@ export const OPERATIONS = {
     traits: ["abandonable", "yieldsToSpec", "disruptive", "transferIsOptional"],
   },
   GrowVolumes: {
-    means: "The StatefulSet is recreated for larger volumes; its pods go on running.",
+    means: "The StatefulSet is recreated for larger volumes; its pods keep running.",
     traits: ["endsIfStuck", "disruptive"],
   },
   Hibernate: {
@@ -74,7 +74,7 @@ export const OPERATIONS = {
     traits: ["abandonable", "yieldsToSpec"],
   },
   RepairCorruption: {
-    means: "The alarm CORRUPT is repaired: the data of all members are compared.",
+    means: "The alarm CORRUPT is repaired: the data of all members is compared.",
     traits: ["abandonable", "yieldsToSpec"],
   },
   Defragment: {

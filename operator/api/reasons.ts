@@ -15,11 +15,11 @@ function info(means: string, remedy = ""): ReasonDoc {
   return { means, remedy };
 }
 
-const SNAPSHOT = "Name another snapshot, or correct the name.";
+const SNAPSHOT = "Specify another snapshot, or correct the name.";
 const QUORUM = "Check the pods of the members that do not answer.";
 const UNHEALTHY = "Check the pod that the message names.";
 
-const NOTHING = info("Nothing has to be done.");
+const NOTHING = info("No action is needed.");
 const NOT_BEGUN = info(
   "The operator has not created the cluster yet.",
   "Look at the operator's log.",
@@ -31,11 +31,11 @@ const NO_CERTIFICATE = info(
 
 const FROZEN = info(
   "Another cluster has taken over, or is about to. This one takes no writes, and the operator leaves it as it is.",
-  "Delete it when nothing needs it any more, or let it follow the other one with kubectl quorate demote.",
+  "Delete it when you no longer need it, or let it follow the other one with kubectl quorate demote.",
 );
 
 const CLAIMS_DELETED = info(
-  "Volume claims of members are being deleted. Their data go when their pods stop, so the members are replaced one at a time.",
+  "Volume claims of members are being deleted. Their data is lost when their pods stop, so the members are replaced one at a time.",
   "Do not delete these pods or drain their nodes until then.",
 );
 
@@ -54,7 +54,7 @@ const FOREIGN = info(
 );
 
 const NOT_SERVED = info(
-  "This Kubernetes has no VolumeSnapshots.",
+  "This Kubernetes cluster does not support VolumeSnapshots.",
   "Install the snapshot controller and its CustomResourceDefinitions, or use a file in a store.",
 );
 
@@ -65,7 +65,7 @@ export const WAIT_REASONS = {
     "With repair.mode Automatic the operator repairs the cause. Otherwise see the alarm in status.alarms.",
   ),
   AwaitBackup: info(
-    "A backup reads from a member, so no member is restarted or removed.",
+    "A backup is reading from a member, so no member is restarted or removed.",
     "Wait, or delete the QuorateBackup.",
   ),
   AwaitCatchUp: info("A new member copies the data before it becomes a voter."),
@@ -83,7 +83,7 @@ export const WAIT_REASONS = {
     "If it stays, look for a pod that still uses the claim.",
   ),
   AwaitHashes: info("The members' data cannot be compared yet."),
-  AwaitEviction: info("A pod may be getting evicted, so no member is restarted or removed."),
+  AwaitEviction: info("A pod eviction may be in progress, so no member is restarted or removed."),
   AwaitIdle: info("The pod of a new member has not started yet.", UNHEALTHY),
   AwaitJob: info("The Job that restores the snapshot is under way."),
   AwaitLeader: info("The members have no leader at the moment."),
@@ -111,9 +111,9 @@ export const WAIT_REASONS = {
   ),
   AwaitRevision: info("The StatefulSet controller has not seen the newest template yet."),
   AwaitSeed: info("The first member has not started yet.", UNHEALTHY),
-  AwaitSource: info("The operator looks for the snapshot."),
+  AwaitSource: info("The operator is looking for the snapshot."),
   AwaitStart: info("A new member has not started yet.", UNHEALTHY),
-  AwaitStatefulSet: info("The StatefulSet is being recreated around its running pods."),
+  AwaitStatefulSet: info("The StatefulSet is being recreated while its pods keep running."),
   AwaitSurvivor: info("The survivor of a recovery does not answer yet.", UNHEALTHY),
   AwaitTrust: info("A member does not have the expected certificate authorities yet."),
   AwaitVolumes: info(
@@ -147,23 +147,23 @@ export const STALLED_REASONS = {
     "Correct the spec, or set the annotation quorate.io/retry-roll to a new value.",
   ),
   SpecRefused: info(
-    "A part of the spec cannot be followed, or a repair needs the user.",
+    "Part of the spec cannot be applied, or a repair needs your action.",
     "The message names each part and its remedy.",
   ),
   PodNotStopped: info(
-    "A deleted pod does not go, mostly because its machine is off, and Kubernetes starts no other one before.",
+    "A deleted pod is stuck terminating, usually because its machine is off. Kubernetes does not start a replacement until it is gone.",
     "Tell Kubernetes that the machine is off, or replace the member: the message has the commands.",
   ),
   ClaimsDeleted: CLAIMS_DELETED,
   OutOfMemory: OUT_OF_MEMORY,
   NoSpace: NO_SPACE,
   NoStorageClass: info(
-    "Claims get no volume: their StorageClass does not exist, or they name none and there is no default.",
+    "Claims cannot be bound: their StorageClass does not exist, or they specify none and there is no default.",
     "Create the class. A cluster without data can also be deleted, and applied again with another one.",
   ),
   DataLost: info(
-    "A member's data are lost, or have writes that the others lack, and the operator may not or cannot replace it.",
-    "Create a QuorateTask replaceMember, or recoverQuorum without a quorum; restore a backup if it was the only voter.",
+    "A member's data is lost, or has writes that the others lack, and the operator may not or cannot replace it.",
+    "Create a replaceMember QuorateTask, or a recoverQuorum task if there is no quorum; restore a backup if it was the only voter.",
   ),
   ForeignObject: FOREIGN,
   JournalUnreadable: info(
@@ -175,7 +175,7 @@ export const STALLED_REASONS = {
     "Delete the claims that you do not want.",
   ),
   Refused: info(
-    "Kubernetes rejects a change of the operator.",
+    "Kubernetes rejects a change that the operator makes.",
     "Correct the permission, quota or admission policy that the message names.",
   ),
   NoRoute: info(
@@ -187,8 +187,8 @@ export const STALLED_REASONS = {
     "Correct the permission, quota or webhook that the message names.",
   ),
   NoEffect: info(
-    "A change of the operator is accepted, and then dropped or undone.",
-    "Set the spec to what the object has, or exempt the object from the webhook or controller that changes it.",
+    "A change that the operator makes is accepted, and then dropped or undone.",
+    "Change the spec to match the object, or exempt the object from the webhook or controller that changes it.",
   ),
   RequestFailed: info(
     "A request to Kubernetes or to a member keeps failing.",
@@ -225,7 +225,7 @@ interface ConditionRow {
 export const CLUSTER_CONDITIONS = {
   Ready: {
     means:
-      "The cluster takes writes, all members are healthy, and the spec is carried out; or the cluster hibernates. While you put a rollout off, its observedGeneration is an earlier one.",
+      "The cluster takes writes, all members are healthy, and the spec is applied; or the cluster is hibernating. While you postpone a rollout, its observedGeneration is an earlier one.",
     reasons: {
       AllMembers: info("Every member is healthy and matches the spec."),
       NotBegun: NOT_BEGUN,
@@ -265,7 +265,7 @@ export const CLUSTER_CONDITIONS = {
     },
   },
   Stalled: {
-    means: "The operator cannot go on by itself. The message says what to do.",
+    means: "The operator cannot continue on its own. The message says what to do.",
     reasons: { None: NOTHING },
   },
   Degraded: {
@@ -325,11 +325,11 @@ export const CLUSTER_CONDITIONS = {
       ),
       Plaintext: info("unsafe.plaintext is true: there is no TLS."),
       TurningTLSOn: info(
-        "The cluster moves to TLS.",
+        "The cluster is turning TLS on.",
         "The message says when clients have to move.",
       ),
       TurningTLSOff: info(
-        "The cluster moves away from TLS.",
+        "The cluster is turning TLS off.",
         "The message says when clients have to move.",
       ),
       AcceptingPlaintext: info("Members restart to accept clients without TLS too."),
@@ -361,7 +361,7 @@ export const CLUSTER_CONDITIONS = {
       ),
       Suspected: info(
         "All pods are there, and a majority has not answered for five minutes. Or too many voters have empty disks.",
-        "If the members are lost for good, create a QuorateTask recoverQuorum.",
+        "If the members are lost for good, create a recoverQuorum QuorateTask.",
       ),
     },
   },
@@ -389,7 +389,7 @@ export const CLUSTER_CONDITIONS = {
     },
   },
   ArchiveReady: {
-    means: "The cluster can go back to any moment up to the last minute.",
+    means: "The cluster can be restored to any point in time up to the last minute.",
     onlyWith: "spec.archive",
     reasons: {
       UpToDate: info("Every change is stored within seconds."),
@@ -398,14 +398,14 @@ export const CLUSTER_CONDITIONS = {
         "Look at the pod that the message names, or wait for the first full snapshot.",
       ),
       Gap: info(
-        "Some times cannot be restored: the archive was away for too long, or the cluster was restored or replaced. If the status is True, all later ones are stored.",
+        "Some times cannot be restored: the archiver was down for too long, or the cluster was restored or replaced. If the status is True, all later ones are stored.",
       ),
       StoreFails: info(
-        "The store takes no files, another cluster uses the folder, or the clocks disagree.",
+        "The store rejects uploads, another cluster uses the folder, or the clocks disagree.",
         "Correct what the message names.",
       ),
       NotProved: info(
-        "The archive was not restored as a proof for two periods, or the last proof failed.",
+        "The archive has not passed a test restore for two periods, or the last test restore failed.",
         "Look at the Job NAME-archive-prove. If no node has enough ephemeral-storage, give jobTemplate a volume with the name work.",
       ),
       ForeignObject: FOREIGN,
@@ -417,12 +417,12 @@ export const CLUSTER_CONDITIONS = {
   },
   Following: {
     means:
-      "The cluster has what the one that it follows had a moment ago. False once it takes writes.",
+      "The cluster is up to date with the cluster that it follows. False once it takes writes.",
     onlyWith: "spec.follow",
     reasons: {
       UpToDate: info("Every change arrives within seconds."),
-      Seeding: info("The first member gets a snapshot of the other cluster."),
-      Behind: info("The data are more than a minute old, or their age is not known yet."),
+      Seeding: info("The first member is copying a snapshot of the other cluster."),
+      Behind: info("The data is more than a minute old, or its age is not known yet."),
       SourceFails: info(
         "The other cluster cannot be read, or was frozen by another one.",
         "Correct what the message names.",
@@ -432,13 +432,13 @@ export const CLUSTER_CONDITIONS = {
         "If it happens again and again, let the other cluster keep its history for longer.",
       ),
       Diverged: info(
-        "The data of both clusters differ.",
+        "The two clusters have different data.",
         "Check that the other cluster has lost no data. Then delete this one, and create it again.",
       ),
       Switching: info("This cluster is about to take over."),
-      Done: info("This cluster takes writes. spec.follow can stay for the way back."),
-      NoAnswer: info("No member tells how far it has followed.", UNHEALTHY),
-      Hibernating: info("spec.replicas is 0: nothing is followed."),
+      Done: info("This cluster takes writes. You can keep spec.follow to switch back later."),
+      NoAnswer: info("No member reports its replication status.", UNHEALTHY),
+      Hibernating: info("spec.replicas is 0: following is paused."),
     },
   },
 } satisfies Record<string, ConditionRow>;
@@ -494,11 +494,11 @@ export const BACKUP_REASONS = {
     "Correct jobTemplate of the cluster, or the quota or admission policy that the message names.",
   ),
   NodeLost: info(
-    "The Job's pod was deleted and does not go, mostly because its machine is off.",
+    "The Job's pod was deleted and is stuck terminating, usually because its machine is off.",
     "Create another backup.",
   ),
   NotRepeated: info(
-    "The object was created again, and nothing was done now. It has failed, unless it is the copy of a complete backup. A QuorateTask has this reason too.",
+    "The object was recreated, and was not run again. It has failed, unless it is the copy of a complete backup. A QuorateTask has this reason too.",
     "To do it again, use another name, or create the task with the annotation quorate.io/allow-repeat.",
   ),
   NotReady: info("The cluster or the store does not exist."),
@@ -507,7 +507,9 @@ export const BACKUP_REASONS = {
 export const SCHEDULE_REASONS = {
   Scheduled: info("The schedule works."),
   Suspended: info("spec.suspend is true.", "Set it to false."),
-  Hibernating: info("The cluster hibernates. A backup that falls due is made when it wakes."),
+  Hibernating: info(
+    "The cluster is hibernating. A backup that becomes due runs when the cluster wakes.",
+  ),
   LastBackupFailed: info("The newest backup failed.", "Its status says why."),
   InvalidSchedule: info("spec.schedule or spec.timeZone is invalid.", "Correct it."),
 };
@@ -534,16 +536,16 @@ export const STORE_REASONS = {
 export const USER_REASONS = {
   CanLogIn: info("The cluster knows the user, and its Secret is complete."),
   NotEnforced: info(
-    "The user is there, but authentication is off: every client may do everything.",
+    "The user is there, but authentication is off: every client has full access.",
     "Set spec.auth of the QuorateCluster.",
   ),
   ClusterNotFound: info("There is no QuorateCluster of that name.", "Create it."),
   ClusterNotReady: info("The cluster has not started yet, or hibernates."),
   NotIssued: info("The certificate authority of the cluster cannot sign yet."),
   MembersRefused: info("The members do not answer, or refuse the change. The message says why."),
-  NameTaken: info("Two QuorateUsers stand for the same user.", "Delete one of them."),
+  NameTaken: info("Two QuorateUsers manage the same user.", "Delete one of them."),
   NoCertificates: info(
-    "The cluster asks clients for no certificate.",
+    "The cluster does not request client certificates.",
     "Set credential to Password, or tls.client.mode of the cluster to Mutual.",
   ),
   SecretNotFound: info("The Secret with the password is missing.", "Create it."),
@@ -558,7 +560,9 @@ export const EVENT_REASONS = {
   TaskFailed: info("A QuorateTask failed.", "The message says why."),
   SpaceRepaired: info("The alarm NOSPACE has ended, and the cluster takes writes again."),
   QuorumLost: info("The condition QuorumLost has become True.", "The message says what to do."),
-  MemberFenced: info("A member that you have fenced serves nothing. Its pod and volume stay."),
+  MemberFenced: info(
+    "A member that you have fenced has stopped serving. Its pod and volume are kept.",
+  ),
   MemberUnfenced: info("A member that was fenced may serve again."),
   BackupCreated: info("A schedule created a backup."),
   BackupExpired: info("A schedule deleted a backup that its retention does not keep."),

@@ -54,8 +54,8 @@ const OF_MEMBERS: ReadonlySet<string> = new Set(["ClusterUnavailable", "Interrup
 
 const RESTS = {
   Hibernating: "spec.replicas is 0: nothing changes, and nothing is stored",
-  Following: "changes are stored from the moment when this cluster takes writes",
-  NotBegun: "changes are stored once the members have started as this cluster",
+  Following: "archiving starts when this cluster begins to accept writes",
+  NotBegun: "archiving starts once the cluster has been created or recovered",
   Restoring: "the archive's pod is stopped, so that the restore can use its volume",
 } as const;
 
@@ -89,7 +89,8 @@ function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null 
   // The status is up to a minute old, and counts while the pod does not answer.
   const mostMs = MINUTE_MS + 2 * durationMs(spec.interval) + (lagSeconds === null ? MINUTE_MS : 0);
   if (lagMs <= mostMs) return null;
-  const until = "the latest changes are not stored; status.archive.restorableTo says since when";
+  const until =
+    "the latest changes are not stored; status.archive.restorableTo shows the last restorable time";
   return ["False", "Behind", `${until}${because}`];
 }
 
@@ -102,7 +103,11 @@ function judgeGaps({ report }: ArchiveFacts): Judgment | null {
   const what = `nothing between ${last.from} and ${last.to} can be restored`;
   return isOver
     ? ["True", "Gap", `${what}; every later change is stored`]
-    : ["False", "Gap", `${what}, nor later changes before the next full snapshot`];
+    : [
+        "False",
+        "Gap",
+        `${what}, and later changes cannot be restored until the next full snapshot`,
+      ];
 }
 
 function judgeProof({
@@ -116,11 +121,11 @@ function judgeProof({
   const periodMs = proofPeriodMs(spec);
   if (periodMs === null) return null;
   if (proofFailure !== null)
-    return ["False", "NotProved", `the last proof failed: ${proofFailure}`];
+    return ["False", "NotProved", `the last test restore failed: ${proofFailure}`];
   const proved = report.known ? report.value.provedAt : (before?.provedAt ?? null);
   const at = Math.max(since, Date.parse(proved ?? "") || 0);
   if (now - at <= 2 * periodMs) return null;
-  return ["False", "NotProved", `the archive was not restored as a proof since ${timeText(at)}`];
+  return ["False", "NotProved", `the archive has not passed a test restore since ${timeText(at)}`];
 }
 
 /** The report as the status of a cluster. */

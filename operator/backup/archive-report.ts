@@ -7,7 +7,7 @@ export type ArchiveReport = Omit<ArchiveStatus, "index">;
 export function parseReport(text: string): ArchiveReport {
   const parsed: unknown = JSON.parse(text);
   if (typeof parsed !== "object" || parsed === null || !("restorableTo" in parsed))
-    throw new Error("the archive's pod gives no report that this operator knows");
+    throw new Error("the archiver pod returned a status that this operator cannot parse");
   const given = parsed as Partial<ArchiveReport>;
   return {
     restorableFrom: given.restorableFrom ?? null,

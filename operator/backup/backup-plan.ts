@@ -44,7 +44,7 @@ export function planBackup(facts: ObservedBackup): BackupDecision {
     return waiting(
       facts,
       "JobExists",
-      `the Job ${job.job.metadata.name} exists and does not belong to this backup: delete it, or name the backup differently`,
+      `the Job ${job.job.metadata.name} exists and does not belong to this backup: delete it, or choose another name for the backup`,
     );
   return planEnd(facts, spec, job, jobOutcome(job.job, job.pods, facts.now));
 }
@@ -159,7 +159,8 @@ function planEnd(
     case "failed": {
       // At the deadline Kubernetes deletes the pod, which knew what it waited for.
       const before = pods.length === 0 ? (facts.backup.status?.message ?? "") : "";
-      const message = before === "" ? outcome.message : `${outcome.message}; until then: ${before}`;
+      const message =
+        before === "" ? outcome.message : `${outcome.message}; last status: ${before}`;
       return failed(facts, outcome.reason, message);
     }
     default:

@@ -43,7 +43,7 @@ export async function findSnapshot(
   if (source.volumeSnapshot !== undefined)
     return await ofVolume(kube, { namespace, name: source.volumeSnapshot.name });
   if (source.archive !== undefined) return await inArchive(kube, namespace, source.archive);
-  return { kind: "refused", reason: "NoSource", message: "the restore names no source" };
+  return { kind: "refused", reason: "NoSource", message: "the restore does not specify a source" };
 }
 
 /** Removes leading, trailing and repeated slashes. */
@@ -71,7 +71,7 @@ async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise
       return {
         kind: "refused",
         reason: "BackupUnusable",
-        message: `the QuorateBackup ${name} has failed or is being deleted: name another`,
+        message: `the QuorateBackup ${name} has failed or is being deleted: choose another backup`,
       };
     default:
       return {

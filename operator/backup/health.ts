@@ -29,12 +29,12 @@ export function backupHealth(
   if (last === undefined) {
     return schedules.length === 0
       ? condition("BackupHealthy", null, "NoBackup", "there are no backups and no schedules")
-      : condition("BackupHealthy", null, "NoBackup", "no backup has ended yet");
+      : condition("BackupHealthy", null, "NoBackup", "no backup has finished yet");
   }
   const age =
     success === undefined
       ? "no backup is complete"
-      : `the last complete backup is ${success.metadata.name} of ${success.status?.completedAt ?? ""}`;
+      : `the last complete backup is ${success.metadata.name}, finished at ${success.status?.completedAt ?? ""}`;
   if (last !== success)
     return condition(
       "BackupHealthy",

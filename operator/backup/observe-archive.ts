@@ -195,5 +195,5 @@ function problemOf({ metadata, status }: Pod): string | null {
   if (terminated === undefined && (waiting?.reason ?? "ContainerCreating") === "ContainerCreating")
     return null;
   const said = (last?.message ?? waiting?.message ?? "").trim().slice(-OUTPUT_LENGTH_MAX);
-  return `the pod ${metadata.name} does not run (${waiting?.reason ?? last?.reason ?? "Error"}): ${said}`;
+  return `the pod ${metadata.name} is not running (${waiting?.reason ?? last?.reason ?? "Error"}): ${said}`;
 }

@@ -52,7 +52,7 @@ function failureConditionOf(job: Job, pods: readonly JobPod[]): Condition | unde
 /** Forcing the deletion does not help: the Job controller keeps its finalizer on the pod until that has the phase Failed. */
 function describeStranded({ metadata, spec }: JobPod): string {
   const node = spec?.nodeName ?? "";
-  return `the node ${node} does not stop the pod ${metadata.name}, which was deleted. If the machine is off, say so with one of: ${REMEDIES.taintNode(node)}, ${REMEDIES.deleteNode(node)}`;
+  return `the node ${node} has not stopped the deleted pod ${metadata.name}. If the machine is off, run one of these commands: ${REMEDIES.taintNode(node)}, ${REMEDIES.deleteNode(node)}`;
 }
 
 /** `now`: milliseconds since 1970. */
@@ -209,7 +209,7 @@ function withLast(message: string, last: string): string {
 function missingPodOf({ metadata, status }: Job, pods: readonly JobPod[]): string | undefined {
   const { startTime, active = 0, failed = 0 } = status ?? {};
   if (startTime === undefined || pods.length + active + failed > 0) return undefined;
-  return `the Job has no pod yet: kubectl describe job ${metadata.name} says why`;
+  return `the Job has no pod yet: see kubectl describe job ${metadata.name}`;
 }
 
 /** Why a pod has not started; null if nothing is wrong. */

@@ -112,7 +112,7 @@ async function apply(
   const field = changedField(object, await kube.apply(resource, object));
   if (field !== null)
     throw new Error(
-      `Kubernetes or a webhook changes ${field} of ${object.kind} ${object.metadata.name}`,
+      `Kubernetes or a webhook keeps changing ${field} of ${object.kind} ${object.metadata.name}`,
     );
 }
 

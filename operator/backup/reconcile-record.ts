@@ -47,11 +47,11 @@ function recordedStatus(
   const hasData = result?.phase === "Complete";
   const phase = hasData ? "Complete" : "Failed";
   const { completedAt = timeText(now), message: failure = "" } = result ?? {};
-  const ended = hasData ? "has the data" : `failed (${failure})`;
+  const ended = hasData ? "contains the data" : `failed (${failure})`;
   const what =
     result === undefined
-      ? "is a copy of one whose result is not known"
+      ? "is a copy of a backup whose result is unknown"
       : `was created again, and ${ended} as of ${completedAt}`;
-  const message = `no snapshot was taken now: this backup ${what}. For the present data, create a backup with another name`;
+  const message = `no new snapshot was taken: this backup ${what}. To back up the current data, create a backup with another name`;
   return statusOf({ backup, now }, { ...result, phase, message, completedAt }, NOT_REPEATED);
 }

@@ -312,7 +312,7 @@ function gaugesOf(
 
 function messageOf(action: ScheduleDecision["action"], failure: QuorateBackup | null): string {
   if (action.kind === "blocked")
-    return `the backup for ${timeText(action.at)} waits until the previous one has ended`;
+    return `the backup for ${timeText(action.at)} is waiting for the previous one to finish`;
   if (failure === null) return "";
   return `the backup ${failure.metadata.name} failed: ${failure.status?.message ?? ""}`;
 }

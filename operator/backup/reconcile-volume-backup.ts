@@ -78,9 +78,9 @@ async function findSource(
 ): Promise<VolumeSource | string> {
   try {
     const admin = await connectAsRoot(kube, admins, cluster);
-    if (admin === null) return "no member runs";
+    if (admin === null) return "no member is running";
     const chosen = choose(await readMembers(admin), withBackupDefaults(spec).source);
-    if (chosen === null) return "no member answers a linearizable read as the source asks for";
+    if (chosen === null) return "no member that matches spec.source answers linearizable reads";
     const { name: member, revision, version } = chosen;
     const { clusterId, dbSize: sizeBytes } = await admin.status(member);
     const authEnabled = await admin.authEnabled();

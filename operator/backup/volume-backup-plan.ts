@@ -71,7 +71,7 @@ export function planVolumeBackup(facts: ObservedVolumeBackup): VolumeDecision {
     return waiting(
       facts,
       "SnapshotExists",
-      `the VolumeSnapshot ${snapshot.metadata.name} exists and does not belong to this backup: delete it, or name the backup differently`,
+      `the VolumeSnapshot ${snapshot.metadata.name} exists and does not belong to this backup: delete it, or choose another name for the backup`,
     );
   return snapshot.status?.readyToUse === true
     ? planEnd(facts, snapshot)
@@ -87,7 +87,7 @@ function planStart(facts: ObservedVolumeBackup): VolumeDecision {
   if (typeof source === "string") return waiting(facts, "ClusterUnavailable", source);
   const status = statusOf(facts, {
     phase: "Running",
-    message: "the storage takes the VolumeSnapshot",
+    message: "the storage provider is taking the VolumeSnapshot",
     member: source.member,
     revision: source.revision,
     clusterID: source.clusterId,
@@ -119,13 +119,13 @@ function planWait(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): Volume
     return failed(
       facts,
       "DeadlineExceeded",
-      `the storage has made no VolumeSnapshot within ${seconds} s${problem}`,
+      `the storage provider did not take the VolumeSnapshot within ${seconds} s${problem}`,
     );
   const status =
     creationTime === undefined
-      ? { message: `the storage takes the VolumeSnapshot${problem}` }
+      ? { message: `the storage provider is taking the VolumeSnapshot${problem}` }
       : {
-          message: `the VolumeSnapshot was taken, and the storage copies it${problem}`,
+          message: `the VolumeSnapshot was taken, and the storage provider is copying it${problem}`,
           takenAt: timeText(Date.parse(creationTime)),
         };
   return {

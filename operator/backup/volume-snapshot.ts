@@ -25,7 +25,7 @@ export interface VolumeSnapshot extends KubeObject {
 }
 
 export const NOT_SERVED =
-  "this Kubernetes has no VolumeSnapshots: install the snapshot controller and its CustomResourceDefinitions (snapshot.storage.k8s.io/v1), or use a file in a store";
+  "this Kubernetes cluster does not support VolumeSnapshots: install the snapshot controller and its CustomResourceDefinitions (snapshot.storage.k8s.io/v1), or use a file in a store";
 
 /**
  * The VolumeSnapshot of a backup. Until it is complete it belongs to its QuorateBackup, and Kubernetes deletes both together.

@@ -89,7 +89,10 @@ async function perform(
       () => null,
       (thrown: unknown): Failure =>
         part.kind === "beginFollowing" && thrown instanceof Error
-          ? { thrown, wait: frozenWait(`it cannot follow that one yet: ${thrown.message}`) }
+          ? {
+              thrown,
+              wait: frozenWait(`it cannot follow the other cluster yet: ${thrown.message}`),
+            }
           : { thrown },
     );
     const isSetAside = setbacks.record(observed, part, failure, reconciler.now());

@@ -39,7 +39,10 @@ export function chooseDelivery(kubectl: Kubectl, registry: string | undefined): 
       withFolder((folder) => {
         const archive = join(folder, "image.tar");
         saveImage(builder, image, archive);
-        show([...load, archive], `If ${load[0]} does not run this Kubernetes, ${useRegistry}`);
+        show(
+          [...load, archive],
+          `If ${load[0]} does not manage this Kubernetes cluster, ${useRegistry}`,
+        );
       }),
     advice: `Run the command again to load the image into all nodes, or ${useRegistry}`,
   };

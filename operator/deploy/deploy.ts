@@ -47,7 +47,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
   const image = imageIn(delivery.repository, buildTag(platform));
   const provideImage = (): void => {
     const builder = findBuilder(options.builder);
-    say(`\nBuilding ${image.name} with ${builder}. The first build takes some minutes.`);
+    say(`\nBuilding ${image.name} with ${builder}. The first build takes a few minutes.`);
     buildImage(builder, image.name, platform);
     delivery.deliver(builder, image.name);
   };
@@ -76,7 +76,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
     await progress.deployment(OPERATOR, NAMESPACE);
   }
 
-  if (storage === null) say(`\nThe cluster ${SAMPLE} exists, and stays as it is.`);
+  if (storage === null) say(`\nThe cluster ${SAMPLE} already exists, and was not changed.`);
   else {
     say(
       `\nCreating the cluster ${SAMPLE}${hasData ? ", which continues with the data on its kept volumes" : ""}.`,
@@ -136,7 +136,7 @@ function needsInstallation({ operator, sample }: Existing, image: string): boole
   else if (!isRolledOut(operator) || (sample !== undefined && !isReady(sample)))
     say(`An earlier run is not ready, so ${image} is built and replaced.`);
   else {
-    say(`The operator already runs ${image}, which is not built again.`);
+    say(`The operator already runs ${image}, so the image is not rebuilt.`);
     return false;
   }
   return true;

@@ -47,7 +47,7 @@ export function findBuilder(wanted: string | undefined): Builder {
     }
   }
   throw new Failure(
-    `Nothing can build the image. Install or start ${candidates.join(" or ")}:\n${problems.join("\n")}`,
+    `No image builder is available. Install or start ${candidates.join(" or ")}:\n${problems.join("\n")}`,
   );
 }
 

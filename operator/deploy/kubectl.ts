@@ -38,7 +38,7 @@ export class Kubectl {
     if (context === undefined) {
       throw new Failure(
         `kubectl has no ${this.name === "" ? "current context" : `context "${this.name}"`}. Choose one of ` +
-          "`kubectl config get-contexts` with --context, or create a Kubernetes, for example with `kind create cluster`.",
+          "`kubectl config get-contexts` with --context, or create a Kubernetes cluster, for example with `kind create cluster`.",
       );
     }
     this.context = context;

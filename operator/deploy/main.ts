@@ -29,7 +29,7 @@ function renderChart(): string {
     encoding: "utf8",
   });
   if (status === 0) return stdout;
-  const reason = error === undefined ? stderr : `it takes helm on PATH (${error.message})`;
+  const reason = error === undefined ? stderr : `helm must be on PATH (${error.message})`;
   console.error(`cannot render the chart to ${INSTALL_PATH}: ${reason}`);
   return process.exit(1);
 }

@@ -14,12 +14,14 @@ export function checkVersion(kubectl: Kubectl): void {
   } catch (thrown) {
     if (!(thrown instanceof Failure)) throw thrown;
     throw new Failure(
-      `${thrown.message}\nStart this Kubernetes or log in to it, or choose another with --context.`,
+      `${thrown.message}\nStart this Kubernetes cluster or log in to it, or choose another with --context.`,
     );
   }
   const { gitVersion } = JSON.parse(text) as { gitVersion: string };
   if (Number(gitVersion.split(".")[1]) < MINOR_MIN)
-    throw new Failure(`This Kubernetes is ${gitVersion}. Upgrade it to 1.${MINOR_MIN} or newer.`);
+    throw new Failure(
+      `This Kubernetes cluster runs ${gitVersion}. Upgrade it to 1.${MINOR_MIN} or newer.`,
+    );
 }
 
 /** The fields of `spec.storage` with which the sample gets volumes here. */

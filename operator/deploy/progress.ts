@@ -131,7 +131,7 @@ export class Progress {
     let shown = "";
     while (performance.now() < end) {
       const [found] = this.#kubectl.get<T>([object], namespace);
-      if (found === undefined) throw new Failure(`${object} was deleted meanwhile.`);
+      if (found === undefined) throw new Failure(`${object} was deleted in the meantime.`);
       const state = stateOf(found);
       if (state === null) return say(`  ${object}: ready`);
       const line = [state, ...pods().flatMap((pod) => this.#problemOf(pod))].join("; ");
@@ -158,7 +158,7 @@ export class Progress {
     const cause = this.#missingImage(pod);
     if (cause !== null)
       throw new Failure(
-        `The pod ${metadata.name} does not get the image ${this.#image}: ${cause}\n${this.#advice}`,
+        `The pod ${metadata.name} cannot pull the image ${this.#image}: ${cause}\n${this.#advice}`,
       );
     const unscheduled = status?.conditions?.find(({ type }) => type === "PodScheduled")?.message;
     const problem = unscheduled ?? status?.containerStatuses?.[0]?.state?.waiting?.message;

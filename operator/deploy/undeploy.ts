@@ -72,6 +72,6 @@ function tellAboutData(kubectl: Kubectl): void {
   if (claims.length === 0) return;
   const erase = kubectl.command(["delete", "persistentvolumeclaims,secrets", OF_SAMPLE]);
   say(
-    `\nThe data stay on ${claims.join(", ")}, and the next \`npm run deploy\` continues with them. To erase them:\n\n  ${typed(erase)}`,
+    `\nThe data stays on ${claims.join(", ")}, and the next \`npm run deploy\` reuses it. To erase it:\n\n  ${typed(erase)}`,
   );
 }

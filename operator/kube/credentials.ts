@@ -164,7 +164,7 @@ function load({ kubeconfig, context }: CredentialSource): RecordingConfig {
   if (context !== undefined) config.setCurrentContext(context);
   const cluster = config.getCurrentCluster();
   if (cluster === null) {
-    throw new QuorateError("configuration", "the kubeconfig's context names no cluster");
+    throw new QuorateError("configuration", "the kubeconfig's context does not specify a cluster");
   }
   if (cluster.server.startsWith("http:") && cluster.skipTLSVerify !== true) {
     const text = `no kubeconfig found, and ${cluster.server} uses no TLS: set --kubeconfig, or insecure-skip-tls-verify in the kubeconfig`;

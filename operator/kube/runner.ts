@@ -140,7 +140,7 @@ export class Runner {
           const fields = { resource: source.resource.plural, key: keyOf(object) };
           logger.error(
             { ...fields, reason: String(thrown) },
-            "could not tell which resource this object belongs to",
+            "could not determine which resource this object belongs to",
           );
         }
       },

@@ -18,7 +18,7 @@ const ANSWER_MS_MAX = 10_000;
 export const ARCHIVE_COMMAND = command({
   words: "archive",
   usage: "CLUSTER",
-  help: "shows to which moments the cluster can go back",
+  help: "shows the points in time that the cluster can be restored to",
   async run(session, flags, [name]) {
     const cluster = await clusterOf(session, name);
     if (cluster.spec.archive === undefined) throw missing(name);
@@ -26,7 +26,7 @@ export const ARCHIVE_COMMAND = command({
       (thrown: unknown) => {
         const reason = thrown instanceof Error ? thrown.message : String(thrown);
         session.note(
-          `this may be a minute old, since the archive itself does not answer: ${reason}`,
+          `this status may be up to a minute old, because the archiver could not be reached: ${reason}`,
         );
         return cluster.status?.archive ?? {};
       },
@@ -87,9 +87,9 @@ async function askPod(
     labelSelector,
   });
   const pod = items.find(({ status }) => status?.phase === "Running");
-  if (pod === undefined) throw new KubeError("unavailable", "its pod does not run");
+  if (pod === undefined) throw new KubeError("unavailable", "its pod is not running");
   const stream = await session.api.portForward(refOf(session, pod.metadata.name), ARCHIVE_PORT);
-  const timer = new Timer(timeoutMs, () => stream.destroy(new Error("its pod is silent")));
+  const timer = new Timer(timeoutMs, () => stream.destroy(new Error("its pod did not respond")));
   try {
     const url = new URL(`http://${pod.metadata.name}:${ARCHIVE_PORT}/status`);
     return statusOf(parseReport(await fetchText(url, stream)));

@@ -33,7 +33,7 @@ export const ASK_COMMANDS = [
       const { store, claim, path } = flags;
       if ((store === null) === (claim === null))
         throw usageError(
-          "name one destination: --store STORE (a QuorateBackupStore) or --claim CLAIM",
+          "specify one destination: --store STORE (a QuorateBackupStore) or --claim CLAIM",
         );
       await clusterOf(session, cluster);
       const destination =
@@ -60,7 +60,7 @@ export const ASK_COMMANDS = [
   command({
     words: "restore",
     usage: "CLUSTER --backup BACKUP | --at TIME | --revision REVISION, and --acknowledge-data-loss",
-    help: "replaces the cluster's data with a backup, or with those of a moment in its archive; later writes are lost",
+    help: "restores the cluster's data from a backup, or to a point in time in its archive; later writes are lost",
     flags: {
       backup: NAMING_FLAGS.backup,
       at: NAMING_FLAGS.at,
@@ -77,7 +77,7 @@ export const ASK_COMMANDS = [
       ];
       if (moment === undefined || others.length > 0)
         throw usageError(
-          "name one moment to go back to: --backup BACKUP (a QuorateBackup), or --at TIME or --revision REVISION in the cluster's archive",
+          "specify one restore point: --backup BACKUP (a QuorateBackup), or --at TIME or --revision REVISION in the cluster's archive",
         );
       if (!flags["acknowledge-data-loss"])
         throw usageError(
@@ -127,7 +127,7 @@ export const ASK_COMMANDS = [
   command({
     words: "recover",
     usage: "CLUSTER --survivor MEMBER --acknowledge-data-loss",
-    help: "continues with the data of one member after a permanent loss of the majority",
+    help: "recovers the cluster from one member's data after the majority is permanently lost",
     flags: {
       survivor: flag.text(null, "the member whose data to keep", { placeholder: "MEMBER" }),
       ...DATA_LOSS_FLAG,
@@ -142,7 +142,7 @@ export const ASK_COMMANDS = [
           ({ name: pod, phase, ...log }) => `${pod} (${phase}, ${lastEntryOf(log)})`,
         );
         throw usageError(
-          `name the member whose data to keep with --survivor MEMBER; the first one has the newest log: ${found.join(", ")}`,
+          `specify the member whose data to keep with --survivor MEMBER; the first one has the newest log: ${found.join(", ")}`,
         );
       }
       const named = members.find((member) => member.name === survivor);

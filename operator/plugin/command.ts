@@ -6,20 +6,22 @@ import * as flag from "../../src/process/flag.ts";
 import type { Session } from "./session.ts";
 
 export const CONNECTION_FLAGS = {
-  namespace: flag.text(null, "instead of the context's namespace", {
+  namespace: flag.text(null, "namespace to use instead of the context's", {
     short: "n",
     placeholder: "NAMESPACE",
   }),
-  kubeconfig: flag.text(null, "instead of $KUBECONFIG or ~/.kube/config", { placeholder: "FILE" }),
-  context: flag.text(null, "instead of the kubeconfig's current context"),
+  kubeconfig: flag.text(null, "file to use instead of $KUBECONFIG or ~/.kube/config", {
+    placeholder: "FILE",
+  }),
+  context: flag.text(null, "context to use instead of the kubeconfig's current one"),
 };
 
 export const GLOBAL_FLAGS = {
   ...CONNECTION_FLAGS,
-  "all-namespaces": flag.boolean(false, "status shows the clusters of all namespaces", {
+  "all-namespaces": flag.boolean(false, "with status, show the clusters in all namespaces", {
     short: "A",
   }),
-  output: flag.text(null, "json for the commands that show something; the file of report", {
+  output: flag.text(null, "json for machine-readable output; with report, the file to write", {
     short: "o",
   }),
   "no-wait": flag.boolean(false, "return before the operator has finished"),

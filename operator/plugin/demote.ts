@@ -12,7 +12,7 @@ const POLL_MS = 1_000;
 export const DEMOTE_COMMAND = command({
   words: "demote",
   usage: "CLUSTER [--to CLUSTER]",
-  help: "lets a cluster follow the one that has taken over from it, without a copy of the data",
+  help: "lets a cluster follow the one that has taken over from it, without copying the data",
   flags: { to: NAMING_FLAGS.to },
   async run(session, flags, [name]) {
     const cluster = await clusterOf(session, name);
@@ -24,7 +24,7 @@ export const DEMOTE_COMMAND = command({
     if (flags.to !== null) await setFollowed(session, name, flags.to);
     else if (cluster.spec.follow?.cluster === undefined)
       throw usageError(
-        "name the cluster that has taken over: --to CLUSTER. If it is elsewhere, set spec.follow.cluster",
+        "specify the cluster that has taken over: --to CLUSTER. If it is elsewhere, set spec.follow.cluster",
       );
     if (!flags["no-wait"]) await awaitFollowing(session, name, flags.timeout);
     session.out(flags["no-wait"] ? `${name}\n` : `${name} follows the other cluster\n`);
@@ -37,7 +37,7 @@ function follows({ status }: QuorateCluster): boolean {
 
 /** A merge patch removes only what it names. */
 async function setFollowed(session: Session, name: string, to: string): Promise<void> {
-  if (to === name) throw usageError(`${name} cannot follow itself: name the other cluster`);
+  if (to === name) throw usageError(`${name} cannot follow itself: specify the other cluster`);
   await clusterOf(session, to);
   const others = { endpoints: null, tlsSecretRef: null, serverName: null, userSecretRef: null };
   const follow = { etcd: null, cluster: { clusterRef: { name: to }, ...others } };

@@ -14,7 +14,7 @@ export const FENCE_COMMANDS = [
   command({
     words: "fence",
     usage: "CLUSTER MEMBER",
-    help: "stops the server of a member, while its pod and volume stay to be looked at",
+    help: "stops a member from serving, and keeps its pod and volume for inspection",
     run: (session, flags, [name, member]) => setFence(session, flags, name, member, true),
   }),
   command({
@@ -38,7 +38,7 @@ async function setFence(
   if (!isStale && memberOf(cluster, member) === undefined)
     throw usageError(`${name} has no member ${member}`);
   await annotate(session, name, member, fenced);
-  const done = fenced ? "is fenced: its pod and volume stay" : "serves again";
+  const done = fenced ? "is fenced: its pod and volume are kept" : "serves again";
   if (!flags["no-wait"]) await awaitMember(session, flags, name, member, fenced);
   session.out(flags["no-wait"] ? `${member}\n` : `${member} ${done}\n`);
 }

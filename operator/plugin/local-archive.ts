@@ -37,14 +37,15 @@ export async function archiveAccess(
     };
   } catch (thrown) {
     const why = thrown instanceof Error ? thrown.message : String(thrown);
-    session.note(`Warning: the archive is not read: ${why}`);
+    session.note(`Warning: skipping the archive: ${why}`);
     return NONE;
   }
 }
 
 /** This machine's own credentials never go to an address that only an object in the cluster names. */
 async function attachStore(session: Session, name: string | undefined): Promise<Attached> {
-  if (name === undefined) throw usageError("it is on a volume; name a copy of it with --store-dir");
+  if (name === undefined)
+    throw usageError("it is on a volume; specify a local copy with --store-dir");
   const ref = refOf(session, name);
   const store = await session.api.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, ref);
   if (store === null) throw usageError(`there is no QuorateBackupStore ${name}`);

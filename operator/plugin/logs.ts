@@ -14,7 +14,7 @@ export const LOGS_COMMAND = command({
   flags: {
     follow: flag.boolean(false, "keep printing new lines", { short: "f" }),
     previous: flag.boolean(false, "the log before the last restart", { short: "p" }),
-    tail: flag.integer(null, "only this many of the last lines", { min: 1 }),
+    tail: flag.integer(null, "number of recent lines to print", { min: 1 }),
   },
   async run(session, flags, [cluster, member]) {
     await clusterOf(session, cluster);
@@ -36,7 +36,7 @@ export const LOGS_COMMAND = command({
     if (flags.follow) await Promise.all(pods.map(one));
     else for (const pod of pods) await one(pod);
     if (failures === pods.length)
-      throw new QuorateError("unavailable", "no log could be read to its end");
+      throw new QuorateError("unavailable", "could not read any log completely");
   },
 });
 

@@ -17,18 +17,25 @@ export async function operatorOf(
   { status }: QuorateCluster,
 ): Promise<OperatorState> {
   const changes = (status?.conditions ?? []).map((each) => Date.parse(each.lastTransitionTime));
-  if (changes.length === 0) return { isAbsent: true, text: "none has seen this cluster yet" };
+  if (changes.length === 0)
+    return { isAbsent: true, text: "no operator has seen this cluster yet" };
   const changed = `a condition last changed ${age(time.wall() - Math.max(...changes))} ago`;
   const [namespace = "", name] = status?.operatorLease?.split("/") ?? [];
   if (name === undefined)
-    return { isAbsent: false, text: `unknown, since it names no Lease; ${changed}` };
+    return {
+      isAbsent: false,
+      text: `unknown, because the status does not name a Lease; ${changed}`,
+    };
   const what = `the Lease ${namespace}/${name}`;
   let lease: Lease | null;
   try {
     lease = await api.get<Lease>(LEASE, { namespace, name });
   } catch (thrown) {
     if (!(thrown instanceof KubeError) || thrown.code !== "forbidden") throw thrown;
-    return { isAbsent: false, text: `unknown, since you may not read ${what}; ${changed}` };
+    return {
+      isAbsent: false,
+      text: `unknown, because you are not allowed to read ${what}; ${changed}`,
+    };
   }
   const { holderIdentity, renewTime, leaseDurationSeconds } = lease?.spec ?? {};
   const outdated = "so this status may be out of date";

@@ -14,8 +14,8 @@ export const TAKE_OVER_COMMANDS = [
   command({
     words: "switch",
     usage: "CLUSTER [--max-freeze DURATION]",
-    help: "makes a cluster take writes instead of the one that it follows; nothing is lost",
-    flags: { "max-freeze": flag.text(null, "for how long both clusters may refuse writes") },
+    help: "moves writes to a standby from the cluster that it follows, without data loss",
+    flags: { "max-freeze": flag.text(null, "how long both clusters may reject writes") },
     rejects: ["to", "at", "revision"],
     run: (session, { "max-freeze": limit }, [name]) =>
       runFollow(session, name, ["switch", ...(limit === null ? [] : [`--max-freeze=${limit}`])]),
@@ -23,7 +23,7 @@ export const TAKE_OVER_COMMANDS = [
   command({
     words: "promote",
     usage: "CLUSTER --acknowledge-data-loss",
-    help: "makes a cluster take writes although the one that it follows cannot be reached; the last writes may be lost",
+    help: "makes a standby accept writes when the cluster that it follows is unreachable; the last writes may be lost",
     flags: DATA_LOSS_FLAG,
     rejects: ["to", "at", "revision"],
     run: (session, { "acknowledge-data-loss": isConfirmed }, [name]) =>
@@ -34,6 +34,8 @@ export const TAKE_OVER_COMMANDS = [
 async function runFollow(session: Session, name: string, words: readonly string[]): Promise<void> {
   const { spec, status } = await clusterOf(session, name);
   if (spec.follow === undefined && status?.follow === undefined)
-    throw usageError(`${name} follows no other cluster: that takes a new one with spec.follow`);
+    throw usageError(
+      `${name} does not follow another cluster: to get a standby, create a new cluster with spec.follow`,
+    );
   await runCtl(session, name, ["follow", ...words]);
 }

@@ -64,7 +64,7 @@ async function report(options: FailureOptions, ref: ObjectRef, thrown: unknown):
   const { api, time, recorder, resource, conditions } = options;
   const object = await api.get<Reported>(resource, ref);
   if (object === null) return;
-  const message = `the operator cannot go on: ${thrown instanceof Error ? thrown.message : String(thrown)}`;
+  const message = `the operator cannot continue: ${thrown instanceof Error ? thrown.message : String(thrown)}`;
   const before = object.status?.conditions ?? [];
   if (before.some((each) => isReport(conditions, each) && each.message === message)) return;
   recorder.event(object, "Warning", RECONCILE_FAILED, message);

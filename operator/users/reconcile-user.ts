@@ -106,7 +106,7 @@ async function provide(
   if (rival !== undefined)
     return blocked(
       "NameTaken",
-      `the QuorateUser ${rival.metadata.name} already stands for the user ${userName}: delete one of the two`,
+      `the QuorateUser ${rival.metadata.name} already manages the user ${userName}: delete one of the two`,
     );
   const { endpoint, clusterID } = cluster.status ?? {};
   if (endpoint === undefined || clusterID === undefined)
@@ -125,13 +125,16 @@ async function provide(
   });
   if (typeof enforced !== "boolean") return enforced;
   if (!enforced && cluster.spec.auth !== undefined)
-    return waiting("ClusterNotReady", `the cluster ${name} does not check users yet`);
+    return waiting(
+      "ClusterNotReady",
+      `the cluster ${name} does not have authentication enabled yet`,
+    );
   return {
     status: "True",
     reason: enforced ? "CanLogIn" : NOT_ENFORCED,
     message: enforced
       ? `applications log in as ${userName} with the Secret ${subject.secretName}`
-      : `the cluster ${name} does not check users, so every client may do everything: set spec.auth there`,
+      : `the cluster ${name} has authentication disabled, so every client has full access: set its spec.auth`,
     needsUser: false,
     credentialID,
     certificateEnd: login.tls === null ? null : endOf(login.tls),
@@ -157,7 +160,7 @@ async function setUser(
 
 function refused(thrown: unknown): Outcome {
   if (!(thrown instanceof Error) || thrown instanceof KubeError) throw thrown;
-  return waiting("MembersRefused", `the cluster did not change its users: ${thrown.message}`);
+  return waiting("MembersRefused", `could not update the cluster's users: ${thrown.message}`);
 }
 
 /** Writes the Secret unless it is up to date, and returns what it says. */
@@ -183,7 +186,7 @@ async function loginFor(
   if (byCertificate && tls?.client.mode !== "Mutual")
     return blocked(
       "NoCertificates",
-      `the cluster ${cluster.metadata.name} asks clients for no certificate: set credential to Password`,
+      `the cluster ${cluster.metadata.name} does not request client certificates: set credential to Password`,
     );
   const given = spec.passwordSecretRef?.name;
   const { password: chosen, problem } = givenPassword(

@@ -72,7 +72,7 @@ export class SegmentChain {
       (same.hash.equals(UNKNOWN_HASH) || hash.equals(UNKNOWN_HASH) || same.hash.equals(hash));
     if (isSame) return;
     throw damaged(
-      `it continues another log: its entry ${index} is not the one that the part before it has`,
+      `it belongs to a different log: its entry ${index} does not match the previous part`,
     );
   }
 }

@@ -117,14 +117,14 @@ export class Opener {
     if (version !== VERSION)
       throw new QuorateError(
         "configuration",
-        `it is encrypted in the format version ${version}, this release reads version ${VERSION}`,
+        `it is encrypted with format version ${version}, but this release reads version ${VERSION}`,
       );
     const id = head.subarray(ID_AT, NONCE_AT);
     const key = keys.find((each) => timingSafeEqual(each.id, id));
     if (key === undefined)
       throw new QuorateError(
         "configuration",
-        `it is encrypted with the key ${id.toString("hex")}, which is not in the key file: add that key as a further line`,
+        `it is encrypted with the key ${id.toString("hex")}, which is not in the key file: add that key to the file on a new line`,
       );
     const nonce = head.subarray(NONCE_AT, KEY_AT);
     const sealed = head.subarray(KEY_AT, SEALED_HEAD_BYTES);
@@ -164,7 +164,11 @@ function open(key: Buffer, nonce: Buffer, sealed: Buffer, more: Buffer | null = 
 }
 
 function changed(cause?: unknown): QuorateError {
-  return new QuorateError("corruption", "it was changed or cut off after its encryption", cause);
+  return new QuorateError(
+    "corruption",
+    "it was modified or truncated after it was encrypted",
+    cause,
+  );
 }
 
 function nonceOf(number: number, isLast: boolean): Buffer {

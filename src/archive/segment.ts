@@ -141,7 +141,7 @@ export function decodeSegmentHead(bytes: Buffer): SegmentHead {
   if (version !== VERSION)
     throw new QuorateError(
       "configuration",
-      `this part of a log has the format version ${version}, this release reads version ${VERSION}: use the release that wrote it`,
+      `this part of a log has format version ${version}, but this release reads version ${VERSION}: use the release that wrote it`,
     );
   const head: SegmentHead = {
     clusterId: bytes.readBigUInt64BE(8),
@@ -154,7 +154,7 @@ export function decodeSegmentHead(bytes: Buffer): SegmentHead {
     contentBytes: readU64(bytes, 144),
   };
   if (head.last.index !== head.previous.index + head.count)
-    throw damaged("its numbers of entries contradict each other");
+    throw damaged("its entry counts are inconsistent");
   return head;
 }
 
@@ -186,12 +186,12 @@ export function decodeContent(head: SegmentHead, content: Buffer): Segment {
     entries.push({ term: readU64(content, at), data: content.subarray(from, from + length) });
     at = from + length;
   }
-  if ((content.length - at) % MARK_BYTES !== 0) throw damaged("it ends within a time");
+  if ((content.length - at) % MARK_BYTES !== 0) throw damaged("it ends within a timestamp");
   const marks = readMarks(content.subarray(at));
   checkOrder(head, entries, marks);
   const reached = positionAfter(previous, count, entries.at(-1));
   if (reached.term !== last.term || !reached.hash.equals(last.hash))
-    throw damaged("its last entry is another one than it says");
+    throw damaged("its last entry is not the one that it declares");
   return { head, entries, marks };
 }
 
@@ -235,7 +235,7 @@ function checkOrder(
 ): void {
   let term = previous.term;
   for (const entry of entries) {
-    if (entry.term < term) throw damaged("its terms go back");
+    if (entry.term < term) throw damaged("its terms decrease");
     term = entry.term;
   }
   let before: Mark = { index: previous.index, revision: 0, unixMs: 0 };

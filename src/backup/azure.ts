@@ -65,7 +65,7 @@ export function azureCredentials(
     if (value !== undefined) return value;
     throw new StoreError(
       "credentials",
-      `the pod has no ${name}: name a Secret with AZURE_STORAGE_KEY, or a ServiceAccount with workload identity`,
+      `the pod has no ${name}: specify a Secret with AZURE_STORAGE_KEY, or a ServiceAccount with workload identity`,
     );
   };
   const tenantId = required("AZURE_TENANT_ID");
@@ -131,7 +131,7 @@ async function workloadIdentity(
         if (found === null) throw new Error("there was no token in the response");
         return { token: found.accessToken, expiresOnTimestamp: found.expiresOn?.getTime() ?? 0 };
       } catch (thrown) {
-        throw toLoginError(failure ?? thrown, `the login at ${authority.href}`, null);
+        throw toLoginError(failure ?? thrown, `the login to ${authority.href}`, null);
       }
     },
   };
@@ -146,7 +146,7 @@ async function fetchJson<T>(
   const { status, headers } = response;
   const text = await response.text();
   if (status >= 500)
-    throw Object.assign(new Error(`the response has the status ${status}`), { status });
+    throw Object.assign(new Error(`the response has status ${status}`), { status });
   return { status, headers: Object.fromEntries(headers), body: JSON.parse(text) as T };
 }
 

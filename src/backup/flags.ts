@@ -26,7 +26,7 @@ export const STORE = {
     "the bucket. Credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the machine's",
   ),
   "s3-region": flag.text(null, "region of the bucket"),
-  "s3-endpoint": flag.text(null, "URL of a service other than Amazon's"),
+  "s3-endpoint": flag.text(null, "endpoint of an S3-compatible service other than Amazon S3"),
   "s3-path-style": flag.boolean(false, "put the bucket into the URL's path instead of its host"),
   "s3-ca-file": flag.text(null, "CA certificates of the service", FILE),
   "s3-checksums": flag.choice(
@@ -135,14 +135,18 @@ export const TARGET = {
 
 export const QUORATE = {
   quorate: flag.map(
-    flag.text("quorate", "the program of the members", { placeholder: "COMMAND" }),
+    flag.text("quorate", "the quorate program that the members run", { placeholder: "COMMAND" }),
     (text) => text.split(" "),
   ),
 };
 
 export const AGENT = {
   interval: flag.map(
-    flag.duration("5s", "how often the log is stored, and so how much can be lost", POSITIVE),
+    flag.duration(
+      "5s",
+      "how often to store the log; changes since the last time can be lost",
+      POSITIVE,
+    ),
     (ms, { reject }) => (ms < INTERVAL_MS_MIN ? reject("at least 1s") : ms),
   ),
   "base-every": flag.duration("6h", "time between two snapshots", POSITIVE),

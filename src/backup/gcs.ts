@@ -98,7 +98,7 @@ function parseKey(json: string): object {
   } catch {
     throw new StoreError(
       "credentials",
-      "the credentials are not the key of a Google service account: store the JSON file that Google gives out for one, unchanged",
+      "the credentials are not the key of a Google service account: use the JSON key file from Google, unchanged",
     );
   }
 }
@@ -247,7 +247,7 @@ class GcsDriver implements StoreDriver {
       signal,
     );
     await readText(data);
-    if (headers["location"] === undefined) throw new Error("the response names no upload");
+    if (headers["location"] === undefined) throw new Error("the response has no upload URL");
     return headers["location"];
   }
 
@@ -310,7 +310,7 @@ class GcsDriver implements StoreDriver {
       return authClient;
     } catch (thrown) {
       const advice = this.#settings.credentials.kind === "environment" ? NO_IDENTITY : null;
-      throw toLoginError(thrown, "the login at Google", advice);
+      throw toLoginError(thrown, "the login to Google", advice);
     } finally {
       signal.removeEventListener("abort", forget);
     }

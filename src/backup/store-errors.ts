@@ -114,7 +114,7 @@ export function describeError(thrown: unknown): string {
   if (isNamed) return [title, text].filter((part) => part !== "").join(": ");
   if (text !== "") return text;
   const status = statusOf(thrown);
-  return Number.isNaN(status) ? "no reason was given" : `the response has the status ${status}`;
+  return Number.isNaN(status) ? "no reason was given" : `the response has status ${status}`;
 }
 
 /** With Google's library, it can be the body of a response: an object, or empty. */

@@ -96,7 +96,7 @@ export class Wal {
     const found = recover(device, metadata);
     if (!device.list().includes(VOTE_FILE)) {
       if (found.last !== null)
-        logger.warn({ file: VOTE_FILE }, "the vote file is missing and is created again");
+        logger.warn({ file: VOTE_FILE }, "the vote file is missing; recreating it");
       await device.create(VOTE_FILE, VOTE_FILE_SIZE, null, () => 1);
     }
     const salt = found.salt ?? random.between(1, Number.MAX_SAFE_INTEGER);
@@ -115,7 +115,7 @@ export class Wal {
     }
     if (found.gap !== null) {
       const fields = { files: found.gap.before, reason: found.gap.error.message };
-      logger.warn(fields, "ignoring old log files that the later ones do not continue");
+      logger.warn(fields, "ignoring old log files that are not contiguous with the newer ones");
     }
     return { wal, recovery };
   }

@@ -194,7 +194,7 @@ describe("the directory of a single etcd", () => {
     renameSync(site.member.dataDir, join(site.folder, "a.etcd"));
     const inFolder = ["env", `--chdir=${site.folder}`, ...commandOf("quorate")];
     assert.equal(await site.tryStart(inFolder, "--data-dir="), false);
-    assert.match(site.log, /set --data-dir=a\.etcd to serve them/);
+    assert.match(site.log, /set --data-dir=a\.etcd to serve that data/);
     assert.ok(await site.tryStart(inFolder), site.log);
     assert.match(site.log, /"a\.etcd".*starting without etcd's data/);
   });

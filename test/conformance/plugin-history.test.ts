@@ -79,6 +79,6 @@ it("kubectl quorate history reads compacted versions from the cluster's archive"
     setStore({});
     const { code, stdout, stderr } = await history("color");
     assert.deepEqual([code, /blue/.test(stdout), /red/.test(stdout)], [0, true, false], stderr);
-    assert.match(stderr, /the archive is not read: its store has no Secret.* --s3-bucket=/);
+    assert.match(stderr, /skipping the archive: its store has no Secret.* --s3-bucket=/);
   });
 });

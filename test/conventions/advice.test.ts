@@ -9,7 +9,7 @@ const ADVICE =
 
 const NOT_FOLLOWED: readonly RegExp[] = [
   // No cluster is left.
-  /Delete it when nothing needs it/,
+  /Delete it when you no longer need it/,
   // The model has one version of the operator.
   /upgrade the operator/,
 ];

@@ -65,9 +65,9 @@ describe("the certificates of a cluster under load", () => {
     const { "tls.crt": authority = "" } = await textsOf(cluster, "kv-ca");
     const metadata = { annotations: { "quorate.io/rotate-authority": "1" } };
     await api.mergePatch(QUORATE_CLUSTER, cluster.ref, { metadata });
-    await untilTold(/^ReplacingAuthority .* the new one signs from/);
+    await untilTold(/^ReplacingAuthority .* the new one starts signing at/);
     await box.ctlAs({ ca: "/old", own: "/old" }, "put", "old/1", "both are trusted");
-    await untilTold(/^ReplacingAuthority .* the old one until/);
+    await untilTold(/^ReplacingAuthority .* the old one stays trusted until/);
     const { "tls.crt": next = "" } = await textsOf(cluster, "kv-ca");
     assert.notEqual(next, authority);
     for (const side of ["server", "peer"] as const) {

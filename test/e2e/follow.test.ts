@@ -35,7 +35,10 @@ async function switchTo(namespace) {
     DONE_MS_MAX,
     async () => {
       const { code, stderr } = await new Plugin(namespace).try("switch", "kv");
-      assert.match(stderr, code === 0 ? /^/ : /behind|given up|cannot be read|be compared/);
+      assert.match(
+        stderr,
+        code === 0 ? /^/ : /behind|switch was canceled|cannot be read|be compared/,
+      );
       return code === 0;
     },
     2000,

@@ -148,7 +148,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         destination: SHELF,
       });
       await kubectl(["create", "--filename=-"], copy);
-      await assert.rejects(completed(at("copy"), STEP_MS_MAX), /no snapshot was taken now/);
+      await assert.rejects(completed(at("copy"), STEP_MS_MAX), /no new snapshot was taken/);
       const lives = await cluster.lives();
       const restore = { from: { backupRef: { name: "copy" } }, acknowledgeDataLoss: true };
       await assert.rejects(
@@ -273,7 +273,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
         const journal = (await read()).replace(/(?<="deadline": ?")\d{4}/, "2000");
         await api.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } });
         await cluster.task("move", { moveLeader: {} }, STEP_MS_MAX);
-        assert.match(await read(), /another operation had its turn/);
+        assert.match(await read(), /another operation took over/);
         await cluster.patch({ podTemplate: null });
       }));
 
@@ -297,7 +297,7 @@ describe("the operator's guards", { concurrency: 2 }, () => {
       undisturbed(async () => {
         const day = new Date(Date.now() + 3 * 86_400_000).toUTCString().slice(0, 3);
         await cluster.patch({ ...NEW_TEMPLATE, update: { windows: [`${day} 02:00-03:00`] } });
-        await cluster.says(/wait for the next update window/);
+        await cluster.says(/waiting for the next update window/);
         await cluster.patch({ podTemplate: null, update: null });
       }));
 

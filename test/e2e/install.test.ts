@@ -88,7 +88,7 @@ describe("npm run deploy", { skip: NO_REGISTRY }, () => {
       await shell(offered(output)[1] ?? ""),
     ];
     const earlier = await state();
-    assert.match(await npmRun(...DEPLOY), /not built again/);
+    assert.match(await npmRun(...DEPLOY), /not rebuilt/);
     assert.deepEqual(await state(), earlier);
   });
 

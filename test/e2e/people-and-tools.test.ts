@@ -196,7 +196,7 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
     await deleteCluster();
     await cluster.make(SPEC);
     await cluster.ready(STEP_MS_MAX);
-    await assert.rejects(cluster.task("go-back", RESTORE, STEP_MS_MAX), /nothing was done now/);
+    await assert.rejects(cluster.task("go-back", RESTORE, STEP_MS_MAX), /the task was not run/);
     await assertNotRestoredAgain();
     await continues("deleted and applied again", OUTAGE_MS_MAX);
   });

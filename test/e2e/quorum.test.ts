@@ -113,8 +113,8 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
   it("reports the lost quorum and how to recover it, and waits for the user", async () => {
     const { status } = await cluster.untilCondition("QuorumLost", "True", LOST_MS_MAX);
     const { message } = conditionIn(status, "QuorumLost");
-    assert.match(message, /recoverQuorum with survivor kv-2 and acknowledgeDataLoss/);
-    await warned(cluster.ref, /recoverQuorum with survivor kv-2/);
+    assert.match(message, /recoverQuorum QuorateTask with survivor kv-2 and acknowledgeDataLoss/);
+    await warned(cluster.ref, /recoverQuorum QuorateTask with survivor kv-2/);
     const survivor = await api.get(PERSISTENT_VOLUME_CLAIM, cluster.claim(2));
     assert.equal(survivor?.metadata.deletionTimestamp, undefined);
     for (const [words, asks] of [

@@ -138,9 +138,12 @@ describe("a cluster and its disks", () => {
     await fixed.patch({ storage: { size: "1Gi" } });
     const { status } = await fixed.untilCondition("Stalled", "True", STEP_MS_MAX);
     const { message } = conditionIn(status, "Stalled");
-    assert.match(message, /class e2e-fixed does not let volumes grow: data-fixed-0 .*QuorateTasks/);
+    assert.match(
+      message,
+      /class e2e-fixed does not allow volume expansion: data-fixed-0 .*QuorateTasks/,
+    );
     assert.equal(conditionIn(status, "Available").reason, "Quorum");
-    await warned(fixed.ref, /class e2e-fixed does not let volumes grow/);
+    await warned(fixed.ref, /class e2e-fixed does not allow volume expansion/);
     const claim = await api.get<Claim>(PERSISTENT_VOLUME_CLAIM, fixed.claim(0));
     assert.equal(claim?.spec.resources.requests.storage, "512Mi");
   });

@@ -130,7 +130,7 @@ describe("a cluster of three whose version changes, under load", { skip: NO_BUIL
       (now) => conditionIn(now, "Ready")?.reason === "SpecRefused",
       STEP_MS_MAX,
     );
-    assert.match(conditionIn(refused, "Stalled")?.message ?? "", /create a QuorateTask downgrade/);
+    assert.match(conditionIn(refused, "Stalled")?.message ?? "", /create a downgrade QuorateTask/);
     assert.deepEqual(await changed(before), []);
     await cluster.task("down", { downgrade: { version: IMAGE.tag } }, STEP_MS_MAX);
     assertVersion(await cluster.ready(STEP_MS_MAX), IMAGE.tag);

@@ -178,7 +178,7 @@ describe("a NOSPACE alarm that could not be resolved", () => {
       await sandbox.time.run(4 * MINUTE);
       const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
       assert.equal(stalled?.status, "True");
-      assert.match(stalled.message, /larger quota.*Manual: delete one pod after the other/);
+      assert.match(stalled.message, /larger quota.*Manual: delete the pods one at a time/);
       sandbox.edit({ update: { strategy: "Automatic" } });
       await sandbox.time.until("room", 15 * MINUTE, () => sandbox.world.alarms.size === 0);
     };

@@ -100,7 +100,7 @@ describe("a restore task that is created again", () => {
       assert.equal(await endOf(sandbox, "back"), "Failed NotRepeated");
       assert.match(
         sandbox.taskStatus("back")?.message ?? "",
-        /nothing was done.*completed.*another name/,
+        /was not run.*completed.*another name/,
       );
     });
   });

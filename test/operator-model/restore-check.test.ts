@@ -109,7 +109,7 @@ describe("a restore in place", () => {
       const stages = [
         /is being verified while the members run/,
         /the members are stopped/,
-        /cluster starts with/,
+        /cluster is starting with/,
       ];
       assert.deepEqual(
         stages.map((stage) => messages.some((message) => stage.test(message))),

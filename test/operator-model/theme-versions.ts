@@ -61,9 +61,7 @@ function follow(scene: Scene): void {
   const stalled = conditions.find(({ type, status }) => type === "Stalled" && status === "True");
   const message = stalled?.message ?? "";
   const first = /skips a minor version \S+ \S+: go to (\S+) first/.exec(message)?.[1];
-  const word = /spec\.version (\S+) is older .* create a QuorateTask downgrade to it/.exec(
-    message,
-  )?.[1];
+  const word = /spec\.version (\S+) is older .* create a downgrade QuorateTask/.exec(message)?.[1];
   if (first !== undefined) wish(scene, `${first}.0`);
   const tasks = sandbox.api.store.all(QUORATE_TASK) as unknown as QuorateTask[];
   const isOpen = tasks.some(

@@ -108,7 +108,7 @@ describe("a backup to a VolumeSnapshot", () => {
       assert.notEqual(lineage.seats.find(({ name }) => name === status.member)?.id, lineage.leader);
       assert.match(
         messages.join("\n"),
-        /takes the VolumeSnapshot\n.* was taken, and the storage copies/,
+        /is taking the VolumeSnapshot\n.* was taken, and the storage provider is copying/,
       );
       const { metadata, spec } = snapshotOf(sandbox, "first") ?? {};
       assert.equal(spec?.source.persistentVolumeClaimName, `data-${status.member}`);
@@ -241,7 +241,7 @@ describe("a VolumeSnapshot that is copied for longer than the deadline", () => {
       sandbox.volumeSnapshots.copyingMs = 90_000;
       sandbox.volumeSnapshots.pollError = "rate limit exceeded";
       const messages = await backUp(sandbox, "large", { activeDeadlineSeconds: 60 });
-      assert.match(messages.join(), /copies it: rate limit exceeded/);
+      assert.match(messages.join(), /copying it: rate limit exceeded/);
       assert.equal(backupOf(sandbox, "large").status?.phase, "Complete");
     });
   });

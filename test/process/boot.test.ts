@@ -137,7 +137,7 @@ describe("a member with an empty disk", () => {
       });
       await cluster.bootstrap();
       await cluster.awaitReport(1, "is not in the member list", ({ phase, reason }) => {
-        return phase === "Starting" && /does not name the peer URLs of this member/.test(reason);
+        return phase === "Starting" && /does not list the peer URLs of this member/.test(reason);
       });
       const fence = { incarnation: 1, clusterId: null, memberId: "abc" };
       cluster.write(1, { ticket: ticket("join", "join-1", cluster.initialCluster(0, 1)), fence });

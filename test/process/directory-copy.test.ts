@@ -127,9 +127,9 @@ describe("a copy of a running member's data directory", () => {
       try {
         await rejected(source.dataDir, one, /in use by another process/);
         await rejected(cluster.folder, one, /is not the data directory of a member/);
-        await rejected(copy, three, /name only that one in --initial-cluster/);
+        await rejected(copy, three, /list only that member in --initial-cluster/);
         writeFileSync(join(copy, "member", "REPAIR"), "damaged");
-        await rejected(copy, one, /data were being replaced/);
+        await rejected(copy, one, /data was being replaced/);
         rmSync(join(copy, "member", "wal"), { recursive: true });
         await rejected(copy, one, /holds no log/);
       } finally {

@@ -46,7 +46,7 @@ describe("a first start", () => {
     mkdirSync(join(cwd, "disk"));
     writeFileSync(join(cwd, "disk", "letter"), "dear");
     const flags = ["--data-dir=disk/a/b", "--wal-dir=logs/a", `--initial-cluster=other=${peer}`];
-    const left = await fail(cwd, /does not name this member/, ...flags);
+    const left = await fail(cwd, /does not include this member/, ...flags);
     assert.deepEqual(left, ["disk", "disk/letter"]);
   });
 

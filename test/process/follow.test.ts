@@ -61,7 +61,7 @@ describe("a cluster that follows another one", { timeout: 300_000 }, () => {
       // On a busy machine it may be refused or given up.
       await until("the switch is done", 120_000, async () => {
         const { code, stdout, stderr } = await ctl("switch");
-        if (code !== 0) assert.match(stderr, /behind|given up/);
+        if (code !== 0) assert.match(stderr, /behind|switch was canceled/);
         switched = stdout;
         return code === 0;
       });

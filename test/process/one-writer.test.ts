@@ -168,7 +168,7 @@ describe("a standby", { timeout: 300_000 }, () => {
       const cluster = await Cluster.prepare({ ...ONE, flags: [...QUICK, followFlag(east)] });
       const [west, to] = own(stack, await startStandby(full, { kind: "quorate", cluster }));
       const comparisons = () =>
-        readFileSync(west.member(0).logFile, "utf8").split("data match the followed cluster")
+        readFileSync(west.member(0).logFile, "utf8").split("data matches the followed cluster")
           .length - 1;
       await until("the data are equal", WAIT_MS, () => comparisons() === 1);
       // The write comes between the switch's first comparison and its freeze.
@@ -188,7 +188,10 @@ describe("a standby", { timeout: 300_000 }, () => {
     const { revision } = await from.kv.delete("k");
     await from.kv.compact(revision, { physical: true });
     const [, to] = own(stack, await startStandby(east, { kind: "quorate", flags: QUICK }));
-    assert.equal((await switchTo(to, /behind|given up|cannot be read/)).revision, revision);
+    assert.equal(
+      (await switchTo(to, /behind|switch was canceled|cannot be read/)).revision,
+      revision,
+    );
   });
 
   it("clears the alarm of a switch that was given up, even after its data have diverged", async () => {

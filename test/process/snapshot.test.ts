@@ -158,7 +158,7 @@ describe("a snapshot of a member", () => {
         [[trusted, ...own, "--user=root:wrong"], /authentication failed/],
         [[trusted, "--user=root:pw"], /does not answer|certificate/],
         [[...own, "--user=root:pw"], /does not answer/],
-        [[trusted, ...own.slice(0, 1), "--user=root:pw"], /--cert and --key go together/],
+        [[trusted, ...own.slice(0, 1), "--user=root:pw"], /--cert and --key must be used together/],
       ] as const) {
         const { code, stderr } = await save(...args);
         assert.notEqual(code, 0, args.join(" "));

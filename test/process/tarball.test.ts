@@ -184,7 +184,7 @@ describe("three members from the tarball", () => {
       ]);
     }
     await until("the data were compared", 30_000, () =>
-      standby.members.some((member) => logOf(member).includes("data match the followed cluster")),
+      standby.members.some((member) => logOf(member).includes("data matches the followed cluster")),
     );
   });
 

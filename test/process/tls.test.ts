@@ -113,10 +113,7 @@ describe("a member with a certificate that does not match its key", () => {
       const lines = stderr.split("\n").filter((line) => line.startsWith("quorate: "));
       const [line = ""] = lines;
       assert.equal(lines.length, 1);
-      assert.match(
-        line,
-        /--key-file=\S+peer.key does not belong to the certificate in \S+server.pem/,
-      );
+      assert.match(line, /--key-file=\S+peer.key does not match the certificate in \S+server.pem/);
       assert.ok(!existsSync(dataDir));
     } finally {
       rmSync(folder, { recursive: true });

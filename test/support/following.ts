@@ -77,7 +77,7 @@ export async function followStatus(client: Client): Promise<FollowStatusResponse
  */
 export async function switchTo(
   client: Client,
-  transient: RegExp = /behind|given up|cannot be read|be compared/,
+  transient: RegExp = /behind|switch was canceled|cannot be read|be compared/,
 ): Promise<FollowSwitchResponse> {
   const options = { timeoutMs: 120_000, attemptTimeoutMs: 120_000 };
   const end = performance.now() + 120_000;

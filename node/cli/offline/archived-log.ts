@@ -54,7 +54,9 @@ export class ArchivedLog {
     io: CommandIo,
   ): Promise<ArchivedLog> {
     if (base.index === 0)
-      throw usageError("the snapshot does not name its last log entry: --log needs one of Quorate");
+      throw usageError(
+        "the snapshot does not record its last log entry: --log requires a snapshot taken by Quorate",
+      );
     const all = filesIn(folder);
     const files = all.length === 0 ? [] : filesAfter(all, base, folder);
     const chain = new SegmentChain(base.index, base.term);
@@ -148,7 +150,7 @@ function filesAfter(
   throw usageError(
     next === undefined
       ? `the log in ${folder} ends with entry ${files.at(-1)?.last ?? 0}, and the snapshot with entry ${index}: use an earlier snapshot, or the log of the same cluster`
-      : `the log in ${folder} lacks the entries ${index + 1} to ${next.first - 1}, which follow the snapshot: use a newer snapshot`,
+      : `the log in ${folder} is missing entries ${index + 1} to ${next.first - 1}, which follow the snapshot: use a newer snapshot`,
   );
 }
 
@@ -170,7 +172,7 @@ async function readNext(
     return chain.add(decodeSegment(await readFile(path)));
   } catch (error) {
     const until =
-      before === null ? "" : `; what was written until ${timeText(before.unixMs)} can be restored`;
+      before === null ? "" : `; writes up to ${timeText(before.unixMs)} can be restored`;
     throw named(path, error, until);
   }
 }
@@ -238,6 +240,6 @@ function describe(target: RestoreTarget): string {
 function restorableFrom({ after }: RestorePoint): string {
   // Rounded up, since the text has no fractions of a second.
   return after === null
-    ? "wait for the next time"
+    ? "wait until more of the log is archived"
     : `a time from ${timeText(after.unixMs + 999)} on`;
 }

@@ -70,7 +70,7 @@ export class DirectorySource implements MemberSource {
     if (member === undefined || another !== undefined) {
       throw new QuorateError(
         "configuration",
-        "a data directory becomes a cluster of one member: name only that one in --initial-cluster, and add the others once it runs",
+        "a data directory can only be restored as a single-member cluster: list only that member in --initial-cluster, and add the others once it is running",
       );
     }
     await mkdir(path, { mode: 0o700 });
@@ -114,7 +114,7 @@ function assertWhole(dataDir: DataDir): void {
   if (!dataDir.hasMember) {
     throw new QuorateError(
       "configuration",
-      `${root} is not the data directory of a member: name a snapshot file, or the --data-dir of a member`,
+      `${root} is not the data directory of a member: specify a snapshot file, or the --data-dir of a member`,
     );
   }
   if (!dataDir.hasLog) {
@@ -127,7 +127,7 @@ function assertWhole(dataDir: DataDir): void {
   if (isHalf) {
     throw new QuorateError(
       "corruption",
-      `${root} shows a member whose data were being replaced: use another member's, or an earlier copy`,
+      `${root} belongs to a member whose data was being replaced: use another member's, or an earlier copy`,
     );
   }
 }

@@ -89,7 +89,7 @@ async function hashOfDatabase(
     throw usageError(`--rev=${wanted} is after the last revision, ${current}`);
   if (revision < compactRevision) {
     throw usageError(
-      `--rev=${wanted} was compacted: the first revision left is ${compactRevision}`,
+      `--rev=${wanted} was compacted: the oldest available revision is ${compactRevision}`,
     );
   }
   const keeps = await keptBelow({ index, scheduler: systemScheduler }, compactRevision, revision);

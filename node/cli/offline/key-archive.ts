@@ -140,7 +140,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
     const others = new Set(all.map((history) => history.clusterId));
     others.delete(clusterId);
     const hint =
-      others.size === 0 ? "" : `: name one of ${[...others].join(", ")} with --cluster-id`;
+      others.size === 0 ? "" : `: specify one of ${[...others].join(", ")} with --cluster-id`;
     return new TransferError(
       "NotFound",
       `${this.#uri} has no snapshot and log of the cluster ${clusterId}${hint}`,

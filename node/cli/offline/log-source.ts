@@ -169,6 +169,6 @@ function checkRevision(
   if (expected === undefined || expected === store.revision) return;
   throw new QuorateError(
     "corruption",
-    `the log does not belong to this snapshot: after entry ${appliedIndex} the data have revision ${store.revision}, and the cluster had ${expected}`,
+    `the log does not belong to this snapshot: after entry ${appliedIndex} the data is at revision ${store.revision}, but the cluster was at ${expected}`,
   );
 }

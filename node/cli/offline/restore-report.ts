@@ -52,7 +52,7 @@ export function restoreReport(
 function othersText({ name, initialCluster }: Config): string {
   const others = [...initialCluster.keys()].filter((each) => each !== name);
   if (others.length === 0) return "\n";
-  return `\nRestore the same file for ${others.join(" and ")}, with the same --initial-cluster, unless that is done.\n`;
+  return `\nRestore the same file for ${others.join(" and ")}, with the same --initial-cluster, if you have not already.\n`;
 }
 
 /** The client URLs are not part of a snapshot. The command suggests the port before that of the peer URL. */

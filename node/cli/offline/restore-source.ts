@@ -38,7 +38,7 @@ export async function openRestoreSource(
     throw usageError(
       isDirectory
         ? `--follow needs a snapshot file, but ${path} is a directory`
-        : `--follow goes on from the snapshot as it is: remove --${other}`,
+        : `--follow requires the snapshot to be restored unchanged: remove --${other}`,
     );
   if (isDirectory) return await DirectorySource.open(path, io, config);
   const skipHashCheck = flags["skip-hash-check"];
@@ -56,7 +56,7 @@ function followOf(flags: SourceFlags): number | null {
 function targetOf(flags: SourceFlags): RestoreTarget {
   const [time, revision] = [flags["to-time"], flags["to-revision"]];
   if (time !== null && revision !== null)
-    throw usageError("--to-time and --to-revision exclude each other: leave one out");
+    throw usageError("--to-time and --to-revision are mutually exclusive: remove one");
   if (time !== null) return { kind: "time", unixMs: parseTime("--to-time", time) };
   return revision === null ? { kind: "end" } : { kind: "revision", revision };
 }

@@ -9,7 +9,7 @@ import { command, usageError } from "./command.ts";
 export const COMMAND = command({
   usage: "--data-dir DIR",
   about:
-    "Turns the data directory of a stopped cluster of one into that of etcd, with today's data and the same IDs. Quorate's files are kept\nin it. If the command is interrupted, run it again.",
+    "Turns the data directory of a stopped single-member cluster into an etcd data directory, with the current data and the\nsame IDs. Quorate's files are kept in it. If the command is interrupted, run it again.",
   flags: {
     "data-dir": flag.text(null, "data directory of the member", { placeholder: "DIR" }),
     "wal-dir": flag.text(

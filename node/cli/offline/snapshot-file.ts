@@ -61,7 +61,7 @@ export class SnapshotFile {
     if (!this.#hasDigest && stored === "required") {
       throw new QuorateError(
         "configuration",
-        `${this.path} has no checksum at its end: it was cut off, or is the database of a data directory; for that, add --skip-hash-check`,
+        `${this.path} has no checksum at its end: it is truncated, or was copied from a data directory, in which case add --skip-hash-check`,
       );
     }
     const hash = createHash("sha256");
@@ -76,7 +76,7 @@ export class SnapshotFile {
     if (digest.equals(await readAt(this.#handle, this.#databaseBytes, DIGEST_BYTES))) return digest;
     throw new QuorateError(
       "corruption",
-      `${this.path} does not match the checksum at its end: it was altered or cut off`,
+      `${this.path} does not match the checksum at its end: it was modified or truncated`,
     );
   }
 
@@ -98,7 +98,7 @@ async function openFile(path: string): Promise<FileHandle> {
   if (isPipe(path)) {
     throw new QuorateError(
       "configuration",
-      `${path} is a pipe, but a snapshot is not read from start to end: save it to a file first`,
+      `${path} is a pipe, but reading a snapshot requires random access: save it to a file first`,
     );
   }
   try {

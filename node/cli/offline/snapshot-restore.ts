@@ -15,7 +15,7 @@ import { openRestoreSource } from "./restore-source.ts";
 export const COMMAND = command({
   usage: "FILE --data-dir DIR",
   about:
-    "Creates the data directory of one member of a new cluster from a snapshot of Quorate or etcd. Keys, leases, users and roles\nare kept, the members are new. Run it once for each member, with the same file and the same --initial-cluster.\nFILE may also be the data directory of a stopped member, or a copy of one from a snapshot of its volume.\nWith --log, it goes on from the snapshot to a later time, or to the end of the archived log.",
+    "Creates the data directory of one member of a new cluster from a snapshot of Quorate or etcd. Keys, leases, users and roles\nare kept, the members are new. Run it once for each member, with the same file and the same --initial-cluster.\nFILE may also be the data directory of a stopped member, or a copy of one from a snapshot of its volume.\nWith --log, it replays the archived log after the snapshot, up to a given time or to its end.",
   flags: { ...RESTORE_FLAGS, ...FORMAT_FLAGS },
   async run(flags, io, [path]) {
     const format = formatOf(flags);

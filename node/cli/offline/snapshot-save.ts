@@ -101,7 +101,7 @@ function connectionOf(flags: RemoteFlags): ClientOptions {
   if (namesTls(flags.endpoints) !== true && ca === undefined && cert === undefined)
     return { endpoints: [flags.endpoints] };
   if ((key === undefined) !== (cert === undefined))
-    throw usageError("--cert and --key go together: add the other");
+    throw usageError("--cert and --key must be used together: add the missing one");
   // Unlike in `quorate ctl`, a certificate turns on TLS whatever the scheme is.
   const endpoint = flags.endpoints.replace(/^(?:http(?=:\/\/)|unix(?=:))/, "$&s");
   const named = flags.endpoints.startsWith("unix:") ? { serverName: "localhost" } : {};

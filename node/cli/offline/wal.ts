@@ -61,7 +61,7 @@ async function checkGap(dataDir: DataDir, { gap, map }: Recovered): Promise<void
 }
 
 function dataDirOf(path: string | null, walDir: string | null): DataDir {
-  if (path === null) throw usageError("--data-dir is missing: name the directory of the member");
+  if (path === null) throw usageError("--data-dir is missing: specify the member's data directory");
   const dataDir = new DataDir(path, walDir);
   if (!dataDir.hasMember) throw usageError(`--data-dir=${path} is not the directory of a member`);
   if (!existsSync(dataDir.wal)) throw usageError(`${dataDir.wal} does not exist: set --wal-dir`);

@@ -184,7 +184,7 @@ async function assertVacated(admin: Admin, peerUrl: string): Promise<void> {
   if (members.some(({ peerUrls }) => peerUrls.some((url) => isSameAddress(url, peerUrl))))
     throw new KubeError(
       "conflict",
-      `the member at ${peerUrl} is still in the member list: nothing of it is deleted`,
+      `the member at ${peerUrl} is still in the member list, so its pod and volume are not deleted`,
     );
 }
 

@@ -70,7 +70,7 @@ function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null
   if (what !== null) return `the certificate in the Secret ${from} ${what}`;
   const unnamed = hostsOf(view, side).find((host) => certificate.checkHost(host) === undefined);
   if (unnamed !== undefined)
-    return `the certificate in the Secret ${from} is not valid for ${unnamed}, the name of members`;
+    return `the certificate in the Secret ${from} is not valid for ${unnamed}, the members' DNS name`;
   return leadsTo(certificate, splitBundle(chain), splitBundle(bundle))
     ? null
     : `the certificate in the Secret ${from} was not signed by a CA in its ca.crt`;
@@ -83,13 +83,13 @@ function missing(view: ClusterView, leaf: ManagedCertificate, secret: string): s
   if (!observed.served.has(CERTIFICATE.kind))
     return `${what}, and cert-manager, which should create it, is not installed`;
   const said = observed.issuance.get(secret);
-  return said === undefined ? what : `${what}. cert-manager says: ${said}`;
+  return said === undefined ? what : `${what}. cert-manager reports: ${said}`;
 }
 
 function unknownCa(view: ClusterView, leaf: ManagedCertificate, secret: string): string {
   const isPublic = suppliedCa(view.observed, { ...leaf, isServer: false }) !== null;
   if (isPublic)
-    return `a public CA has signed the certificate in the Secret ${secret}: between members it would admit every holder of a public certificate. ${REMEDIES.useOwnCa()}`;
+    return `a public CA has signed the certificate in the Secret ${secret}: the members would accept any publicly issued certificate as a peer's. ${REMEDIES.useOwnCa()}`;
   if (!isByCertManager(view, leaf)) return missing(view, leaf, secret);
   return `the issuer of the Secret ${secret} does not return its CA: ${REMEDIES.nameCaSecret(leaf.side)}`;
 }
@@ -107,9 +107,7 @@ function wrongWith(
   if (observed.now < Date.parse(certificate.validFrom))
     return `is not valid before ${certificate.validFrom}`;
   try {
-    return certificate.checkPrivateKey(createPrivateKey(key))
-      ? null
-      : "does not belong to its tls.key";
+    return certificate.checkPrivateKey(createPrivateKey(key)) ? null : "does not match its tls.key";
   } catch {
     return "has a tls.key that cannot be read";
   }

@@ -9,7 +9,7 @@ export const REMEDIES = {
   raiseHeap: (): string =>
     `set a larger heap with the variable NODE_OPTIONS=--max-old-space-size=MIB of the container ${CONTAINER} in spec.podTemplate, and keep its memory limit at twice that or more`,
   shrinkKeys: (): string => "delete keys and compact",
-  deleteKeys: (): string => "delete keys, and the repair is tried again within an hour",
+  deleteKeys: (): string => "delete keys; the operator retries the repair within an hour",
   raiseVolumeSize: (): string => "raise spec.storage.size",
   raiseQuota: (): string => "raise spec.server.quotaBackend",
   repairAutomatically: (): string => "set spec.repair.mode to Automatic",
@@ -29,7 +29,7 @@ export const REMEDIES = {
     "Delete the cluster, and create it again with another source",
   createWithoutClaims: (): string =>
     "Delete this cluster and its volume claims, and create it again",
-  createFromVolumeSnapshot: (): string => "create one with it in spec.bootstrap",
+  createFromVolumeSnapshot: (): string => "create a cluster that specifies it in spec.bootstrap",
   restoreIntoNewCluster: (): string => "restore a backup into a new cluster",
   restoreBackup: (): string => "restore a backup with a QuorateTask",
   deleteForeignClaims: (): string => "delete the claims that you do not need, and their pods",
@@ -38,32 +38,32 @@ export const REMEDIES = {
   restoreJournal: (): string => "restore the ConfigMap",
   deleteJournal: (): string => "delete it",
   removeStranger: (): string => "Remove it with quorate ctl member remove if you do not need it",
-  createReplaceTask: (): string => "create a QuorateTask replaceMember",
+  createReplaceTask: (): string => "create a replaceMember QuorateTask",
   replaceWrongMembers: (): string =>
     "replace the wrong members with QuorateTasks while a correct member leads, since replacements copy the leader's data",
   addMembers: (): string => "add members first",
   renameTask: (): string => "To run it, create a task with another name",
   allowRepeat: (annotation: string): string =>
     `delete it and create it from a manifest with the annotation ${annotation}: "true"`,
-  addPassword: (): string => "add it, until then authentication does not change",
-  correctSpec: (): string => "Correct the spec or set it back",
+  addPassword: (): string => "add it; authentication settings do not change until you do",
+  correctSpec: (): string => "Correct or revert the spec",
   retryRollout: (annotation: string): string =>
-    `try again with another value of the annotation ${annotation}`,
+    `retry by changing the value of the annotation ${annotation}`,
   goToVersion: (minor: string): string => `go to ${minor} first`,
-  allowDowngrade: (): string => "create a QuorateTask downgrade to it first",
+  allowDowngrade: (): string => "first create a downgrade QuorateTask for that version",
   convertStores: (format: string): string =>
     `set store-format to "${format}" in spec.server.extraArgs`,
   removeFormatFlag: (): string => "remove it from spec.server.extraArgs",
   setVersion: (): string => "set spec.version to it",
   useLayout: (layouts: string): string => `use ${layouts}`,
-  correctTimeZone: (): string => "correct the name, until then no window opens",
-  restartPods: (): string => "delete one pod after the other",
+  correctTimeZone: (): string => "correct the name; no update window opens until you do",
+  restartPods: (): string => "delete the pods one at a time",
   refusePlaintext: (url: string): string =>
     `move them to ${url}, then remove unsafe.acceptPlaintext`,
   useOwnCa: (): string => "Use a CA of your own for spec.tls.peer.issuer",
   nameCaSecret: (side: string): string =>
-    `put that into a Secret as ca.crt, and name it in spec.tls.${side}.issuer.certManager.caSecretRef`,
-  removeRefusal: (): string => "Remove the cause",
+    `store the CA certificate in a Secret as ca.crt, and reference that Secret in spec.tls.${side}.issuer.certManager.caSecretRef`,
+  removeRefusal: (): string => "Fix the cause",
   setSizeBack: (): string => "set storage.size back",
   setPossibleSize: (): string => "Set storage.size to a size that it can provide",
   replaceForSize: (): string =>
@@ -71,21 +71,21 @@ export const REMEDIES = {
   setAttributesClass: (): string => "Set storage.volumeAttributesClassName to another class",
   restartForVolumes: (): string =>
     "If the driver cannot change a volume in use, delete the pods one at a time",
-  followAnother: (): string => "name another one",
+  followAnother: (): string => "specify another cluster",
   createFollowed: (): string => "create it",
   addSecretKeys: (): string => "add it",
-  correctFollow: (): string => "Correct spec.follow; it is tried again every few minutes",
+  correctFollow: (): string => "Correct spec.follow; the operator retries every few minutes",
   demote: (): string => "let it follow the other one: kubectl quorate demote",
   growToThree: (): string => "set spec.replicas to 3",
   replaceEach: (): string => "replace each of them with kubectl quorate replace",
   recoverQuorum: (survivor: string): string =>
-    `create a QuorateTask recoverQuorum with survivor ${survivor} and acknowledgeDataLoss`,
+    `create a recoverQuorum QuorateTask with survivor ${survivor} and acknowledgeDataLoss`,
   recoverCommand: (cluster: string, namespace: string, survivor: string): string =>
     `kubectl quorate recover ${cluster} -n ${namespace} --survivor ${survivor} --acknowledge-data-loss`,
   recoverWithAnother: (): string => "Recover with another survivor",
   beginEmpty: (journal: string): string => `delete the ConfigMap ${journal} to begin without data`,
-  acceptChange: (): string => "Set the spec to what the object has",
+  acceptChange: (): string => "Change the spec to match the object",
   exemptObject: (): string => "exempt the object",
-  installGatewayApi: (): string => "install Gateway API 1.5 or newer, which has its version v1",
+  installGatewayApi: (): string => "install Gateway API 1.5 or newer, which provides TLSRoute v1",
   addHostName: (): string => "add a DNS name to hostNames",
 } as const;

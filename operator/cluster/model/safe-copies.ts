@@ -50,7 +50,7 @@ export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | nu
   if (voters.length >= needed) return null;
   return wait(
     "AwaitReplacement",
-    `${slot.name} is not removed before another member has joined: ${voters.length} of ${needed} members vote`,
+    `${slot.name} will not be removed until another member has joined: ${voters.length} of ${needed} members vote`,
   );
 }
 
@@ -60,7 +60,7 @@ export function unsafeWithout(view: ClusterView, slot: MemberSlot): string | nul
   const other = view.slots.find((each) => isUnsafe(view, each));
   return other === undefined
     ? null
-    : `${slot.name} is not removed: ${other.name} has no safe copy of the data, and must be replaced first`;
+    : `${slot.name} cannot be removed yet: ${other.name} has no safe copy of the data, and must be replaced first`;
 }
 
 function isUnsafe(view: ClusterView, slot: MemberSlot): boolean {

@@ -153,7 +153,7 @@ function waitFor({ action, count, failure, firstAt, lastAt }: Attempts): Wait | 
   if (isUnhealthy && lastAt - firstAt < CONNECTING_MS)
     return wait(
       "AwaitConnections",
-      "the membership changes once the members have been connected for a few seconds",
+      "the membership can change only after the members have been connected for a few seconds",
     );
   if (count < ATTEMPTS_MAX) return null;
   const what = describe(action);

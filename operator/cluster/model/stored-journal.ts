@@ -73,7 +73,7 @@ export function parseJournal(text: string): Journal {
   if (parsed.version !== 1) {
     const version = JSON.stringify(parsed.version);
     throw new JournalError(
-      `the journal has the version ${version}: run the newer operator that wrote it`,
+      `the journal has version ${version}: run the newer operator that wrote it`,
     );
   }
   const missing = PARTS.find((part) => !(Reflect.get(parsed, part) instanceof Object));

@@ -408,7 +408,7 @@ function whyNone(members: ReadonlyMap<string, ObservedMember>): string {
   for (const [name, { boot, state }] of members)
     if (boot.known && boot.value.phase === "Running" && !state.known)
       return `${name}: ${state.why}`;
-  return "no member runs";
+  return "no member is running";
 }
 
 /** Only while members are compared, since each has to read its whole history. */

@@ -91,7 +91,7 @@ export async function refusedClaimChanges(
         { dryRun: true },
       );
       if (!isChanged(patched, change))
-        refused.set(changeKey(change), "this Kubernetes does not have the field");
+        refused.set(changeKey(change), "this Kubernetes cluster does not support the field");
     } catch (thrown) {
       // Any other error, such as of a webhook, is reported when the change itself fails.
       if (!(thrown instanceof KubeError)) throw thrown;

@@ -57,7 +57,7 @@ function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): 
   );
   if (isVoter) return null;
   if (view.journal.surge?.ordinal === ordinal && isLate(view, operation))
-    return "the join takes too long, and the replacement does not depend on it";
+    return "the join is taking too long, and the replacement does not depend on it";
   if (
     neededMembers(view, wanted) <= ordinal &&
     ordinal > 0 &&
@@ -130,12 +130,12 @@ function planPromotion(
           step: "Abandon",
           abandoned: "its disk was lost during the join",
         })
-      : wait("AwaitStart", `${slot.name} has not seen its permission to join yet`);
+      : wait("AwaitStart", `${slot.name} has not received permission to join yet`);
   }
   if (boot.memberId !== id) {
     return wait(
       "AwaitStart",
-      `${slot.name} does not run as member ${id} yet: ${describePod(view, slot)}`,
+      `${slot.name} is not running as member ${id} yet: ${describePod(view, slot)}`,
     );
   }
   if (ticket !== null)

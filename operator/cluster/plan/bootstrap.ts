@@ -100,15 +100,15 @@ function planPriorClaims(
     const claim = silent.claim?.metadata.name ?? "";
     return wait(
       "AwaitPriorClaims",
-      `the claim ${claim} is older than the cluster, and it is not known yet whether it has data: ${describePod(view, silent)}`,
+      `the claim ${claim} is older than the cluster, and the operator does not know yet whether it contains data: ${describePod(view, silent)}`,
     );
   }
   if (holding.length === 0 && copyOf !== undefined) return emptyCopy(view, copyOf);
   const whose = copyOf === undefined ? "an earlier cluster" : `the cluster in namespace ${copyOf}`;
   return stalled(
     "AwaitQuorum",
-    `there are data of ${whose} on ${names}, but its members have no quorum. Wait for the pods, or continue with the newest ` +
-      `disk, and lose what only others have: ${recoveryCommand(view)}`,
+    `found data from ${whose} on ${names}, but its members have no quorum. Wait for the pods, or continue with the newest ` +
+      `disk and lose any writes that only the other disks have: ${recoveryCommand(view)}`,
   );
 }
 
@@ -140,7 +140,7 @@ function planFirstMember(
   if (boot?.phase === "AwaitingTicket" && ticket === null) {
     return stalled(
       "SeedLost",
-      `${first.name} started the cluster and lost its disk before other members joined. Its data are lost. ` +
+      `${first.name} started the cluster and lost its disk before other members joined. Its data is lost. ` +
         REMEDIES.createAgain(),
     );
   }

@@ -91,7 +91,7 @@ function compareHistories(
   for (const slot of members) {
     const found = view.observed.hashes.get(slot.name);
     if (found?.known !== true) {
-      const why = found?.known === false ? found.why : "it was not read yet";
+      const why = found?.known === false ? found.why : "it has not been read yet";
       // The revision may have been compacted, so another one is chosen.
       return view.observed.now > Date.parse(operation.deadline ?? "")
         ? proceed(view, operation, { step: "Choose", revision: null })
@@ -135,7 +135,7 @@ function planDivergentMember(
   if (alarm === undefined)
     return wait(
       "AwaitQuorum",
-      `${divergent.name} differs from the majority, and is replaced when the other members are healthy`,
+      `${divergent.name} differs from the majority, and will be replaced when the other members are healthy`,
     );
   const id = divergent.member?.id ?? null;
   return operation.divergentId === id

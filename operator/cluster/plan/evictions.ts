@@ -70,7 +70,10 @@ function planReservation(
     if (raise.kind !== "wait" || !raise.stalled) return raise;
   }
   return hasUnseenEviction(view, budget)
-    ? wait("AwaitEviction", `${voter.name} is not stopped while a pod may be getting evicted`)
+    ? wait(
+        "AwaitEviction",
+        `${voter.name} will not be stopped while a pod eviction may be in progress`,
+      )
     : null;
 }
 

@@ -27,7 +27,7 @@ export function planFrozen(view: ClusterView): Action | null {
     if (view.spec.replicas === 0) return abort(view, operation, "the cluster is frozen");
   }
   return frozenWait(
-    `the operator leaves it as it is. Delete it when nothing needs it any more, or ${REMEDIES.demote()}`,
+    `the operator no longer changes it. Delete it when you no longer need it, or ${REMEDIES.demote()}`,
   );
 }
 

@@ -31,7 +31,7 @@ function objectionTo(view: ClusterView, operation: Operation, step: Action): str
   if (step.kind === "deletePod") {
     const slot = slotOf(view, step.name);
     return slot !== null && isOnDeletedClaim(view, slot)
-      ? `the pod ${slot.name} is not deleted: its claim is being deleted, so its data would go with it`
+      ? `the pod ${slot.name} will not be deleted: its claim is being deleted, so deleting the pod would destroy its data`
       : null;
   }
   if (step.kind !== "memberRemove") return null;
@@ -64,7 +64,7 @@ export function deletedClaimsWait(view: ClusterView): Wait | null {
     ? `Repairs are manual: ${first}${REMEDIES.replaceEach()}`
     : "The operator replaces them one at a time, while there is a quorum and room for a new pod";
   const message =
-    `the claims of ${deleted.map(({ name }) => name).join(", ")} are being deleted, and their data go when their pods stop: ` +
+    `the claims of ${deleted.map(({ name }) => name).join(", ")} are being deleted, and their data will be lost when their pods stop: ` +
     `do not delete these pods or drain their nodes. ${next}`;
   const isAtRisk = voters - deleted.length < quorumOf(voters);
   return isManual || isAtRisk ? stalled("ClaimsDeleted", message) : wait("ClaimsDeleted", message);

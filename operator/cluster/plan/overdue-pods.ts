@@ -56,7 +56,7 @@ function isLongOverdue({ observed: { now }, spec }: ClusterView, pod: Pod): bool
 
 function describeFinalizers({ metadata }: Pod): string {
   const { name, finalizers = [] } = metadata;
-  return `the pod ${name} was deleted and is kept by ${finalizers.join(", ")}: ${REMEDIES.removeFinalizer()}`;
+  return `the pod ${name} was deleted, but is blocked by the finalizer ${finalizers.join(", ")}: ${REMEDIES.removeFinalizer()}`;
 }
 
 function describeNode(view: ClusterView, slot: MemberSlot, pod: Pod): string {
@@ -65,12 +65,12 @@ function describeNode(view: ClusterView, slot: MemberSlot, pod: Pod): string {
   const cluster = view.observed.cluster.metadata.name;
   const others =
     slot.member !== null && canRemove(view, slot)
-      ? `. To have an empty member in its place: ${REMEDIES.replaceMember(cluster, name)}`
+      ? `. To replace it with an empty member: ${REMEDIES.replaceMember(cluster, name)}`
       : "";
   if (view.observed.readyNodes.has(node))
-    return `the node ${node} does not stop the pod ${name}, which was deleted: see kubectl describe pod ${name}${others}`;
+    return `the node ${node} has not stopped the deleted pod ${name}: see kubectl describe pod ${name}${others}`;
   return (
-    `the node ${node} does not answer, so Kubernetes does not start ${name} anywhere else. If the machine is off, say so with one of: ` +
+    `the node ${node} does not answer, so Kubernetes will not start ${name} anywhere else. If the machine is off, run one of these commands: ` +
     `${REMEDIES.taintNode(node)}, ${REMEDIES.deleteNode(node)}, ` +
     `${REMEDIES.forcePodDeletion(name)}${others}`
   );

@@ -86,7 +86,7 @@ function verify(view: ClusterView, operation: Operation<"MovePeers">, slot: Memb
   if (view.observed.now - Date.parse(seenAt) < intervalMs)
     return wait(
       "SeeAgain",
-      `all members are healthy with the new URL of ${slot.name}, and are checked once more`,
+      `all members are healthy with the new URL of ${slot.name}; the operator will check them once more`,
       intervalMs,
     );
   return proceed(view, operation, { step: "ChooseMember", current: null, seenAt: null });
@@ -118,6 +118,6 @@ function awaitHealthy(view: ClusterView, next: MemberSlot | null): Action | null
 
 function awaitBackup({ observed }: ClusterView): Action | null {
   return isBackupReading(observed)
-    ? wait("AwaitBackup", "a backup reads from a member at its current URL")
+    ? wait("AwaitBackup", "a backup is reading from a member at its current URL")
     : null;
 }

@@ -234,7 +234,7 @@ interface Walk {
 export function plan(observed: ObservedState, admit: Admit = (action) => action): Action {
   if (isTerminating(observed.cluster)) return attempt(admit, planDeletion(observed));
   if (observed.cluster.spec.paused === true)
-    return wait("Paused", "spec.paused is true: nothing is changed", 60_000);
+    return wait("Paused", "spec.paused is true: the operator makes no changes", 60_000);
   if (observed.journal === null) return attempt(admit, planClusterCreation(observed));
   const view = buildView(observed, observed.journal.document);
   const adoption = planJournalAdoption(view);
@@ -280,7 +280,7 @@ function planStep(walk: Walk, operation: Operation): Action {
   const next = (isHeld ? walk.held : null) ?? attempt(walk.admit, wanted);
   if (next.kind !== "wait") return next;
   const isStuck = wanted.kind !== "wait";
-  const why = `the spec changed while the operation waited: ${next.message}`;
+  const why = `the spec changed while the operation was waiting: ${next.message}`;
   // What is done while the operation waits, also in its place.
   const meanwhile: readonly Decision[] = [
     // The journal counts the attempts at a transfer that does not work.
@@ -380,6 +380,6 @@ function withDeadline(view: ClusterView, operation: Operation, action: Wait): Wa
   return {
     ...action,
     stalled: true,
-    message: `${operation.type} takes longer than expected: ${action.message}`,
+    message: `${operation.type} is taking longer than expected: ${action.message}`,
   };
 }

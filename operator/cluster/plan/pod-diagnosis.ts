@@ -34,7 +34,7 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   if (waiting !== undefined) {
     // For a container that keeps failing the kubelet only says how long it waits, so its last output is better.
     const why = lastOutput(before?.message) || lastOutput(waiting.message);
-    return `its container waits: ${waiting.reason ?? "no reason given"}${why}`;
+    return `its container is waiting: ${waiting.reason ?? "no reason given"}${why}`;
   }
   const ended = container?.state?.terminated;
   if (ended !== undefined)
@@ -42,19 +42,21 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   const found = view.observed.members.get(slot.name);
   if (boot !== null && boot.phase === "Running" && boot.reason === "") {
     const silent = [found?.state, found?.linearizableRead].find((read) => read?.known === false);
-    if (silent?.known === false) return `it runs, but: ${silent.why}`;
-    return view.memberList === null ? "it runs, but has no quorum" : "it runs, but is behind";
+    if (silent?.known === false) return `it is running, but a request to it failed: ${silent.why}`;
+    return view.memberList === null
+      ? "it is running, but has no quorum"
+      : "it is running, but is behind";
   }
   if (
     boot?.phase === "AwaitingTicket" &&
     boot.memberId === null &&
     boot.reason.includes("no ticket")
   )
-    return "its disk is empty, and it waits for the operator to let it join";
+    return "its disk is empty, and it is waiting for the operator to let it join";
   if (boot !== null)
     return boot.reason === "" ? `it is ${boot.phase}` : `it is ${boot.phase}: ${boot.reason}`;
   if (before !== undefined && !hasComeBack(pod))
-    return `its container exited with code ${before.exitCode} and runs again${lastOutput(before.message)}`;
+    return `its container exited with code ${before.exitCode} and was restarted${lastOutput(before.message)}`;
   if (found?.boot.known === false) return `it does not answer: ${found.boot.why}`;
   return "its state is not known yet";
 }

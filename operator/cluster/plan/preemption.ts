@@ -34,7 +34,7 @@ export function planRepairPreemption(
     planReplacementStart(view);
   const urgent = repair?.kind === "journal" ? repair.document.operation : null;
   if (urgent == null || subjectOf(urgent) === subjectOf(operation)) return null;
-  const why = `${urgent.type} is more urgent; the operation waited: ${message}`;
+  const why = `${urgent.type} is more urgent; the operation was waiting: ${message}`;
   return operation.type === "AddMember"
     ? proceed(view, operation, { step: "Abandon", abandoned: why })
     : abort(view, operation, why);
@@ -74,10 +74,11 @@ export function planTurnOfAnother(
   if (!isDue || !mayEnd) return null;
   const { observed, journal } = view;
   const isUpToDate = (observed.cluster.metadata.generation ?? 0) <= journal.accepted.generation;
-  if (!isUpToDate) return abort(view, operation, `the spec has changed; it waited: ${message}`);
+  if (!isUpToDate)
+    return abort(view, operation, `the spec has changed; the operation was waiting: ${message}`);
   // What it has added to the cluster must be removed first.
   if (operation.type === "AddMember" && slotOf(view, operation.member)?.member != null) return null;
-  const why = `another operation had its turn; this one waited: ${message}`;
+  const why = `another operation took over; this one was waiting: ${message}`;
   const ended: ClusterView = {
     ...view,
     journal: {

@@ -122,7 +122,7 @@ export function planQuorumRecoveryStep(
 ): Action {
   const survivor = slotOf(view, operation.member);
   if (survivor === null || survivor.pod === null)
-    return wait("AwaitPod", `${operation.member}, which is to survive, has no pod`);
+    return wait("AwaitPod", `${operation.member}, the chosen survivor, has no pod`);
   const { boot } = survivor;
   if (boot === null || boot.usedNonce !== operation.nonce || boot.memberId === null)
     return planSurvivorStart(view, operation, survivor);
@@ -164,7 +164,7 @@ function planSurvivorStart(
         "AwaitSurvivor",
         `${name} cannot continue alone: ${why}. ${REMEDIES.recoverWithAnother()}, or ${REMEDIES.restoreBackup()}`,
       )
-    : wait("AwaitSurvivor", `${name} does not continue alone yet: ${why}`);
+    : wait("AwaitSurvivor", `${name} has not recovered as a single member yet: ${why}`);
 }
 
 /** Deletes the acknowledged claims. It does not wait for pods, since their node may be dead. */

@@ -13,6 +13,10 @@ export function planRecreatePodStep(
   if (pod === null || pod.metadata.uid !== operation.podUid || isTerminating(pod))
     return finish(view, "Done", `the pod ${operation.member} was recreated`);
   if (isReady(pod))
-    return finish(view, "Abandoned", `the pod ${operation.member} became ready without it`);
+    return finish(
+      view,
+      "Abandoned",
+      `the pod ${operation.member} became ready without being recreated`,
+    );
   return { kind: "deletePod", name: pod.metadata.name, uid: operation.podUid };
 }

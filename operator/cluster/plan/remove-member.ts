@@ -43,12 +43,13 @@ function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: Me
   const alarm = alarmAgainstRemoval(view);
   if (alarm !== null)
     return finish(view, "Abandoned", `the alarm ${alarm.alarm} must be handled first`);
-  if (isBackupReading(view.observed)) return wait("AwaitBackup", "a backup reads from a member");
+  if (isBackupReading(view.observed))
+    return wait("AwaitBackup", "a backup is reading from a member");
   if (!canRemove(view, slot)) {
     const remaining = view.voters.length - 1;
     return stalled(
       "AwaitQuorum",
-      `${slot.name} is not removed: ${quorumOf(remaining)} of the other ${remaining} voters must be healthy`,
+      `${slot.name} cannot be removed yet: ${quorumOf(remaining)} of the other ${remaining} voters must be healthy`,
     );
   }
   return transferLeadership(view, operation, slot) ?? { kind: "memberRemove", id: member.id };

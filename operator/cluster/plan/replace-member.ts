@@ -41,13 +41,16 @@ function remove(
       remaining === 0
         ? `it is the only voter: ${REMEDIES.restoreBackup()}`
         : `${quorumOf(remaining)} of the other ${remaining} voters must be healthy`;
-    return stalled("AwaitQuorum", `${slot.name} is not removed (${operation.reason}): ${why}`);
+    return stalled(
+      "AwaitQuorum",
+      `${slot.name} cannot be removed yet (${operation.reason}): ${why}`,
+    );
   }
   // A member with a deleted claim may still be healthy, until its pod stops.
   const isServing =
     operation.reason === "Asked" || (operation.reason === "ClaimDeleted" && mayServe(view, slot));
   if (isServing && isBackupReading(view.observed))
-    return wait("AwaitBackup", "a backup reads from a member");
+    return wait("AwaitBackup", "a backup is reading from a member");
   if (operation.reason === "Asked" && view.leader?.name === slot.name) {
     const target = view.slots.find(({ isHealthy, name }) => isHealthy && name !== slot.name);
     const targetId = target?.member?.id;

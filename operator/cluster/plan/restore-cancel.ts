@@ -41,7 +41,7 @@ export function wasDown({ observed }: ClusterView, { startedAt }: Operation<"Res
 export function reasonNotToStop(view: ClusterView): string | null {
   const [deleted] = votersOnDeletedClaims(view);
   if (deleted !== undefined)
-    return `the claim of ${deleted.name} is being deleted, so its data would go with its pod`;
+    return `the claim of ${deleted.name} is being deleted, so stopping its pod would destroy its data`;
   const first = slotOf(view, firstMemberOf(view));
   if (first === null) return null;
   const needed = `the restore needs the volume of ${first.name}`;

@@ -59,7 +59,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
     case "running": {
       const detour = planDetour(view, operation, check, "deleteCheckJob");
       if (detour !== null) return detour;
-      const note = check.note || ((check.idleMs ?? 0) > SOURCE_MS ? "its pod does not start" : "");
+      const note = check.note || ((check.idleMs ?? 0) > SOURCE_MS ? "its pod has not started" : "");
       // Without a problem the check may take as long as a large snapshot needs.
       if (note !== "" && isLate)
         return recordResult(

@@ -28,7 +28,7 @@ import { REMEDIES } from "../model/remedies.ts";
 import { TASK_DELETED, firstMemberOf, isCanceled, startAgain } from "./restore-cancel.ts";
 import { planDetour, planRelay } from "./restore-relay.ts";
 
-export const ONLY_NEW = `a VolumeSnapshot can only be the beginning of a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
+export const ONLY_NEW = `a VolumeSnapshot can only be restored into a new cluster: ${REMEDIES.createFromVolumeSnapshot()}`;
 
 export function planRestoreJob(view: ClusterView, operation: Operation<"Restore">): Action {
   const { observed } = view;
@@ -87,7 +87,8 @@ function planFailedJob(
     return proceed(view, operation, { step, stage: undefined });
   if (stage === "Build") return startAgain(view, operation, message);
   // Its pod may still write to the volume, so no other one may start.
-  if (reason === NODE_LOST) return stalled("PodNotStopped", `the restore cannot go on: ${message}`);
+  if (reason === NODE_LOST)
+    return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
   if ((inPlace ? harmless : lasting) && !isCorrected(view, operation))
     return fail(view, operation, reason, message);
   // The network may forbid the relay, and a node that can mount both volumes may have been added since.

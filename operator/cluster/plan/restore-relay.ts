@@ -58,6 +58,6 @@ function planWithoutRelay(view: ClusterView, operation: Operation<"Restore">): A
     return proceed(view, operation, { step, verdict: { refusal } });
   if (stage === "Build") return startAgain(view, operation, refusal);
   return stepMs(view, operation) < RETRY_MS
-    ? stalled("AwaitJob", `${refusal}. It is tried again every five minutes`)
+    ? stalled("AwaitJob", `${refusal}. The operator retries every five minutes`)
     : proceed(view, operation, { step, isRelayed: false, lacksOperatorImage: false });
 }

@@ -94,8 +94,8 @@ export function firstRestore(
 
 /** Progress, for the status of the task. */
 export function restoreStage({ journal }: ClusterView, operation: Operation<"Restore">): string {
-  if (operation.restored !== null) return "the cluster starts with the restored data";
-  if (operation.stage === "Replace") return "the restored data replace the old data";
+  if (operation.restored !== null) return "the cluster is starting with the restored data";
+  if (operation.stage === "Replace") return "the old data is being replaced with the restored data";
   return isBeforeStop(journal, operation)
     ? "the snapshot is being verified while the members run"
     : "the members are stopped, and the snapshot is being restored";

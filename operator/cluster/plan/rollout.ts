@@ -63,7 +63,7 @@ export function planRolloutStart(view: ClusterView): Action | null {
   if (resizeFrom === null && !mayRestartNow(view))
     return wait(
       "AwaitWindow",
-      `${outdated.length} pods are outdated and wait for the next update window`,
+      `${outdated.length} pods are outdated and are waiting for the next update window`,
       60_000,
     );
   const growth = resizeFrom === null ? awaitLargerQuota(view) : null;
@@ -143,7 +143,7 @@ function planCurrentPod(
 ): Action {
   const slot = slotOf(view, current.member);
   const pod = slot?.pod ?? null;
-  if (slot === null) return wait("AwaitPod", `${current.member} does not exist any more`);
+  if (slot === null) return wait("AwaitPod", `${current.member} no longer exists`);
   if (pod === null) {
     const why = `${slot.name} has no pod yet${rejectionOf(view, slot)}`;
     return (
@@ -183,7 +183,7 @@ function planCurrentPod(
   if (isMember && view.observed.now - Date.parse(operation.seenAt ?? now) < HEALTHY_MS)
     return wait(
       "SeeAgain",
-      `${slot.name} has restarted and is healthy: the rollout goes on if it still is in a few seconds`,
+      `${slot.name} has restarted and is healthy: the rollout continues if it stays healthy for a few seconds`,
       HEALTHY_MS,
     );
   return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
@@ -258,7 +258,7 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
   const isClear =
     observed.alarms.known && (observed.alarms.value.every(isFreeze) || isQuotaRaised(view));
   if (!isClear) return wait("AwaitAlarms", "an alarm is raised, or the alarms cannot be read");
-  if (isBackupReading(observed)) return wait("AwaitBackup", "a backup reads from a member");
+  if (isBackupReading(observed)) return wait("AwaitBackup", "a backup is reading from a member");
   if (!mayRestartNow(view))
     return wait(
       "AwaitWindow",

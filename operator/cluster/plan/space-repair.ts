@@ -81,7 +81,7 @@ export function planSpaceRepairStep(
     return { kind: "defragment", member: next.slot.name, afterwards };
   }
   if (quotaShare(view) < FULL) return { kind: "disarm", alarm };
-  return finish(view, "Failed", "the data in use fill the database");
+  return finish(view, "Failed", "live data fills the database");
 }
 
 export function planDefragmentStep(view: ClusterView, operation: Operation<"Defragment">): Action {
@@ -116,7 +116,7 @@ function nextToDefragment(
   const slot = left.find(({ name }) => name !== view.leader?.name) ?? left[0];
   if (slot === undefined) return { kind: "none" };
   if (isBackupReading(view.observed))
-    return { kind: "wait", wait: wait("AwaitBackup", "a backup reads from a member") };
+    return { kind: "wait", wait: wait("AwaitBackup", "a backup is reading from a member") };
   const absent = view.slots.find(({ member, isHealthy }) => member !== null && !isHealthy);
   if (absent !== undefined) {
     const why = `${absent.name} is not healthy: ${describePod(view, absent)}`;
@@ -152,10 +152,10 @@ export function isQuotaRaised({ observed, slots, journal }: ClusterView): boolea
 export function spaceRefusal(view: ClusterView): string | null {
   if (spaceAlarms(view).length === 0 || view.journal.operation?.type === "RepairSpace") return null;
   if (view.spec.repair.mode === "Manual")
-    return `the operator may not repair it: ${REMEDIES.repairAutomatically()}`;
+    return `automatic repair is turned off: ${REMEDIES.repairAutomatically()}`;
   const last = view.journal.history.findLast(({ type }) => type === "RepairSpace");
   if (last?.outcome !== "Failed" || isQuotaRaised(view) || quotaShare(view) < FULL) return null;
-  return `the data in use fill the database: ${spaceRemedy(view)}. Or ${REMEDIES.deleteKeys()}`;
+  return `live data fills the database: ${spaceRemedy(view)}. Or ${REMEDIES.deleteKeys()}`;
 }
 
 /** A quota that the spec names does not follow the volumes. */

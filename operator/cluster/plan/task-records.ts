@@ -59,7 +59,7 @@ export function notRepeated(view: ClusterView, task: QuorateTask): TaskProgress 
     // Even if the first one has completed: whoever waits for this one relies on its effect now.
     phase: "Failed",
     reason: "NotRepeated",
-    message: `nothing was done now: ${why}. ${REMEDIES.renameTask()}, or ${REMEDIES.allowRepeat(REPEAT_ANNOTATION)}`,
+    message: `the task was not run: ${why}. ${REMEDIES.renameTask()}, or ${REMEDIES.allowRepeat(REPEAT_ANNOTATION)}`,
   };
 }
 
@@ -70,7 +70,7 @@ function earlierRunOf({ uid, at, phase }: TaskRecord, task: QuorateTask): string
   if (phase !== undefined)
     return `${earlier} and has ${phase === "Complete" ? "completed" : "failed"}`;
   if (uid === null) return LOST;
-  if (uid !== task.metadata.uid) return `${earlier}, and was deleted before it ended`;
+  if (uid !== task.metadata.uid) return `${earlier}, and was deleted before it finished`;
   return task.status?.phase === "Running" ? LOST : null;
 }
 

@@ -140,7 +140,7 @@ export function planRecoveryPreemption(
     !hasTrait(operation, "startsOrStops") &&
     Date.parse(available.lastTransitionTime) < Date.parse(task.metadata.creationTimestamp ?? "");
   if (!isForThisOutage && findCondition(conditions, "QuorumLost")?.status !== "True") return null;
-  return abort(view, operation, `the quorum was lost while the operation waited: ${message}`);
+  return abort(view, operation, `the quorum was lost while the operation was waiting: ${message}`);
 }
 
 /** Abandons an operation for a more urgent one. */
@@ -246,12 +246,12 @@ function beginRecovery(view: ClusterView, task: QuorateTask): Action {
   if (slot.boot === null && (end === null || !saysDamage(end)))
     return wait(
       "AwaitSurvivor",
-      `${survivor} does not answer, so it is not known what its disk has`,
+      `${survivor} does not answer, so the contents of its disk are unknown`,
     );
   if (slot.boot?.memberId === null && slot.boot.phase === "Starting")
     return wait("AwaitSurvivor", `${survivor} has not read its disk yet`);
   if (slot.boot?.memberId === null)
-    return refuse(view, task, `the disk of ${survivor} has no data of a member`);
+    return refuse(view, task, `the disk of ${survivor} contains no member data`);
   return beginQuorumRecovery(view, slot, task.metadata.uid ?? "");
 }
 

@@ -34,7 +34,7 @@ export function planTlsMigrationStart(view: ClusterView): Action | null {
   if (step.kind === "none" || step.kind === "roll" || journal.failed !== null) return null;
   if (view.memberList === null || updateRevision(view) === null) return null;
   if (isBackupReading(observed))
-    return wait("AwaitBackup", "a backup reads from a member at its current URL");
+    return wait("AwaitBackup", "a backup is reading from a member at its current URL");
   if (step.kind === "switch") {
     if (journal.pinned.transport === "Plaintext" && missingCertificate(view) !== null) return null;
     return write(view, { pinned: { ...journal.pinned, transport: step.to } });
@@ -64,7 +64,7 @@ export function planTlsMigrationWait(view: ClusterView): Action | null {
   if ((step.kind === "none" && !isBehind) || view.journal.failed !== null) return null;
   return wait(
     "AwaitRestarts",
-    `the members must restart before the next step to or from TLS, and update.strategy is Manual: ${REMEDIES.restartPods()}`,
+    `the members must restart to continue turning TLS on or off, and update.strategy is Manual: ${REMEDIES.restartPods()}`,
     30_000,
   );
 }

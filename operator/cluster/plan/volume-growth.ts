@@ -18,7 +18,7 @@ const CHANGE_MS = 600_000;
 /** How long a rollout waits for volumes. Some grow only when their pod restarts. */
 const ROLLOUT_DELAY_MS = 180_000;
 const WAIT_MS = 10_000;
-const IN_USE = `The events of the claim say more. ${REMEDIES.restartForVolumes()}`;
+const IN_USE = `See the claim's events for details. ${REMEDIES.restartForVolumes()}`;
 
 /**
  * Changes the next claim that differs from the newest spec. Also asked while an operation waits, since it may wait because of a
@@ -62,7 +62,7 @@ export function planVolumeGrowthStep(
   const set = view.observed.statefulSet;
   if (set !== null && set.metadata.uid === operation.statefulSetUid) {
     return isTerminating(set)
-      ? wait("AwaitStatefulSet", "the StatefulSet is being recreated around its pods")
+      ? wait("AwaitStatefulSet", "the StatefulSet is being recreated while its pods keep running")
       : { kind: "orphanStatefulSet", uid: operation.statefulSetUid };
   }
   return finish(view, "Done", `new volumes have ${view.spec.storage.size}`);

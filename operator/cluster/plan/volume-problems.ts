@@ -36,7 +36,7 @@ export function pendingChange(
     (claim) => !isInfeasible(claim) && requestOf(claim) >= quantityOf(size),
   );
   if (growing[0] !== undefined) {
-    const text = `volumes that still grow to ${size}: ${namesOf(growing)}${keptQuota(view)}`;
+    const text = `volumes that are still being expanded to ${size}: ${namesOf(growing)}${keptQuota(view)}`;
     return { claim: growing[0], text };
   }
   const modified = memberClaims(view).filter(
@@ -47,7 +47,7 @@ export function pendingChange(
       status.modifyVolumeStatus.status !== "Infeasible",
   );
   if (modified[0] === undefined) return null;
-  const text = `volumes that still change to the attributes of ${attributes}: ${namesOf(modified)}`;
+  const text = `volumes that are still being changed to the attributes of ${attributes}: ${namesOf(modified)}`;
   return { claim: modified[0], text };
 }
 
@@ -77,7 +77,7 @@ function refusedGrowth(view: ClusterView): string | null {
     return `Kubernetes refuses to resize ${names}${kept}: ${first.why}. ${REMEDIES.removeRefusal()}, or ${REMEDIES.setSizeBack()}`;
   const storageClass = view.observed.claims.get(first.name)?.spec?.storageClassName ?? "";
   return (
-    `the storage class ${storageClass} does not let volumes grow: ${names} cannot be resized${kept}. ` +
+    `the storage class ${storageClass} does not allow volume expansion: ${names} cannot be resized${kept}. ` +
     REMEDIES.replaceForSize()
   );
 }

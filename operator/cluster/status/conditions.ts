@@ -161,13 +161,13 @@ function buildStalled(
   const isWell = problems.length === 0 && degraded.status === "False";
   const what =
     problems.length === 0
-      ? "members are not healthy, as the condition Degraded says"
+      ? "some members are unhealthy (see the Degraded condition)"
       : messageOf(problems);
   return condition(
     "Stalled",
     false,
     "None",
-    isWell ? "no action needed" : `this may pass without help: ${what}`,
+    isWell ? "no action needed" : `this may resolve on its own: ${what}`,
   );
 }
 
@@ -236,7 +236,7 @@ function buildTopology(
       "TopologySatisfied",
       null,
       "ZonesUnknown",
-      "nodes have no zones, or the operator may not read them",
+      "the nodes have no zone labels, or the operator is not allowed to read nodes",
     );
   const [zone, count] = heaviest;
   return voters > 2 && count >= quorumOf(voters)
@@ -285,7 +285,10 @@ function buildTls(
     );
   if (phase === null) return condition("TLSReady", true, "Issued", "all certificates are valid");
   const at = new Date(phase.at).toISOString();
-  const then = phase.step === "SignWithNew" ? "the new one signs from" : "the old one until";
+  const then =
+    phase.step === "SignWithNew"
+      ? "and the new one starts signing at"
+      : "and the old one stays trusted until";
   return condition("TLSReady", true, "ReplacingAuthority", `two CAs are trusted, ${then} ${at}`);
 }
 
@@ -319,18 +322,18 @@ function buildQuorumLost(
       "QuorumLost",
       false,
       "Transient",
-      "there is no quorum now, and it is not reported as lost yet",
+      "there is no quorum at the moment, but it is not considered lost yet",
     );
   const pending = view.slots.some(({ pod }) => pod === null || pod.status?.phase === "Pending");
   const best = bestSurvivor(view);
   const hint =
     best === null
-      ? "no member reports what its disk has"
+      ? "no member has reported the contents of its disk"
       : `if the others are lost for good, ${REMEDIES.recoverQuorum(best.name)}: the cluster then continues with its data`;
   return condition(
     "QuorumLost",
     true,
     pending && !isEmptied ? "Transient" : "Suspected",
-    `${isEmptied ? "too many voters have empty disks" : "a majority of the voters does not answer"}; ${hint}`,
+    `${isEmptied ? "too many voters have empty disks" : "a majority of the voters are not responding"}; ${hint}`,
   );
 }

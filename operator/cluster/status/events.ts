@@ -133,6 +133,11 @@ function newFences(
     if (isFenced(member) === wasFenced) return [];
     return wasFenced
       ? [{ reason: "MemberUnfenced", message: `${name} may serve again` }]
-      : [{ reason: "MemberFenced", message: `${name} serves nothing; its pod and volume stay` }];
+      : [
+          {
+            reason: "MemberFenced",
+            message: `${name} has stopped serving; its pod and volume are kept`,
+          },
+        ];
   });
 }

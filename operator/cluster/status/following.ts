@@ -27,7 +27,7 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
   const { operation } = journal;
   if (operation?.type === "Restore" && operation.source.followed !== undefined) {
     const progress = action.kind === "wait" ? `: ${action.message}` : "";
-    const message = `the first member gets a snapshot of the other cluster${progress}`;
+    const message = `the first member is copying a snapshot of the other cluster${progress}`;
     return {
       condition: condition("Following", false, "Seeding", message),
       status: { phase: "Seeding" },
@@ -36,8 +36,11 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
   if (!following.known) {
     const [reason, message] =
       view.spec.replicas === 0
-        ? (["Hibernating", "spec.replicas is 0: nothing is followed"] as const)
-        : (["NoAnswer", `no member tells how far it has followed: ${following.why}`] as const);
+        ? (["Hibernating", "spec.replicas is 0: following is paused"] as const)
+        : ([
+            "NoAnswer",
+            `could not get the replication status from any member: ${following.why}`,
+          ] as const);
     return { condition: condition("Following", null, reason, message), status: before ?? null };
   }
   const [phase, holds, reason, message] = judge(following.value);
@@ -82,8 +85,7 @@ function judge({ phase, problem, lagMs, needsSeed }: FollowReport): Judgment {
   if (phase === "Switching")
     return ["Switching", true, "Switching", "this cluster is about to take over"];
   if (problem !== "") return ["Following", false, "SourceFails", problem];
-  if (lagMs === null)
-    return ["Following", false, "Behind", "it is not known yet how far this cluster is behind"];
+  if (lagMs === null) return ["Following", false, "Behind", "the replication lag is not known yet"];
   return lagMs > BEHIND_MS
     ? ["Following", false, "Behind", "this cluster is more than a minute behind"]
     : ["Following", true, "UpToDate", "every change arrives within seconds"];

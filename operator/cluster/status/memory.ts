@@ -15,7 +15,12 @@ export function buildMemoryPressure(view: ClusterView | null): ClusterCondition<
   if (killed !== null) return { type, status: "True", reason: "OutOfMemory", message: killed };
   const near = view === null ? null : keysMessage(view);
   if (near !== null) return { type, status: "True", reason: "KeysNearLimit", message: near };
-  return { type, status: "False", reason: "None", message: "no member is known to lack memory" };
+  return {
+    type,
+    status: "False",
+    reason: "None",
+    message: "no member is known to be low on memory",
+  };
 }
 
 /** Without the size of the keys, which changes with every write. */

@@ -99,8 +99,8 @@ function storageClassMessage(view: ClusterView): string | null {
   const isEmpty = view.slots.every((slot) => slot.claim?.status?.phase !== "Bound");
   const other = isEmpty ? `, or ${REMEDIES.applyWithAnotherClass()}` : "";
   return name === undefined
-    ? `claims get no volume, because they name no StorageClass and there is no default: ${REMEDIES.createDefaultClass()}${other}`
-    : `claims get no volume, because the StorageClass ${name} does not exist or has no provisioner: ${REMEDIES.createStorageClass(name)}${other}`;
+    ? `the claims cannot be bound, because they specify no StorageClass and there is no default: ${REMEDIES.createDefaultClass()}${other}`
+    : `the claims cannot be bound, because the StorageClass ${name} does not exist or has no provisioner: ${REMEDIES.createStorageClass(name)}${other}`;
 }
 
 /** Without a member that has data there is no member list, and so no repair that would report it. */
@@ -119,7 +119,7 @@ function lostQuorumMessage(view: ClusterView): string | null {
   const names = emptiedMajority(view).map(({ name }) => name);
   return names.length === 0 || bestSurvivor(view) === null
     ? null
-    : `the quorum cannot return, because the disks of ${names.join(", ")} are empty. To continue with the newest data that are left: ${recoveryCommand(view)}`;
+    : `the cluster cannot regain its quorum, because the disks of ${names.join(", ")} are empty. To continue with the newest remaining data: ${recoveryCommand(view)}`;
 }
 
 function spaceProblem(view: ClusterView): Problem[] {

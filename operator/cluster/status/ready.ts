@@ -127,6 +127,6 @@ function buildHibernating(view: ClusterView, problems: readonly Problem[]): Read
     "Ready",
     holds,
     "Hibernating",
-    `${zero}: the pods have stopped, and the volumes stay`,
+    `${zero}: the pods have stopped, and the volumes are kept`,
   );
 }

@@ -8,8 +8,8 @@ import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/space-repair.ts";
 export function buildSpaceLow(view: ClusterView | null): ClusterCondition<"SpaceLow"> {
   const isFull = view !== null && spaceAlarms(view).length > 0;
   if (view === null || (!isFull && quotaShare(view) < SPACE_LOW))
-    return condition("SpaceLow", false, "None", "no member is known to lack space");
-  const what = isFull ? "has reached" : `takes ${SPACE_LOW * 100}% or more of`;
+    return condition("SpaceLow", false, "None", "no member is known to be low on space");
+  const what = isFull ? "has reached" : `uses ${SPACE_LOW * 100}% or more of`;
   const look = `see kubectl quorate usage ${view.observed.cluster.metadata.name}`;
   const message = `the database ${what} its quota${fillerText(view)}: ${look}, and ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
   return condition("SpaceLow", true, isFull ? "NoSpace" : "NearQuota", message);

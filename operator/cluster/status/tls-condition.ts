@@ -81,7 +81,7 @@ function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"T
       : ["AcceptingPlaintext", `${stageOf(view)}; clients continue to use ${now} until then`];
   const after =
     wanted === "Tls"
-      ? `those without TLS are rejected after the last restarts; unsafe.acceptPlaintext accepts them for longer`
+      ? `those without TLS are rejected after the last restarts; with unsafe.acceptPlaintext, they are still accepted`
       : `those without TLS are accepted until unsafe.acceptPlaintext is removed`;
   return [
     "TurningTLSOn",
@@ -95,7 +95,7 @@ function stageOf(view: ClusterView): string {
   const { transport } = view.journal.pinned;
   const behind = view.slots.filter((slot) => (slot.transport ?? transport) !== transport);
   if (behind.length > 0)
-    return `members restart one at a time: ${behind.map(({ name }) => name).join(", ")} must still restart`;
+    return `members are restarting one at a time: ${behind.map(({ name }) => name).join(", ")} must still restart`;
   const step = transportStepOf(view);
   switch (step.kind) {
     case "switch":

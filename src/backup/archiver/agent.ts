@@ -255,7 +255,7 @@ export class ArchiveAgent {
     }
     state.onSuccess("time");
     if (time.now() - (this.#untimedAtMs ?? time.now()) > UNTIMED_MS_MAX)
-      upkeep.onBreak("the times of the log are known again");
+      upkeep.onBreak("log timestamps are available again");
     this.#untimedAtMs = null;
   }
 
@@ -299,7 +299,7 @@ export class ArchiveAgent {
       this.#clocks,
     );
     await upkeep.enter(null, firstIndex);
-    logger.info({ folder: archive.objects.uri(folder), firstIndex }, "the archive begins");
+    logger.info({ folder: archive.objects.uri(folder), firstIndex }, "started a new archive");
     const position = { index: firstIndex - 1, term: 0, hash: UNKNOWN_HASH };
     this.#writer = this.#writerAfter(archived, { position, mark: null, tailMarks: [] });
     return this.#writer;
@@ -370,7 +370,7 @@ export class ArchiveAgent {
     state.enter(index);
     state.gaps++;
     const missing = { from: index + 1, to: firstIndex - 1 };
-    logger.warn(missing, "entries are missing in the archive: the cluster no longer has them");
+    logger.warn(missing, "entries are missing from the archive: the cluster no longer has them");
   }
 
   /** The disks of the cluster were replaced by older ones, and its log goes on in another way. */
@@ -395,5 +395,5 @@ export class ArchiveAgent {
 }
 
 function noContact(endpoint: string): ClientError {
-  return new ClientError("unavailable", `${endpoint} has no contact to its cluster`);
+  return new ClientError("unavailable", `${endpoint} has lost contact with its cluster`);
 }

@@ -77,7 +77,7 @@ export class ArchiveStore {
     if (isHeld === true) return true;
     const uri = this.objects.uri(key);
     throw isHeld === null
-      ? new TransferError("StoreFailed", `${uri} was read back with other content than was stored`)
+      ? new TransferError("StoreFailed", `${uri} does not match what was written to it`)
       : new TransferError(
           "StoreConflict",
           `${uri} has the log of another cluster with the same id: give each cluster a folder of its own (--path)`,

@@ -98,7 +98,7 @@ export class Bases {
       if (index === 0)
         throw new TransferError(
           "Misconfigured",
-          `${source.member.name} does not say which log entries its snapshot has: upgrade it`,
+          `${source.member.name} does not report which log entries its snapshot includes: upgrade it`,
         );
       const uid = randomBytes(4).toString("hex");
       const folder = baseFolder(history, index, uid);
@@ -152,7 +152,7 @@ export class Bases {
       return true;
     } catch (thrown) {
       nullIfDamaged(thrown);
-      log(`${archive.objects.uri(base.folder)} is damaged, so the snapshot before it stays`);
+      log(`${archive.objects.uri(base.folder)} is damaged, so the previous snapshot is kept`);
       return false;
     }
   }
@@ -164,7 +164,9 @@ export class Bases {
         await archive.objects.delete(key, signal);
       } catch (thrown) {
         if (!isRetained(thrown)) throw thrown;
-        log(`the store retains ${archive.objects.uri(key)}: it is deleted after a later snapshot`);
+        log(
+          `the store retains ${archive.objects.uri(key)}: deletion will be retried after a later snapshot`,
+        );
         return deleted;
       }
     }

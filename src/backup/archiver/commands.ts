@@ -65,7 +65,7 @@ const runAgent = command(
 const status = command(
   {
     words: "status",
-    help: "prints from when to when the archive can be restored",
+    help: "prints the time range that can be restored from the archive",
     flags: { ...CLUSTER_ID, ...COMMON },
   },
   async (options, { signal, now }) => {

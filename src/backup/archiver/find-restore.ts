@@ -27,7 +27,7 @@ export interface Found {
   readonly manifest: Manifest;
 }
 
-const NAME_ONE = "name one with --cluster-id, or with clusterID in the source of the restore";
+const NAME_ONE = "specify one with --cluster-id, or with clusterID in the source of the restore";
 
 /** Like `lineageOf`, but rejects with "NotFound" if the cluster was never archived here: the others may be any clusters then. */
 export async function findSpans(
@@ -40,7 +40,7 @@ export async function findSpans(
   if (clusterId !== null && ids.length > 0 && !ids.includes(clusterId))
     throw new TransferError(
       "NotFound",
-      `${archive.objects.uri(archive.folder)} has no archive of the cluster ${clusterId}, only of ${ids.join(", ")}: if those are the data that you want, ${NAME_ONE}`,
+      `${archive.objects.uri(archive.folder)} has no archive of the cluster ${clusterId}, only of ${ids.join(", ")}: if that is the data that you want, ${NAME_ONE}`,
     );
   return await lineageOf(archive, histories, clusterId, signal);
 }
@@ -63,7 +63,7 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   if (target.kind === "end" && (await goesOn(wanted, span, histories)))
     throw lacking(
       wanted,
-      `its newest log has no snapshot yet. What comes before ends at ${timeText(span.toMs)} with revision ${span.revision}: name that revision to restore it`,
+      `its newest log has no snapshot yet. The earlier history ends at ${timeText(span.toMs)} with revision ${span.revision}: specify that revision to restore it`,
     );
   let found: Found | null = null;
   for (const base of span.run.bases.toReversed()) {
@@ -73,7 +73,7 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
     if (await isBefore(found, wanted)) break;
   }
   // Between the first snapshot and the first mark after it, only the restore itself can tell.
-  if (found === null) throw lacking(wanted, "its snapshots were deleted meanwhile");
+  if (found === null) throw lacking(wanted, "its snapshots were deleted in the meantime");
   return found;
 }
 
@@ -154,6 +154,6 @@ function whatThereIs(
   const more =
     clusterId === null || others.length === 0
       ? ""
-      : `. It also has clusters that do not lead to this one (${others.join(", ")}): to restore those, ${NAME_ONE}`;
+      : `. It also has clusters that are not predecessors of this one (${others.join(", ")}): to restore those, ${NAME_ONE}`;
   return lacking(wanted, `it has ${ranges.join(", and ")}${more}`);
 }

@@ -140,7 +140,7 @@ export class LogWriter {
     const { last } = this.#timeline;
     this.#builder = new SegmentBuilder(clusterId, segment.last, 0);
     this.#timeline = new Timeline(last === null ? null : { ...last, unixMs: 1, isUntimed: true });
-    onBreak("the archive has times that are in the future");
+    onBreak("the archive has timestamps in the future");
   }
 
   /** Waits for the part that is being stored. */

@@ -79,7 +79,7 @@ export class MemberWatch {
     if (this.#wrongMs === null) return null;
     return new TransferError(
       "Misconfigured",
-      `the clock of ${reader.endpoint} shows ${timeText(this.#wrongMs)} and that of the archiver ${timeText(time.wall())}, or one of them was set by more than ${SKEW_MS_MAX / 2000} s just now: until they agree, changes can be restored by their revision only`,
+      `the clock of ${reader.endpoint} shows ${timeText(this.#wrongMs)} and that of the archiver ${timeText(time.wall())}, or one of them just jumped by more than ${SKEW_MS_MAX / 2000} s: until they agree, changes can be restored only by revision`,
     );
   }
 

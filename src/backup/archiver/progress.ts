@@ -34,8 +34,10 @@ export class Progress {
     const time = `${STUCK_MS / 60_000} minutes`;
     const calls = [...this.#calls].filter(({ movedAtMs }) => isStuck(movedAtMs));
     return [
-      ...(isStuck(this.#movedAtMs) ? [`the log was neither read nor asked for in ${time}`] : []),
-      ...calls.map(({ key }) => `a request for ${key} has neither moved nor failed in ${time}`),
+      ...(isStuck(this.#movedAtMs)
+        ? [`the archiver has not tried to read the log for ${time}`]
+        : []),
+      ...calls.map(({ key }) => `a request for ${key} has made no progress for ${time}`),
     ];
   }
 

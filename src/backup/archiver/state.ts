@@ -30,12 +30,12 @@ export type Work = "log" | "store" | "time" | "snapshot" | "review" | "deletion"
 export const PROBLEMS: Readonly<Record<Work, string>> = {
   log: "cannot read the log of the cluster",
   store: "cannot store the log",
-  time: "cannot tell the times of the log",
+  time: "cannot determine the log's timestamps",
   snapshot: "cannot store a snapshot",
-  review: "cannot find out what can be restored",
+  review: "cannot determine what can be restored",
   deletion: "cannot delete what is older than the window",
-  tail: "cannot store until when nothing was written",
-  proof: "cannot read the result of the last proof",
+  tail: "cannot record that nothing was written recently",
+  proof: "cannot read the result of the last test restore",
 };
 
 /** What a ping has told: at this time the cluster had nothing after this entry. */

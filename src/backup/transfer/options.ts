@@ -79,7 +79,7 @@ export function targetFlags(options: FlagValues<typeof TARGET>): string[] {
 export function restoreTargetOf(options: FlagValues<typeof TARGET>): RestoreTarget {
   const [time, revision] = [options["to-time"], options["to-revision"]];
   if (time !== null && revision !== null)
-    misconfigured("--to-time and --to-revision exclude each other: leave one out");
+    misconfigured("--to-time and --to-revision are mutually exclusive: remove one");
   if (time !== null) return { kind: "time", unixMs: timeOf("--to-time", time) };
   return revision === null ? { kind: "end" } : { kind: "revision", revision };
 }
@@ -129,12 +129,12 @@ async function openPlainStore(options: StoreOptions): Promise<ObjectStore> {
   const directory = options["store-dir"];
   if (directory !== null) {
     if (options.store !== null)
-      misconfigured("--store-dir and --store exclude each other: leave one out");
+      misconfigured("--store-dir and --store are mutually exclusive: remove one");
     return new ClaimStore(directory);
   }
   if (options.store === null && options["s3-bucket"] === null)
     misconfigured(
-      "--s3-bucket is missing: name a bucket, a directory with --store-dir, or another --store",
+      "--s3-bucket is missing: specify a bucket, a directory with --store-dir, or another --store",
     );
   switch (options.store ?? "s3") {
     case "s3":

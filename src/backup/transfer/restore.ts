@@ -102,7 +102,7 @@ export async function runRestore(options: RestoreOptions): Promise<RestoreResult
 export async function runReplace(target: Target): Promise<RestoreResult> {
   const marker = await readMarker(target.dataDir);
   if (marker?.nonce !== target.nonce)
-    throw new TransferError("NotFound", `there are no restored data in ${workDirOf(target)}`);
+    throw new TransferError("NotFound", `there is no restored data in ${workDirOf(target)}`);
   return await replaceData(target, marker);
 }
 
@@ -136,12 +136,12 @@ async function rejectIfInUse({ snapshot, dataDir, inPlace }: RestoreOptions): Pr
   if (snapshot === null && !isFull)
     throw new TransferError(
       "NotFound",
-      `the volume has no data in ${dataDir}: name a VolumeSnapshot of a member's volume`,
+      `the volume has no data in ${dataDir}: specify a VolumeSnapshot of a member's volume`,
     );
   if (snapshot === null || inPlace || !isFull) return;
   throw new TransferError(
     "VolumeInUse",
-    `${dataDir} contains data of a member: restoring a new cluster needs an empty volume`,
+    `${dataDir} already contains a member's data: restoring a new cluster needs an empty volume`,
   );
 }
 
@@ -219,7 +219,7 @@ async function swap(options: Target, dropsPrevious: boolean): Promise<void> {
   const aside = asideOf(options);
   // The work directory stays until the marker says "done". Without it, the old data would pass for the restored ones.
   if (!(await exists(dirname(built))))
-    throw new TransferError("NotFound", `the restored data in ${built} were deleted`);
+    throw new TransferError("NotFound", `the restored data in ${built} was deleted`);
   if (!(await exists(built))) return;
   if (await exists(dataDir)) {
     if (await exists(aside))

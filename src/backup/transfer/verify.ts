@@ -73,6 +73,6 @@ export async function verifySnapshot(
 ): Promise<VerifiedSnapshot> {
   let read: VerifiedSnapshot | null = null;
   await drain(readSnapshot(store, key, expected, signal, (found) => (read = found)));
-  if (read === null) throw new TransferError("Failed", `${store.uri(key)} was not read to its end`);
+  if (read === null) throw new TransferError("Failed", `${store.uri(key)} was not read completely`);
   return read;
 }

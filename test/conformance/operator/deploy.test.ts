@@ -224,7 +224,7 @@ describe("npm run deploy", () => {
     ]);
     assert.equal(code, 1);
     assert.ok(
-      output.includes(`does not get the image ${PUSHED}: unauthorized\nThe nodes must reach`),
+      output.includes(`cannot pull the image ${PUSHED}: unauthorized\nThe nodes must reach`),
       output,
     );
     assert.doesNotMatch(

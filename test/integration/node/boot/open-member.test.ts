@@ -218,7 +218,11 @@ describe("opening a member on a failing file system", () => {
       }
       chmodSync(join(own, part), mode);
       const message = await asNobody(() => refusal(own));
-      assert.match(message, /^user \d+ may not use .*: change its owner or mode/, part);
+      assert.match(
+        message,
+        /^user \d+ has no permission to use .*: change its owner or mode/,
+        part,
+      );
       chmodSync(join(own, part), 0o700);
       assert.equal(await asNobody(() => keysOf(own)), KEYS, part);
     }
@@ -234,10 +238,10 @@ describe("opening a member on a failing file system", () => {
     for (const path of [file, below, inhabited]) {
       assert.match(
         await refusal(path),
-        /is a file, or lies below one, .*: choose another directory/,
+        /it or one of its parents is a file: choose another directory/,
       );
     }
-    assert.match(await refusal(join(home, "d"), `--wal-dir=${file}`), /file is a file, /);
+    assert.match(await refusal(join(home, "d"), `--wal-dir=${file}`), /file must be a directory, /);
     assert.match(
       await refusal(join(home, "n".repeat(300))),
       /path .* is too long for the file system: choose a shorter/,

@@ -53,7 +53,7 @@ describe("a client", () => {
       await scene.opened(scene.clientSettings("--client-cert-allowed-cn=other")),
     );
     assert.match(await scene.asked(strict), /Error/);
-    assert.ok(scene.logged(/no allowed common name/));
+    assert.ok(scene.logged(/not have an allowed common name/));
   });
 
   it("needs a certificate for one of the allowed host names, where the common name does not count", async () => {
@@ -61,7 +61,7 @@ describe("a client", () => {
       await scene.opened(scene.clientSettings("--client-cert-allowed-hostname=client,a.b.example")),
     );
     assert.match(await scene.asked(url), /Error/);
-    assert.ok(scene.logged(/no allowed host name/));
+    assert.ok(scene.logged(/not valid for any allowed host name/));
     scene.pki.client = issue(scene.pki.authority, {
       commonName: "star",
       names: ["*.b.example"],

@@ -77,7 +77,7 @@ describe("invalid files at the start", () => {
     [
       "another key",
       () => scene.pki.replace("server.key", scene.pki.peer.key),
-      /^--key-file=\S+ does not belong to the certificate in \S+server.pem$/,
+      /^--key-file=\S+ does not match the certificate in \S+server.pem$/,
     ],
     [
       "an expired certificate",
@@ -185,7 +185,7 @@ describe("a reload", () => {
     });
     scene.pki.replace("server.pem", next.certificate);
     await until("the error in the log", 5_000, () =>
-      scene.logged(/keeping the old ones.*does not belong to the certificate/),
+      scene.logged(/keeping the old ones.*does not match the certificate/),
     );
     assert.equal((await scene.pki.get(url)).serial, before);
     assert.equal(credentials.failures, 1);
@@ -349,6 +349,6 @@ describe("a certificate that expires soon", () => {
     await scene.opened(scene.clientSettings());
     assert.ok(scene.logged(/a certificate expires soon.*"use":"cert-file"/));
     assert.ok(!scene.logged(/expires soon.*trusted-ca-file/));
-    assert.ok(scene.logged(/names no host, so that clients cannot verify it/));
+    assert.ok(scene.logged(/contains no host names, so clients cannot verify it/));
   });
 });

@@ -351,7 +351,7 @@ describe("a QuorateBackup", () => {
     await sandbox.settle(at("kv-1"));
     const message = async (): Promise<string> =>
       (await sandbox.backup("kv-1")).status?.message ?? "";
-    assert.match(await message(), /no pod yet: kubectl describe job kv-1-backup/);
+    assert.match(await message(), /no pod yet: see kubectl describe job kv-1-backup/);
     const pod = await sandbox.endPod("kv-1-backup", { exitCode: 0 });
     const unschedulable = { type: "PodScheduled", status: "False", reason: "Unschedulable" };
     const conditions = [{ ...unschedulable, message: "untolerated taint" }];
@@ -361,7 +361,7 @@ describe("a QuorateBackup", () => {
     await sandbox.cluster.delete(POD, at(pod));
     sandbox.setJob("kv-1-backup", "Failed", "DeadlineExceeded");
     await sandbox.settle(at("kv-1"));
-    assert.match(await message(), /DeadlineExceeded; until then: .*untolerated taint/);
+    assert.match(await message(), /DeadlineExceeded; last status: .*untolerated taint/);
   });
 
   it("runs again if its result was lost with its pod", async () => {
@@ -579,7 +579,7 @@ describe("a QuorateBackup on a machine that is off", () => {
     await strand(sandbox, "kv-1-backup");
     const { phase, message = "" } = (await sandbox.backup("kv-1")).status ?? {};
     assert.equal(phase, "Failed");
-    assert.match(message, /the node off does not stop the pod kv-1-backup-stranded/);
+    assert.match(message, /the node off has not stopped the deleted pod kv-1-backup-stranded/);
     await sandbox.settle(at("kv-1"));
     await sandbox.person.delete(QUORATE_BACKUP, at("kv-1"));
     await sandbox.settle(at("kv-1"));

@@ -208,7 +208,7 @@ describe("a QuorateBackupSchedule", () => {
     assert.deepEqual(await names(sandbox), ["kv-20260105-060000"]);
     assert.match(
       (await sandbox.schedule("kv")).status?.message ?? "",
-      /waits until the previous one has ended/,
+      /is waiting for the previous one to finish/,
     );
     done = true;
     await end(sandbox, hangs);

@@ -390,7 +390,7 @@ describe("a QuorateUser", () => {
     assert.deepEqual([absent.status, absent.reason], ["False", "ClusterNotFound"]);
     await create("first", { userName: "shared" });
     const second = await create("second", { userName: "shared" });
-    assert.match(second.message, /QuorateUser first already stands for the user shared/);
+    assert.match(second.message, /QuorateUser first already manages the user shared/);
     await make(SECRET, "taken", { data: {} });
     assert.equal((await create("taken")).reason, "ForeignObject");
     const unknown = await create("roles", { roles: ["auditors"] });

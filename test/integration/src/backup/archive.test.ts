@@ -187,7 +187,7 @@ describe("an archive", () => {
       await refuses(has, "two", "--to-time=2026-12-19T12:01:41Z");
       await refuses(/does not have revision 900: it has 11 to 61$/, "two", "--to-revision=900");
       await refuses(
-        /exclude each other/,
+        /are mutually exclusive/,
         "two",
         "--to-revision=9",
         "--to-time=2026-12-19T12:00:09Z",
@@ -341,7 +341,7 @@ describe("an archive", () => {
     await history.snapshot();
     rmSync(history.write(10));
     history.write(10);
-    await refuses(/its newest log has no snapshot yet.* with revision 11: name that/, "open");
+    await refuses(/its newest log has no snapshot yet.* with revision 11: specify that/, "open");
   });
 
   describe("of several clusters", () => {
@@ -370,9 +370,9 @@ describe("an archive", () => {
       const [eu, us] = [await archived("both", 0xen, 0, 60), await archived("both", 0xan, 20, 50)];
       assert.equal((await restored("both --cluster-id=e"))[0], eu);
       assert.equal((await restored("both --cluster-id=a"))[0], us);
-      await refuses(/clusters a and e were archived there at the same time: name one/, "both");
+      await refuses(/clusters a and e were archived there at the same time: specify one/, "both");
       await refuses(/at the same time/, "both", time(40));
-      await refuses(/do not lead to this one \(e\)/, "both --cluster-id=a", time(10));
+      await refuses(/are not predecessors of this one \(e\)/, "both --cluster-id=a", time(10));
       await refuses(/no archive of the cluster b, only of/, "both --cluster-id=b");
     });
 

@@ -90,7 +90,7 @@ describe("a member that joins a cluster", () => {
     }
     const other = await search(`https://127.0.0.1:${port}`, "https://127.0.0.1:7002");
     assert.ok(other.kind === "missing" && other.answered);
-    assert.match(other.reason, /does not name the peer URLs of this member/);
+    assert.match(other.reason, /does not list the peer URLs of this member/);
   });
 
   it("does not take the ID of a member that it knows as another, whatever their names resolve to", async () => {

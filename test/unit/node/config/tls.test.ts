@@ -207,7 +207,7 @@ peer-transport-security:${side}`;
         "--client-cert-allowed-cn=x",
         "--client-cert-allowed-hostname=y",
       ],
-      /exclude each other: remove one/,
+      /are mutually exclusive: remove one/,
     ],
     [[...LISTEN, "--auto-tls", "--self-signed-cert-validity=0"], /must be at least 1/],
     [["--cipher-suites=NONE"], /--cipher-suites: 'NONE' is not a known cipher suite/],

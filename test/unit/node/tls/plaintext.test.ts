@@ -57,7 +57,7 @@ describe("connections without TLS", () => {
     assert.equal(scene.lines.length, 100);
     assert.deepEqual(scene.lines[0], {
       level: "info",
-      message: "a host connects without TLS",
+      message: "a host connected without TLS",
       fields: { side: "client", host: "[::1]" },
     });
   });

@@ -103,6 +103,6 @@ describe("Google Cloud Storage and Azure Blob Storage", () => {
     };
     const bad = [{ ...key, private_key: "none" }, { ...key, type: "authorized_user" }, elsewhere];
     for (const json of ["", "{}", "null", ...bad.map((each) => JSON.stringify(each))])
-      await assert.rejects(open(json), /store the JSON file that Google gives out/, json);
+      await assert.rejects(open(json), /use the JSON key file from Google/, json);
   });
 });

@@ -64,14 +64,14 @@ describe("kubectl quorate archive", () => {
 
   it("shows the cluster's status if the archive does not answer, and why", async () => {
     assert.match(await stage.run("archive", "kv"), /to 2026-05-04T03:01:01Z \(60s ago\).* never/);
-    assert.match(stage.noted.join("\n"), /may be a minute old, .*: its pod does not run/);
+    assert.match(stage.noted.join("\n"), /may be up to a minute old, .*: its pod is not running/);
   });
 
   it("does not wait for an archive that is silent", async () => {
     await startPod();
     stage.fake.servers.set("kv-archive-1:8080", () => new Duplex({ read() {}, write() {} }));
     assert.match(await stage.run("archive", "kv", "--timeout=1"), /to 2026-05-04T03:01:01Z/);
-    assert.match(stage.noted.join("\n"), /does not answer/);
+    assert.match(stage.noted.join("\n"), /could not be reached/);
   });
 
   it("shows what is wrong", async () => {
@@ -111,8 +111,8 @@ describe("kubectl quorate restore from the archive", () => {
   });
 
   it("takes one moment, and times only with their zone", async () => {
-    await assert.rejects(restored(), /name one moment/);
-    await assert.rejects(restored("--backup=b", "--revision=1"), /name one moment/);
+    await assert.rejects(restored(), /specify one restore point/);
+    await assert.rejects(restored("--backup=b", "--revision=1"), /specify one restore point/);
     await assert.rejects(restored("--at=2026-05-04 05:00:01"), /has no time zone/);
   });
 });

@@ -146,7 +146,7 @@ describe("a command of the plugin for the operator", () => {
     await assert.rejects(stage.run("backup", "kv"), /--store STORE/);
     await assert.rejects(
       stage.run("backup", "kv", "--store", "a", "--claim", "b"),
-      /name one destination/,
+      /specify one destination/,
     );
   });
 

@@ -34,7 +34,10 @@ describe("kubectl quorate demote", () => {
     await stage.addCluster("kv");
     await assert.rejects(stage.run("demote", "kv", "--to=west"), /kubectl quorate switch/);
     stage.fake.setStatus(QUORATE_CLUSTER, ref, { conditions: [FROZEN] });
-    await assert.rejects(stage.run("demote", "kv"), /name the cluster that has taken over: --to/);
+    await assert.rejects(
+      stage.run("demote", "kv"),
+      /specify the cluster that has taken over: --to/,
+    );
     assert.equal(await followed(), undefined);
   });
 });

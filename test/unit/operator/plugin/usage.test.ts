@@ -76,7 +76,7 @@ describe("usage errors of kubectl quorate", () => {
       on: { manager: "kubectl-quorate", verb: "logs" },
       error: new KubeError("notFound", 'pods "kv-7" not found'),
     });
-    await assert.rejects(stage.run("logs", "kv", "kv-7"), /no log could be read/);
+    await assert.rejects(stage.run("logs", "kv", "kv-7"), /could not read any log/);
   });
 
   it("--timeout takes seconds or a duration", () => {

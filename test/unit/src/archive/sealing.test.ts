@@ -46,7 +46,7 @@ describe("a sealed file", () => {
 
   it("is rejected if anything was changed, moved or cut off", () => {
     const sealed = seal(randomBytes(2 * BLOCK + 5));
-    const changed = { code: "corruption", message: /was changed or cut off/ };
+    const changed = { code: "corruption", message: /was modified or truncated/ };
     for (const at of [16, 30, 70, 76, 76 + BLOCK, sealed.length - 1]) {
       const copy = Buffer.from(sealed);
       copy[at] ^= 1;

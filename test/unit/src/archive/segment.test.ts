@@ -75,7 +75,10 @@ describe("a segment of the log", () => {
   it("names the release problem if a newer one wrote it", () => {
     const bytes = encodeSegment(CLUSTER, START, [], []);
     bytes.writeUInt32BE(2, 4);
-    assert.throws(() => decodeSegmentHead(bytes), /format version 2, this release reads version 1/);
+    assert.throws(
+      () => decodeSegmentHead(bytes),
+      /format version 2, but this release reads version 1/,
+    );
   });
 });
 
@@ -117,7 +120,7 @@ describe("the segments of one log", () => {
   it("may begin within a segment, after the last entry of a snapshot", () => {
     const [abc] = segments("abc", 3);
     assert.equal(textOf(new SegmentChain(2, 1).add(abc)), "3c");
-    assert.throws(() => new SegmentChain(2, 9).add(abc), /its entry 2 is not the one/);
+    assert.throws(() => new SegmentChain(2, 9).add(abc), /its entry 2 does not match/);
   });
 
   it("are refused if one is missing", () => {
@@ -137,7 +140,10 @@ describe("the segments of one log", () => {
     for (const other of [c, axc]) {
       const chain = new SegmentChain(0, 0);
       chain.add(ab);
-      assert.throws(() => chain.add(other), /continues another log: its entry 2 is not the one/);
+      assert.throws(
+        () => chain.add(other),
+        /belongs to a different log: its entry 2 does not match/,
+      );
     }
     const chain = new SegmentChain(0, 0);
     chain.add(ab);

@@ -181,7 +181,7 @@ describe("a restore with the archived log", () => {
     await refuses(/is before the snapshot, which ends with revision/, all, "--to-revision=7");
     await refuses(/is after the end of the log, .* and revision \d+/, all, "--to-revision=900000");
     await refuses(/has no time zone/, all, "--to-time=2026-12-19T12:00:00");
-    await refuses(/exclude each other/, all, "--to-revision=7", `--to-time=${timeAt(4)}`);
+    await refuses(/are mutually exclusive/, all, "--to-revision=7", `--to-time=${timeAt(4)}`);
     await refuses(/need --log/, "--to-revision=7");
     await refuses(/does not exist/, `--log=${log}/none`);
     await refuses(/holds no archived log/, `--log=${folder.path}`);
@@ -198,7 +198,7 @@ describe("a restore with the archived log", () => {
     await refuses(missing, `--log=${gap}`, `--to-time=${timeAt(22)}`);
     await refuses(missing, `--log=${gap}`, `--to-revision=${moments[40]?.revision}`);
     rmSync(join(gap, segmentAt(0)));
-    await refuses(/lacks the entries \d+ to \d+, which follow the snapshot/, `--log=${gap}`);
+    await refuses(/is missing entries \d+ to \d+, which follow the snapshot/, `--log=${gap}`);
   });
 
   it("names a damaged segment, and what can be restored in spite of it", async () => {
@@ -211,7 +211,7 @@ describe("a restore with the archived log", () => {
     assert.equal((await restore(`--log=${bad}`, `--to-time=${timeAt(27)}`)).code, 0);
     const { stderr } = await restore(`--log=${bad}`);
     assert.ok(stderr.includes(`${path}: it does not match the checksum`), stderr);
-    assert.match(stderr, /what was written until 2026-12-19T12:00:30Z can be restored\n$/);
+    assert.match(stderr, /writes up to 2026-12-19T12:00:30Z can be restored\n$/);
   });
 
   it("notices that the log belongs to another cluster", async () => {
@@ -223,7 +223,10 @@ describe("a restore with the archived log", () => {
     const dataDir = join(target.path, "data");
     const args = ["snapshot", "restore", foreign, `--log=${log}`, `--data-dir=${dataDir}`];
     const { stderr } = await command(args);
-    assert.match(stderr, /the log does not belong to this snapshot: after entry \d+ the data have/);
+    assert.match(
+      stderr,
+      /the log does not belong to this snapshot: after entry \d+ the data is at/,
+    );
     assert.equal(existsSync(dataDir), false);
   });
 

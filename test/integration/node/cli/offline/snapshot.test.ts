@@ -221,7 +221,7 @@ describe("quorate snapshot restore rejects, and writes nothing", () => {
       "a file that was altered",
       Buffer.concat([altered, withDigest(database).subarray(-32)]),
       1,
-      /altered/,
+      /modified/,
       [],
     ],
     ["a file that is not a database", withDigest(foreign), 1, /not an etcd database/, []],
@@ -244,7 +244,7 @@ describe("quorate snapshot restore rejects, and writes nothing", () => {
       "a member that is not in the cluster",
       withDigest(database),
       2,
-      /--initial-cluster does not name/,
+      /--initial-cluster does not include/,
       ["--initial-cluster=b=http://127.0.0.1:1"],
     ],
     [
@@ -324,7 +324,7 @@ describe("quorate snapshot restore reports", () => {
       "  cluster          a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
       "  cluster's token  etcd-cluster (default)",
       "",
-      "Restore the same file for b, with the same --initial-cluster, unless that is done.",
+      "Restore the same file for b, with the same --initial-cluster, if you have not already.",
       "Start this member:",
       "",
       `  npx quorate --name=a --data-dir=${at.dataDir} --listen-peer-urls=http://10.0.0.1:2380 ` +

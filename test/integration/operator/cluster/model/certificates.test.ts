@@ -191,12 +191,12 @@ describe("the operator's CA", () => {
             sandbox.journal?.history.filter((e) => e.type === "RotateAuthority") ?? [];
           return first !== undefined && reported().reason === "ReplacingAuthority";
         });
-        assert.match(reported().message ?? "", /the new one signs from 20/);
+        assert.match(reported().message ?? "", /the new one starts signing at 20/);
         sandbox.edit({ replicas: 5 });
         await sandbox.time.until("it grows meanwhile", 5 * MINUTE, () => sandbox.isSettled(5));
-        assert.match(reported().message ?? "", /the new one signs from 20/);
+        assert.match(reported().message ?? "", /the new one starts signing at 20/);
         await sandbox.time.run(3 * MINUTE);
-        assert.match(reported().message ?? "", /the old one until 20/);
+        assert.match(reported().message ?? "", /the old one stays trusted until 20/);
         await sandbox.time.until("it is over", 10 * MINUTE, () => reported().reason === "Issued");
         const authority = textOf(sandbox, "kv-ca", "tls.crt");
         const print = new X509Certificate(authority).fingerprint256

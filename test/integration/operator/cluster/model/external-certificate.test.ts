@@ -208,10 +208,7 @@ describe("a cluster with certificates from a user's Secret", () => {
         const past = { notBefore: YEAR.notBefore, notAfter: new Date(Date.UTC(2025, 6, 1)) };
         const [peers = ""] = NAMES;
         const wrong: readonly (readonly [Record<string, string>, RegExp])[] = [
-          [
-            { ...good, "tls.key": company.sign()["tls.key"] ?? "" },
-            /does not belong to its tls\.key/,
-          ],
+          [{ ...good, "tls.key": company.sign()["tls.key"] ?? "" }, /does not match its tls\.key/],
           [{ ...good, "tls.key": "none" }, /has a tls\.key that cannot be read/],
           [{ ...good, "tls.crt": "none" }, /tls\.crt of the Secret mine is not a certificate/],
           [{ ...good, "ca.crt": new Company().certificate }, /not signed by a CA in its/],

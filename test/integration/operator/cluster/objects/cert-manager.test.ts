@@ -57,7 +57,7 @@ describe("a cluster with certificates from cert-manager", () => {
     await withCluster(1, role, { client: { issuer }, peer: { issuer } }, async (sandbox) => {
       await untilReported(
         sandbox,
-        /kv-server-issued does not have .* cert-manager says: the common_name field is required/,
+        /kv-server-issued does not have .* cert-manager reports: the common_name field is required/,
       );
       const certManager = {
         ...ISSUER,
@@ -119,7 +119,7 @@ describe("a cluster with certificates from cert-manager", () => {
     await withCluster(3, silent, { client }, async (sandbox, { company }) => {
       await untilReported(
         sandbox,
-        /name it in spec\.tls\.client\.issuer\.certManager\.caSecretRef/,
+        /reference that Secret in spec\.tls\.client\.issuer\.certManager\.caSecretRef/,
       );
       company.put(sandbox, "company-ca", { "ca.crt": company.certificate });
       const certManager = { ...ISSUER, caSecretRef: { name: "company-ca" } };

@@ -85,7 +85,7 @@ describe("a cluster after a failed rollout", () => {
         stalled?.message ?? "",
         /the rollout to example\.org\/quorate:1\.4\.3 failed: kv-\d/,
       );
-      assert.match(stalled?.message ?? "", /no such thing.*Correct the spec/s);
+      assert.match(stalled?.message ?? "", /no such thing.*Correct or revert the spec/s);
       const reported = ["Ready", "Available", "Degraded", "Updated"].map((type) =>
         sandbox.condition(type),
       );

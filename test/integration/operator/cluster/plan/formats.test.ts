@@ -109,7 +109,7 @@ describe("a return to 0.1.0", () => {
       5,
       async (sandbox) => {
         convert(sandbox);
-        await assertRefused(sandbox, OLD, /create a QuorateTask downgrade/);
+        await assertRefused(sandbox, OLD, /create a downgrade QuorateTask/);
         sandbox.task("down", { downgrade: OLD });
         assert.equal(await change(sandbox, OLD), OLD.version);
       },

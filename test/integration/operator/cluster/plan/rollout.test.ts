@@ -50,7 +50,7 @@ describe("a rollout whose new pod", () => {
     [
       "has failed once and runs again",
       podWith({ state: { running: {} }, lastState: ended }),
-      /exited with code 2 and runs again: unknown flag --x/,
+      /exited with code 2 and was restarted: unknown flag --x/,
     ],
     [
       "is rejected by its peers",
@@ -176,7 +176,7 @@ describe("a downgrade", () => {
       assert.equal(sandbox.cluster.status?.version, "1.5.0");
       sandbox.edit({ version: "1.4.2" });
       await sandbox.time.until("refused", MINUTE, () => sandbox.condition("Stalled") === "True");
-      assert.match(condition(sandbox, "Stalled")?.message ?? "", /create a QuorateTask downgrade/);
+      assert.match(condition(sandbox, "Stalled")?.message ?? "", /create a downgrade QuorateTask/);
       sandbox.task("down", { downgrade: { version: "1.4.2" } });
       await sandbox.time.until("down", 10 * MINUTE, () => sandbox.isSettled(3));
       assert.equal(sandbox.taskStatus("down")?.phase, "Complete");

@@ -113,10 +113,13 @@ describe("a storage class whose volumes cannot grow", () => {
     sandbox.edit({ storage: { size: "16Gi" } });
     await sandbox.time.until("reported", 5 * MINUTE, () => sandbox.condition("Stalled") === "True");
     const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
-    assert.match(stalled?.message ?? "", /class fixed does not let volumes grow: .*QuorateTasks/);
+    assert.match(
+      stalled?.message ?? "",
+      /class fixed does not allow volume expansion: .*QuorateTasks/,
+    );
     await sandbox.time.run(5 * MINUTE);
     const reported = sandbox.events.filter(({ note }) =>
-      note.includes("does not let volumes grow"),
+      note.includes("does not allow volume expansion"),
     );
     assert.deepEqual(
       reported.map(({ type, reason }) => [type, reason]),
@@ -149,7 +152,10 @@ describe("volumes that Kubernetes refuses to resize", () => {
         await sandbox.time.until("moved", 5 * MINUTE, () => {
           return sandbox.taskStatus("move")?.phase === "Complete";
         });
-        assert.match(message(sandbox, "Stalled"), /storage class manual does not let volumes grow/);
+        assert.match(
+          message(sandbox, "Stalled"),
+          /storage class manual does not allow volume expansion/,
+        );
         assert.deepEqual(sandbox.failures, []);
       },
       { ...SERVER, storage: { size: "8Gi", storageClassName: "manual" } },
@@ -182,7 +188,7 @@ describe("the quota of the databases", () => {
       sandbox.volumes.isSlow = true;
       sandbox.edit({ storage: { size: "16Gi" } });
       await sandbox.time.until("growing", MINUTE, () =>
-        message(sandbox, "Reconciling").includes("still grow to 16Gi: data-kv-0, "),
+        message(sandbox, "Reconciling").includes("still being expanded to 16Gi: data-kv-0, "),
       );
       assert.match(message(sandbox, "Reconciling"), /quota of the databases stays at 3276Mi/);
       assert.ok(sandbox.events.some(({ reason }) => reason === "AwaitVolumes"));

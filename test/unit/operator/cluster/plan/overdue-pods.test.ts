@@ -63,7 +63,10 @@ describe("a pod that was deleted and does not go", () => {
     const after = waits({ members });
     assert.equal(after.reason, "AwaitIdle");
     const spec = { repair: { notReadyAfter: "30s" } };
-    assert.match(messageOf({ members, spec }), /kv-2 was deleted and is kept by example.org\/hold/);
+    assert.match(
+      messageOf({ members, spec }),
+      /kv-2 was deleted, but is blocked by the finalizer example.org\/hold/,
+    );
   });
 
   it("does not keep a hibernating cluster from waking", () => {
@@ -98,7 +101,7 @@ describe("a pod that was deleted and does not go", () => {
     assert.match(messageOf({ members, spec }), /the node node-kv-2 does not answer/);
     const readyNodes = new Set(["node-kv-2"]);
     const hung = messageOf({ members, spec, observed: { readyNodes } });
-    assert.match(hung, /node-kv-2 does not stop the pod kv-2/);
+    assert.match(hung, /node-kv-2 has not stopped the deleted pod kv-2/);
     const lonely = [{ leads: true }, { ready: false, boot: null }, off];
     assert.doesNotMatch(messageOf({ members: lonely, spec }), /quorate replace/);
   });

@@ -110,7 +110,7 @@ const CASES: readonly Case[] = [
     claim: "reports after ten minutes that it takes long, and continues to wait",
     check: { kind: "running", note: "" },
     minutes: 90,
-    does: "wait AwaitCheck: Restore takes longer than expected: the snapshot is being verified before the members stop",
+    does: "wait AwaitCheck: Restore is taking longer than expected: the snapshot is being verified before the members stop",
   },
   {
     claim: "reports what the check waits for",

@@ -9,7 +9,7 @@ describe("an archiver", () => {
     const clock = { ms: 0, now: () => clock.ms };
     const progress = new Progress(clock);
     clock.ms = 16 * MINUTE;
-    assert.match(progress.stuck().join(), /the log was neither read nor asked for/);
+    assert.match(progress.stuck().join(), /has not tried to read the log/);
     progress.onTurn();
     assert.deepEqual(progress.stuck(), []);
   });
@@ -33,7 +33,7 @@ describe("an archiver", () => {
       assert.deepEqual(after(10), []);
     }
     const last = chunks.next();
-    assert.match(after(10).join(), /a request for part has neither moved nor failed/);
+    assert.match(after(10).join(), /a request for part has made no progress/);
     hanging.reject(new Error("the store is away"));
     await assert.rejects(last);
     assert.deepEqual(after(60), []);
