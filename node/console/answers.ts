@@ -1,24 +1,26 @@
 /** The report behind each route of `api.ts`. */
-import { hex16 } from "../../src/base/hex.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Client, TlsOptions } from "../../src/client/client.ts";
 import { diagnose } from "../../src/reports/doctor.ts";
 import { readEvents } from "../../src/reports/events.ts";
 import { readHistory } from "../../src/reports/history.ts";
-import { readLevel } from "../../src/reports/key-tree.ts";
+import { type KnownLeases, readLevel } from "../../src/reports/key-tree.ts";
 import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
 import { readLocks } from "../../src/reports/locks.ts";
 import { readOverview } from "../../src/reports/overview.ts";
 import { fromPrintable } from "../../src/reports/report.ts";
-import { readUsage } from "../../src/reports/usage.ts";
+import { readCountedUsage, readUsage } from "../../src/reports/usage.ts";
 import type { UsageBy } from "../../src/reports/usage-report.ts";
-import { showValue } from "../../src/reports/value.ts";
 import { readWatchers } from "../../src/reports/watchers.ts";
-import type { Routes, StoredValue } from "./api.ts";
+import { readWriters } from "../../src/reports/writers.ts";
+import type { Routes, Versions } from "./api.ts";
+import type { Values } from "./values.ts";
 
 const ROWS_MAX = 500;
 const USAGE_ROWS = 100;
 const VERSIONS_MAX = 50;
+/** A member sends the value of each version that it lists. */
+const VERSIONS_BYTES_MAX = 4 * 1024 * 1024;
 /** Each count costs a member processor time, and a page may ask again and again. */
 const USAGE_AGE_MS = 30_000;
 const SINCE_DEFAULT_MS = 86_400_000;
@@ -30,9 +32,17 @@ export interface Viewer {
   readonly tls: TlsOptions | undefined;
   readonly user: string | null;
   readonly showsSecrets: boolean;
+  /** The shell command that gives a key the value that it had at a revision. `key` is printable. */
+  readonly undoCommand: (key: string, revision: number, overwrites: boolean) => string;
 }
 
-interface Request extends Viewer {
+/** What lasts as long as the server. */
+export interface Sources extends Viewer {
+  readonly values: Values;
+  readonly leases: KnownLeases;
+}
+
+interface Request extends Sources {
   readonly signal: AbortSignal;
 }
 
@@ -49,17 +59,25 @@ const ANSWERS: Answers = {
   findings: ({ client, tls, signal }, { sinceUnixMs }) =>
     diagnose(client, { sinceUnixMs, tls, signal }),
   events: ({ client }, { sinceUnixMs }) => readEvents(client, { sinceUnixMs, limit: ROWS_MAX }),
-  keys: ({ client, user, signal }, query) =>
-    readLevel(client, { prefix: query.bytes("prefix"), from: query.bytes("from"), user, signal }),
-  value: (request, query) => readValue(request, query.key),
-  history: ({ client, showsSecrets, signal }, query) => {
-    const [key, beforeRevision] = [query.key, query.number("before")];
-    return readHistory(client, { key, beforeRevision, limit: VERSIONS_MAX, showsSecrets, signal });
-  },
+  keys: ({ client, user, leases, signal }, query) =>
+    readLevel(client, {
+      prefix: query.bytes("prefix"),
+      from: query.bytes("from"),
+      user,
+      leases,
+      signal,
+    }),
+  value: ({ values, signal }, { key }) => values.current(key, signal),
+  history: (request, query) => listVersions(request, query.key, query.number("before")),
+  version: ({ values, signal }, { key, revision }) => values.version(key, revision, signal),
   usage: ({ client, signal }, query) => {
     const chosen = { prefix: query.bytes("prefix"), by: query.by, sinceUnixMs: query.sinceUnixMs };
-    return readUsage(client, { ...chosen, limit: USAGE_ROWS, maxAgeMs: USAGE_AGE_MS, signal });
+    const options = { ...chosen, limit: USAGE_ROWS, maxAgeMs: USAGE_AGE_MS, signal };
+    return readCountedUsage(client, options);
   },
+  usageScan: ({ client, signal }, query) =>
+    readUsage(client, { prefix: query.bytes("prefix"), by: query.by, limit: USAGE_ROWS, signal }),
+  writers: ({ client }, query) => readWriters(client, { prefix: query.bytes("prefix") }),
   leases: ({ client }) => readLeases(client, { limit: ROWS_MAX }),
   endedLeases: ({ client }, { sinceUnixMs }) =>
     readEndedLeases(client, { sinceUnixMs, limit: ROWS_MAX }),
@@ -74,27 +92,36 @@ export function isRoute(name: string): name is keyof Routes {
 /** Rejects with a "configuration" error if the query is invalid. */
 export async function answer(
   name: keyof Routes,
-  viewer: Viewer,
+  sources: Sources,
   query: URLSearchParams,
   signal: AbortSignal,
 ): Promise<unknown> {
-  return await ANSWERS[name]({ ...viewer, signal }, new Query(query));
+  return await ANSWERS[name]({ ...sources, signal }, new Query(query));
 }
 
-/** Serializable, like the tree. */
-async function readValue(request: Request, key: Uint8Array): Promise<StoredValue | null> {
-  const { client, showsSecrets, signal } = request;
-  const row = await client.kv.get(key, { serializable: true, signal });
-  if (row === null) return null;
-  const { createRevision, modRevision, version, lease } = row;
-  const value = await showValue(key, row.value, { showsSecrets });
-  return {
-    value,
-    createRevision,
-    modRevision,
-    version,
-    lease: lease === 0n ? null : hex16(lease),
-  };
+async function listVersions(
+  { client, undoCommand, signal }: Request,
+  key: Uint8Array,
+  beforeRevision: number | null,
+): Promise<Versions> {
+  const bounds = { limit: VERSIONS_MAX, bytesMax: VERSIONS_BYTES_MAX, omitsValues: true };
+  const report = await readHistory(client, { key, beforeRevision, ...bounds, signal });
+  const versions = report.versions.map(({ value: _value, diff: _diff, ...version }, at) => {
+    // The revision at which a version was written may be compacted. The last one before its end is not.
+    const isDeletion = version.kind === "deleted";
+    const ended = isDeletion
+      ? version.revision
+      : (report.versions[at - 1]?.revision ?? beforeRevision);
+    const isStillDeleted = isDeletion && at === 0 && beforeRevision === null;
+    const isLost =
+      isDeletion && at === report.versions.length - 1 && report.nextBeforeRevision === null;
+    return {
+      ...version,
+      undoCommand:
+        ended && !isLost ? undoCommand(report.key.text, ended - 1, !isStillDeleted) : null,
+    };
+  });
+  return { ...report, versions };
 }
 
 class Query {
@@ -112,6 +139,12 @@ class Query {
     const key = this.bytes("key");
     if (key.length > 0) return key;
     throw new QuorateError("configuration", "the query names no key");
+  }
+
+  get revision(): number {
+    const revision = this.number("revision");
+    if (revision !== null) return revision;
+    throw new QuorateError("configuration", "the query names no revision");
   }
 
   get by(): UsageBy | undefined {

@@ -8,6 +8,11 @@ import type { Change, ChangeLine } from "./api.ts";
 
 const LINE_MS = 250;
 const CHANGES_PER_LINE = 100;
+/** A line ends with the key that exceeds this. */
+const KEY_BYTES_PER_LINE = 64 * 1024;
+
+/** Its key becomes text only if the change is sent. */
+type Received = Omit<Change, "key"> & { readonly key: Uint8Array };
 
 /** Resolves when the watch is closed, which `signal` must cause. Rejects if it fails. */
 export async function sendChanges(
@@ -15,19 +20,20 @@ export async function sendChanges(
   response: ServerResponse,
   signal: AbortSignal,
 ): Promise<void> {
-  let changes: Change[] = [];
-  let skipped = 0;
+  let changes: Received[] = [];
+  let received = 0;
   const receiving = watch.run(({ events }) => {
-    const all = changes.length + events.length;
-    const newest = events.slice(-CHANGES_PER_LINE).map(changeOf);
-    changes = [...changes, ...newest].slice(-CHANGES_PER_LINE);
-    skipped += all - changes.length;
+    received += events.length;
+    changes = newestOf([...changes, ...events.slice(-CHANGES_PER_LINE).map(receivedOf)]);
   });
   const send = async (): Promise<void> => {
     for (let isFirst = true; ; isFirst = false) {
       if (isFirst || changes.length > 0) {
-        const line: ChangeLine = { changes, skipped };
-        [changes, skipped] = [[], 0];
+        const line: ChangeLine = {
+          changes: changes.map((change) => ({ ...change, key: shownKey(change.key) })),
+          skipped: received - changes.length,
+        };
+        [changes, received] = [[], 0];
         if (!response.write(`${JSON.stringify(line)}\n`)) await once(response, "drain", { signal });
       }
       await sleep(LINE_MS, null, { signal });
@@ -36,9 +42,15 @@ export async function sendChanges(
   await Promise.race([receiving, send()]);
 }
 
-function changeOf({ kind, isCreate, row }: WatchEvent): Change {
+function newestOf(changes: readonly Received[]): Received[] {
+  let bytes = 0;
+  const last = changes.findLastIndex(({ key }) => (bytes += key.length) > KEY_BYTES_PER_LINE);
+  return changes.slice(Math.max(0, last, changes.length - CHANGES_PER_LINE));
+}
+
+function receivedOf({ kind, isCreate, row }: WatchEvent): Received {
   return {
-    key: shownKey(row.key),
+    key: Buffer.from(row.key),
     kind: kind === "delete" ? "deleted" : isCreate ? "created" : "changed",
     revision: row.modRevision,
     bytes: row.value.length,

@@ -9,14 +9,18 @@ import type { AddressInfo } from "node:net";
 import { QuorateError } from "../../src/base/errors.ts";
 import { isSameSecret } from "../../src/base/secrets.ts";
 import { toClientError } from "../../src/client/error.ts";
+import { KnownLeases } from "../../src/reports/key-tree.ts";
 import { fromPrintable, printable } from "../../src/reports/report.ts";
-import { answer, isRoute, type Viewer } from "./answers.ts";
+import { answer, isRoute, type Sources, type Viewer } from "./answers.ts";
 import type { Failure } from "./api.ts";
 import { type Asset, loadAssets } from "./assets.ts";
 import { sendChanges } from "./changes.ts";
+import { UndecodedError, Values } from "./values.ts";
 
 const API = "/api/";
 const WATCHES_MAX = 16;
+/** Besides the watches. A browser sends six at a time. */
+const REQUESTS_MAX = 32;
 /** With any port, since that of a tunnel may differ. Other names could be resolved to this machine by a foreign site. */
 const LOCAL_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
 const HEADERS = {
@@ -28,13 +32,14 @@ const HEADERS = {
 };
 
 export class ConsoleServer implements AsyncDisposable {
-  readonly #viewer: Viewer;
+  readonly #sources: Sources;
   readonly #assets: ReadonlyMap<string, Asset>;
   readonly #token: string = randomBytes(16).toString("hex");
   readonly #server: Server = createServer(
     (request, response) => void this.#serve(request, response),
   );
   #watches = 0;
+  #requests = 0;
 
   /** A `port` of 0 is any free one. Rejects with the system's error if it cannot listen. */
   static async start(viewer: Viewer, port: number): Promise<ConsoleServer> {
@@ -44,7 +49,8 @@ export class ConsoleServer implements AsyncDisposable {
   }
 
   private constructor(viewer: Viewer, assets: ReadonlyMap<string, Asset>) {
-    this.#viewer = viewer;
+    const values = new Values(viewer.client, viewer.showsSecrets);
+    this.#sources = { ...viewer, values, leases: new KnownLeases() };
     this.#assets = assets;
   }
 
@@ -58,6 +64,7 @@ export class ConsoleServer implements AsyncDisposable {
     const closed = once(this.#server.close(), "close");
     this.#server.closeAllConnections();
     await closed;
+    await this.#sources.values[Symbol.asyncDispose]();
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -87,13 +94,22 @@ export class ConsoleServer implements AsyncDisposable {
     response: ServerResponse,
     signal: AbortSignal,
   ): Promise<void> {
-    if (isRoute(name))
-      return sendJson(response, 200, await answer(name, this.#viewer, query, signal));
+    if (isRoute(name)) {
+      if (this.#requests >= REQUESTS_MAX)
+        return fail(response, 503, `the console is busy with ${REQUESTS_MAX} other requests`);
+      this.#requests++;
+      const answered = answer(name, this.#sources, query, signal).finally(() => this.#requests--);
+      return sendJson(response, 200, await answered);
+    }
     if (name !== "changes") return fail(response, 404, "no such route");
     if (this.#watches >= WATCHES_MAX)
-      return fail(response, 429, `${WATCHES_MAX} pages show live changes already: close one`);
+      return fail(
+        response,
+        429,
+        `${WATCHES_MAX} tabs already show live changes. Close one of them`,
+      );
     const prefix = fromPrintable(query.get("prefix") ?? "");
-    await using watch = this.#viewer.client.watch({ prefix }, { signal });
+    await using watch = this.#sources.client.watch({ prefix }, { signal });
     this.#watches++;
     try {
       await watch.started;
@@ -112,6 +128,7 @@ export class ConsoleServer implements AsyncDisposable {
 
 function statusOf(thrown: unknown): number {
   if (thrown instanceof QuorateError && thrown.code === "configuration") return 400;
+  if (thrown instanceof UndecodedError) return 422;
   return toClientError(thrown).is("permissionDenied") ? 403 : 502;
 }
 

@@ -10,6 +10,7 @@ export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
   "password-worker": "node/auth/password-worker",
   "log-writer-thread": "node/storage/log-writer-thread",
   "sha256-thread": "node/runtime/sha256-thread",
+  "value-thread": "node/console/value-thread",
   "network-thread": "src/grpc/threads/network-thread",
 };
 

@@ -39,6 +39,7 @@ export interface CtlOptions {
     folder: string,
   ) => Promise<Addition>;
   readonly stdio?: StdioOptions;
+  readonly env?: Environment;
   /** Logs in as root with the operator's certificate if the user may read it. A password needs a quorum, and that does not. */
   readonly needsNoQuorum?: boolean;
 }
@@ -61,7 +62,7 @@ export async function runCtl(
   session: Session,
   name: string,
   passed: readonly string[],
-  { prepare, stdio = "inherit", needsNoQuorum = false }: CtlOptions = {},
+  { prepare, stdio = "inherit", env, needsNoQuorum = false }: CtlOptions = {},
 ): Promise<void> {
   const cluster = await clusterOf(session, name);
   const endpoint = cluster.status?.endpoint;
@@ -82,6 +83,7 @@ export async function runCtl(
     const args = passed.toSpliced(1, 0, ...(added?.args ?? []));
     ended = await runLoggedIn(args, logins, stdio, {
       ...withoutConnection(process.env),
+      ...env,
       ...added?.env,
       // grpc-js would print each failed connection.
       GRPC_VERBOSITY: "NONE",
@@ -148,7 +150,7 @@ async function rootLogins(
   if (passwords.length > 0)
     return passwords.map((each) => ({ QUORATECTL_USER: "root", QUORATECTL_PASSWORD: each }));
   const { problem } = givenPassword(secret, []);
-  throw usageError(problem ?? `the Secret ${name} has no password of root: use --user`);
+  throw usageError(problem ?? `the Secret ${name} has no root password: use --user`);
 }
 
 /** Only the members know which of several logins is right. If they accept none, the command reports why. */

@@ -1,4 +1,5 @@
 /** The commands that look inside a cluster. Each is the command of `quorate ctl` with the same name, which declares its flags. */
+import { PLUGIN_CALL_VARIABLE } from "../../src/process/plugin-call.ts";
 import { type PluginCommand, command } from "./command.ts";
 import { type CtlOptions, runCtl } from "./ctl.ts";
 import { archiveAccess } from "./local-archive.ts";
@@ -14,8 +15,14 @@ function passed(
     usage: `CLUSTER ${operands}`.trim() as "CLUSTER",
     help,
     isPassed: true,
-    run: (session, _flags, [name, ...rest]) =>
-      runCtl(session, name, [words, ...rest], { needsNoQuorum: true, ...options }),
+    run(session, { kubeconfig, context }, [name, ...rest]) {
+      const flags = Object.entries({ kubeconfig, context, namespace: session.namespace }).flatMap(
+        ([flag, value]) => (value === null ? [] : [`--${flag}=${value}`]),
+      );
+      const call = ["kubectl", "quorate", "ctl", name, ...flags, "--"];
+      const env = { [PLUGIN_CALL_VARIABLE]: JSON.stringify(call) };
+      return runCtl(session, name, [words, ...rest], { needsNoQuorum: true, env, ...options });
+    },
   });
 }
 
@@ -26,8 +33,9 @@ export const REPORT_COMMANDS: readonly PluginCommand[] = [
   passed("history", "KEY", "shows the versions of a key, also from the archive", {
     prepare: archiveAccess,
   }),
-  passed("locks", "[PREFIX]", "shows who holds each lock, and who waits"),
-  passed("lease", "COMMAND", "lists leases, and tells why they ended"),
-  passed("watchers", "", "shows who watches what, and how far behind"),
+  passed("undo", "KEY", "brings back deleted keys, or the values of a past revision or time"),
+  passed("locks", "[PREFIX]", "shows which client holds each lock, and which are waiting"),
+  passed("lease", "COMMAND", "lists leases, and explains why they ended"),
+  passed("watchers", "", "shows which clients watch which keys, and how far behind they are"),
   passed("console", "", "serves a read-only console for the browser, on this machine"),
 ];

@@ -1,4 +1,5 @@
 /** The keys as a tree of names that end with a slash. A level costs a few reads per entry, however many keys lie below it. */
+import { hash } from "node:crypto";
 import { PermissionType } from "../api/gen/auth.ts";
 import { fromKey, type Key, prefixEnd, successor, toKey } from "../base/bytes.ts";
 import { type Client, ClientError, type KeyRange, type KeyValue } from "../client/client.ts";
@@ -8,6 +9,11 @@ const ENTRIES_MAX = 500;
 const BATCH_KEYS = 100;
 /** etcd counts the whole range for each read, so a page of a large store ends early. */
 const PAGE_MS = 1_500;
+/** A page ends with the name that exceeds this. */
+const NAME_BYTES_MAX = 256 * 1024;
+const LEASES_MS = 1_000;
+const LEASES_AT_ONCE = 8;
+const KNOWN_LEASES_MAX = 20_000;
 
 export type TreeEntry = ShownKey &
   (
@@ -16,9 +22,12 @@ export type TreeEntry = ShownKey &
         readonly kind: "key";
         readonly modRevision: number;
         readonly version: number;
-        readonly hasLease: boolean;
+        /** Null if there was no time to find out. Reading the level again gets further. */
+        readonly hasLease: boolean | null;
       }
   );
+
+type KeyEntry = Extract<TreeEntry, { kind: "key" }>;
 
 export interface TreeLevel extends Report {
   /** In the order of their bytes. Each has its full name. */
@@ -35,6 +44,8 @@ export interface TreeOptions {
   readonly from?: Uint8Array | undefined;
   /** The client's user. If it may not read all keys with the prefix, its roles tell which ones it may. */
   readonly user: string | null;
+  /** Lasts from one read to the next. */
+  readonly leases: KnownLeases;
   readonly signal: AbortSignal;
 }
 
@@ -54,7 +65,43 @@ export async function readLevel(client: Client, options: TreeOptions): Promise<T
     if (user === null || !(thrown instanceof ClientError && thrown.is("permissionDenied")))
       throw thrown;
     const readable = await readableSpans(client, user, signal);
-    return await new Level(client, readable, options).read(["Keys that this user may not read."]);
+    return await new Level(client, readable, options).read([
+      "Keys that this user may not read are not listed.",
+    ]);
+  }
+}
+
+/**
+ * Which versions have a lease. The index from which keys are listed does not have that, so a member must load each value. That is
+ * done once for each version, and for a limited time in each read of a level.
+ */
+export class KnownLeases {
+  readonly #known = new Map<string, boolean>();
+
+  async addTo(
+    entries: readonly TreeEntry[],
+    client: Client,
+    signal: AbortSignal,
+  ): Promise<TreeEntry[]> {
+    if (this.#known.size > KNOWN_LEASES_MAX) this.#known.clear();
+    const idOf = ({ base64, modRevision }: KeyEntry): string =>
+      hash("sha256", `${modRevision} ${base64}`);
+    const unknown = entries
+      .filter((one) => one.kind === "key")
+      .filter((one) => !this.#known.has(idOf(one)));
+    // Sorting by value makes the member read the record, and `keysOnly` keeps the value out of its answer.
+    const sort = { by: "value", order: "ascend" } as const;
+    const options = { keysOnly: true, sort, serializable: true, signal };
+    const read = async (entry: KeyEntry): Promise<void> => {
+      const [row] = (await client.kv.range(Buffer.from(entry.base64, "base64"), options)).rows;
+      if (row !== undefined) this.#known.set(idOf(entry), row.lease !== 0n);
+    };
+    const untilMs = performance.now() + LEASES_MS;
+    while (unknown.length > 0 && performance.now() < untilMs)
+      await Promise.all(unknown.splice(0, LEASES_AT_ONCE).map(read));
+    return entries.map((one) =>
+      one.kind === "key" ? { ...one, hasLease: this.#known.get(idOf(one)) ?? null } : one,
+    );
   }
 }
 
@@ -63,15 +110,22 @@ class Level {
   readonly #spans: readonly Span[];
   readonly #prefix: Key;
   readonly #signal: AbortSignal;
+  readonly #leases: KnownLeases;
   readonly #entries: TreeEntry[] = [];
+  #nameBytes = 0;
   /** Null after the last key. */
   #from: Key | null;
 
-  constructor(client: Client, spans: readonly Span[], { prefix, from, signal }: TreeOptions) {
+  constructor(
+    client: Client,
+    spans: readonly Span[],
+    { prefix, from, leases, signal }: TreeOptions,
+  ) {
     this.#client = client;
     this.#prefix = toKey(prefix);
     this.#spans = within(spans, spanOf(this.#prefix));
     this.#from = toKey(from ?? prefix);
+    this.#leases = leases;
     this.#signal = signal;
   }
 
@@ -81,11 +135,12 @@ class Level {
     do await this.#readBatch();
     while (this.#from !== null && this.#hasRoom() && performance.now() < untilMs);
     const next = this.#from === null ? null : shownKey(fromKey(this.#from));
-    return { entries: this.#entries, keys, next, gaps };
+    const entries = await this.#leases.addTo(this.#entries, this.#client, this.#signal);
+    return { entries, keys, next, gaps };
   }
 
   #hasRoom(): boolean {
-    return this.#entries.length < ENTRIES_MAX;
+    return this.#entries.length < ENTRIES_MAX && this.#nameBytes < NAME_BYTES_MAX;
   }
 
   async #readBatch(): Promise<void> {
@@ -97,8 +152,10 @@ class Level {
       const options = { limit, keysOnly: true, serializable: true, signal: this.#signal };
       const { rows, more } = await this.#client.kv.range(rangeOf(span), options);
       const groups = [...Map.groupBy(rows, ({ key }) => this.#nameOf(toKey(key)))];
-      for (const [at, [name, group]] of groups.entries())
+      for (const [at, [name, group]] of groups.entries()) {
+        if (!this.#hasRoom()) return;
         await this.#add(name, group, at < groups.length - 1);
+      }
       if (!more && !endsBefore(span.end, this.#from)) this.#from = span.end;
     }
     if (rest().length === 0) this.#from = null;
@@ -113,14 +170,15 @@ class Level {
   /** `isWhole`: the batch has all keys of this entry. */
   async #add(name: Key, rows: readonly KeyValue[], isWhole: boolean): Promise<void> {
     const shown = shownKey(fromKey(name));
+    this.#nameBytes += name.length;
     if (name.includes("/", this.#prefix.length)) {
       const keys = isWhole ? rows.length : await this.#count(name);
       this.#entries.push({ ...shown, kind: "folder", keys });
       this.#from = prefixEnd(name);
       return;
     }
-    for (const { modRevision, version, lease } of rows)
-      this.#entries.push({ ...shown, kind: "key", modRevision, version, hasLease: lease !== 0n });
+    for (const { modRevision, version } of rows)
+      this.#entries.push({ ...shown, kind: "key", modRevision, version, hasLease: null });
     this.#from = successor(name);
   }
 

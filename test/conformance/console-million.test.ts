@@ -50,7 +50,7 @@ it("a million keys are counted, paged, searched and mapped", async (context) => 
         const items = page.getByRole("treeitem");
         const rows = region(page, "By prefix").getByRole("row");
         await step("the cluster", async () => {
-          await shows(page.getByRole("main"), "Available", "1,001");
+          await shows(page.getByRole("main"), "1 of 1 member", "1,001");
           await region(page, "Findings").getByRole("listitem").first().waitFor();
         });
         await step("the root of the tree", async () => {
@@ -87,7 +87,7 @@ it("a million keys are counted, paged, searched and mapped", async (context) => 
           await page.keyboard.press("4");
           await shows(region(page, "Leases"), "There are no leases");
           await page.getByRole("link", { name: "Locks" }).click();
-          await shows(region(page, "Locks and elections"), "No lock is held");
+          await shows(region(page, "Locks and elections"), "No locks are held");
         });
       });
     },

@@ -64,7 +64,7 @@ describe("the console", { concurrency: 2 }, () => {
 
     it("the keyboard leads to a key with its value and its diff, and the link leads there again", async () => {
       await open("cluster", async (page) => {
-        await shows(health(page), "Available");
+        await shows(page.getByRole("main"), "3 of 3 members");
         assert.doesNotMatch(page.url(), /token/);
         await page.keyboard.press("2");
         await item(page, "app/").waitFor();
@@ -85,7 +85,7 @@ describe("the console", { concurrency: 2 }, () => {
 
         await page.keyboard.press("/");
         await page.keyboard.type("app/files/x1");
-        await shows(region(page, "Tree"), "No key has this prefix");
+        await shows(region(page, "Tree"), "No current key has this prefix");
         assert.equal(new URL(page.url()).hash, "#/keys?prefix=app/files/x1");
       });
     });
@@ -238,7 +238,8 @@ describe("the console", { concurrency: 2 }, () => {
         await shows(region(page, "Watchers").getByRole("note"), leader.name);
 
         cluster.restart(leader);
-        await shows(health(page), "Available");
+        await page.keyboard.press("1");
+        await shows(page.getByRole("main"), "3 of 3 members");
       });
     });
   });
@@ -253,10 +254,14 @@ describe("the console", { concurrency: 2 }, () => {
         await shows(row(page, "Members"), "m0", "leader");
         await shows(page.getByRole("figure", { name: "Store size" }), /m0 [\d.]+ KiB/);
         await shows(region(page, "Events").getByRole("note"), "etcd");
+        await shows(region(page, "Findings").getByRole("listitem"), "Not checked", "etcd");
+        assert.equal(await page.getByRole("img", { name: "ok" }).count(), 0);
+        assert.doesNotMatch(await health(page).innerText(), /Available/);
         await page.keyboard.press("2");
         await shows(region(page, "Tree"), "There are no keys");
         await client.kv.put("app/name", "web");
         await page.keyboard.press("3");
+        await page.getByRole("button", { name: "Read all keys" }).click();
         await shows(row(page, "By prefix"), "app/");
         await page.keyboard.press("1");
         await served[Symbol.asyncDispose]();
@@ -284,7 +289,7 @@ describe("the console", { concurrency: 2 }, () => {
       await client.auth.enable();
       await using served = await startConsole(cluster.endpoints, "--user=reader:password");
       await withPage(browser, `${served.url}#/keys?key=vault/pin`, async (page) => {
-        await shows(region(page, "Value"), "This user may not see this");
+        await shows(region(page, "Value"), "Permission denied");
         await shows(region(page, "Tree"), "app/", "may not read");
         assert.equal(await item(page, "vault").count(), 0);
         await item(page, "name").click();

@@ -4,6 +4,8 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
 import { after, before, describe, it } from "node:test";
+import type { OpenedVersion, Versions } from "../../node/console/api.ts";
+import { Values } from "../../node/console/values.ts";
 import { Client, op } from "../../src/client/client.ts";
 import type { TreeLevel } from "../../src/reports/key-tree.ts";
 import { PATIENT } from "../released/programs.ts";
@@ -108,6 +110,7 @@ describe("the console", () => {
     assert.equal(await statusOf(page, "/api/events?since=yesterday"), 400);
     assert.equal(await statusOf(page, "/api/value?key="), 400);
     assert.equal(await statusOf(page, "/api/history"), 400);
+    assert.equal(await statusOf(page, "/api/version?key=a"), 400);
     assert.equal((await fetch(page, { method: "POST" })).status, 405);
   });
 
@@ -135,6 +138,64 @@ describe("the console", () => {
     await until("a free watch", 10_000, async () => (await statusOf(page, path)) === 200);
   });
 
+  it("ends a page of the tree, and a line of changes, when the keys are long", async () => {
+    const stream = await open(page, "/api/changes?prefix=long/");
+    const keys = numbered("long/", 40).map((key) => key.padEnd(10_000, "k"));
+    await client.kv
+      .txn()
+      .do(...keys.map((key) => op.put(key, "")))
+      .commit();
+    for await (const line of createInterface(stream)) {
+      if (!line.includes("long/")) continue;
+      assert.match(line, /long\/0039.*"skipped":33\}$/);
+      break;
+    }
+    stream.destroy();
+    assert.equal((await ask<TreeLevel>(page, "keys", { prefix: "long/" })).entries.length, 27);
+    assert.deepEqual(await level(page, "long/"), keys);
+  });
+
+  it("lists the versions of a large object in pages without values, and decodes one in another thread", async () => {
+    const key = "/registry/example.com/reports/large";
+    const results = Array.from({ length: 25_000 }, (_, at) => ({
+      rule: `rule${at}`,
+      result: "pass",
+    }));
+    const written: number[] = [];
+    for (const name of numbered("v", 8)) {
+      const value = JSON.stringify({
+        apiVersion: "v1",
+        kind: "Report",
+        metadata: { name },
+        results,
+      });
+      written.unshift((await client.kv.put(key, value)).revision);
+    }
+    const first = await ask<Versions>(page, "history", { key });
+    const second = await ask<Versions>(page, "history", {
+      key,
+      before: `${first.nextBeforeRevision}`,
+    });
+    assert.deepEqual(
+      [...first.versions, ...second.versions].map(({ revision }) => revision),
+      written,
+    );
+    assert.ok(second.versions.length > 0 && JSON.stringify(first).length < 10_000);
+
+    const query = { key, revision: `${written[0]}` };
+    const opened = await ask<OpenedVersion>(page, "version", query);
+    const changed = opened.diff?.lines.filter((line) => /^[-+]/.test(line));
+    assert.deepEqual(changed, ["-  name: v0006", "+  name: v0007"]);
+    assert.equal(await ask(page, "version", { key, revision: "2" }), null);
+
+    await using values = new Values(client, false);
+    const { signal } = new AbortController();
+    const [all, own] = [process.cpuUsage(), process.threadCpuUsage()];
+    const current = await values.current(Buffer.from(key), signal);
+    assert.ok(process.threadCpuUsage(own).user < process.cpuUsage(all).user / 4);
+    assert.equal(await values.current(Buffer.from(key), signal), current);
+  });
+
   it("says that its port is taken", async () => {
     const { code, stderr } = await run([...commandOf("quorate"), "console", `--port=${page.port}`]);
     assert.equal(code, 1);
@@ -153,10 +214,22 @@ describe("the console", () => {
     await auth.grantPermission("reader", "readwrite", "a/c");
     await auth.grantPermission("reader", "write", { prefix: "secret/" });
     await auth.enable();
+    await using root = new Client({
+      endpoints: [cluster.endpoints],
+      user: { name: "root", password: "password" },
+    });
     const limited = await startConsole("--user=reader:password");
     assert.deepEqual(await level(limited, ""), ["a/ 151"]);
+    await root.kv.put("a/c", "w");
+    const { versions } = await ask<Versions>(limited, "history", { key: "a/c" });
+    assert.match(versions[1]?.undoCommand ?? "", / --user=reader undo /);
     assert.deepEqual(await level(limited, "a/"), ["a/c", "a/many/ 150"]);
-    for (const route of ["value?key=secret/x", "history?key=secret/x", "changes?prefix=secret/"])
+    for (const route of [
+      "value?key=secret/x",
+      "history?key=secret/x",
+      "version?key=secret/x&revision=2",
+      "changes?prefix=secret/",
+    ])
       assert.equal(await statusOf(limited, `/api/${route}`), 403, route);
     for (const route of [
       "usage",

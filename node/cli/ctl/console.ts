@@ -1,8 +1,11 @@
 /** The command console. */
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
+import { resolve } from "node:path";
 import { readUserPem } from "../../../src/base/user-file.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { PLUGIN_CALL_VARIABLE } from "../../../src/process/plugin-call.ts";
+import { commandLine, shellWord } from "../base/greeting.ts";
 import { command } from "./context.ts";
 import { CtlError, Exit, messageOf } from "./exit.ts";
 import { type Globals, tlsOf } from "./globals.ts";
@@ -21,7 +24,20 @@ export const CONSOLE_COMMAND = command({
     const { ConsoleServer } = await import("../../console/server.ts");
     const client = await ctl.client();
     const tls = tlsOf(ctl.flags, client.endpoints);
-    const viewer = { client, tls, user: userOf(ctl.flags), showsSecrets };
+    const pluginCall = ctl.io.environment[PLUGIN_CALL_VARIABLE];
+    const undoCommand = (key: string, revision: number, overwrites: boolean): string => {
+      const undo = ["undo", `--revision=${revision}`, ...(overwrites ? ["--overwrite"] : [])];
+      const operands = key.startsWith("-") ? ["--", key] : [key];
+      return pluginCall === undefined
+        ? commandLine([
+            "ctl",
+            ...connectionFlags(ctl.flags, client.endpoints),
+            ...undo,
+            ...operands,
+          ])
+        : [...(JSON.parse(pluginCall) as string[]), ...undo, ...operands].map(shellWord).join(" ");
+    };
+    const viewer = { client, tls, user: userOf(ctl.flags), showsSecrets, undoCommand };
     await using server = await ConsoleServer.start(viewer, port).catch((thrown: unknown) => {
       throw new CtlError(Exit.error, `cannot serve the console: ${messageOf(thrown)}`);
     });
@@ -29,6 +45,21 @@ export const CONSOLE_COMMAND = command({
     if (!ctl.io.signal.aborted) await once(ctl.io.signal, "abort");
   },
 });
+
+/** Lead to the same cluster from any shell and folder. They have no password or token, since a page shows them. */
+function connectionFlags(flags: Globals, endpoints: readonly string[]): string[] {
+  const files = (["cacert", "cert", "key"] as const).flatMap((name) => {
+    const file = flags[name];
+    return file === null ? [] : [`--${name}=${resolve(file)}`];
+  });
+  return [
+    `--endpoints=${endpoints.join(",")}`,
+    ...files,
+    ...(flags["insecure-transport"] ? [] : ["--insecure-transport=false"]),
+    ...(flags["insecure-skip-tls-verify"] ? ["--insecure-skip-tls-verify"] : []),
+    ...(flags.user === "" ? [] : [`--user=${userOf(flags)}`]),
+  ];
+}
 
 /** The name by which the members know this client; null if only a token tells. */
 function userOf({ user, password, cert }: Globals): string | null {

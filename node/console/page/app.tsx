@@ -2,11 +2,14 @@
 import type { VNode } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Icon } from "./base/icon.tsx";
+import { chosen, PERIOD, PERIOD_MS } from "./base/parts.tsx";
 import { linkTo, type Page, PAGES, type Route, useRoute } from "./base/route.ts";
 import { Empty } from "./base/states.tsx";
 import { store, stored } from "./base/stored.ts";
 import { ClusterPage } from "./cluster/cluster.tsx";
-import { healthOf, type Pulse, usePulse } from "./cluster/pulse.ts";
+import { FindingCount, Headline } from "./cluster/findings.tsx";
+import { healthOf } from "./cluster/health.ts";
+import { type Pulse, usePulse } from "./cluster/pulse.ts";
 import { KeysPage } from "./keys/keys.tsx";
 import { LeasesPage } from "./leases/leases.tsx";
 import { UsagePage } from "./usage/usage.tsx";
@@ -21,8 +24,8 @@ const THEMES = ["system", "light", "dark"] as const;
 
 export function App(): VNode {
   const route = useRoute();
-  const pulse = usePulse();
-  const health = healthOf(pulse.overview);
+  const pulse = usePulse(PERIOD_MS[chosen(PERIOD, route.page === "cluster" ? route.query : {})]);
+  const health = healthOf(pulse);
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
     addEventListener("keydown", onShortcut);
@@ -35,7 +38,7 @@ export function App(): VNode {
   return (
     <>
       <button class="skip" onClick={() => main.current?.focus()}>
-        Skip to the content
+        Skip to content
       </button>
       <aside class="side">
         <a class="brand" href={linkTo("cluster")}>
@@ -56,6 +59,7 @@ export function App(): VNode {
             >
               <Icon name={page} />
               {TITLES[page]}
+              {page === "cluster" && <FindingCount pulse={pulse} />}
               <kbd aria-hidden="true">{at + 1}</kbd>
             </a>
           ))}
@@ -67,6 +71,7 @@ export function App(): VNode {
         <ThemeButton />
       </aside>
       <main ref={main} tabIndex={-1}>
+        {route.page !== "cluster" && <Headline pulse={pulse} />}
         <Content key={route.page} route={route} pulse={pulse} />
       </main>
     </>
@@ -85,8 +90,8 @@ function Content({ route, pulse }: { readonly route: Route; readonly pulse: Puls
   }
   if (thrown instanceof Error) {
     return (
-      <Empty icon="problem" title="This page has failed">
-        Reload it, and please report this: {thrown.message}
+      <Empty icon="problem" title="Could not show this page">
+        Reload the page, and please report this error: {thrown.message}
       </Empty>
     );
   }

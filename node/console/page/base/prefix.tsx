@@ -29,7 +29,7 @@ export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
         aria-label="Prefix"
         aria-keyshortcuts="/"
         placeholder="Search by prefix"
-        title="Write any byte as \xNN, and a backslash as \\"
+        title="Type any byte as \xNN, and a backslash as \\"
         autocomplete="off"
         autocapitalize="off"
         spellcheck={false}

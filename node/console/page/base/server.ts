@@ -23,6 +23,11 @@ export class ServerError extends Error {
     super(message);
     this.status = status;
   }
+
+  /** Whether the same request may soon succeed. */
+  get isPassing(): boolean {
+    return this.status === 0 || this.status >= 500;
+  }
 }
 
 export interface Polled<Data> {
@@ -31,8 +36,20 @@ export interface Polled<Data> {
   readonly error: ServerError | null;
 }
 
+export interface Asked<Data> extends Polled<Data> {
+  /** `data` is older than `freshMs`, or of an earlier `version`. */
+  readonly isStale: boolean;
+}
+
+interface Received<Data> extends Polled<Data> {
+  readonly id: string;
+  /** Of `data`, like `version`. Unlike a timer, this clock goes on while the machine sleeps. */
+  readonly unixMs: number;
+  readonly version: unknown;
+}
+
 export interface PollOptions {
-  /** Without it, only a failed request is repeated. */
+  /** Without it, a request is repeated only after an error that may pass. */
   readonly everyMs?: number;
   /** A slow answer is no reason to ask less often: it comes from waiting for a member that is down. */
   readonly isCheap?: boolean;
@@ -40,6 +57,8 @@ export interface PollOptions {
   readonly backMs?: number;
   /** When it changes, asks again, and keeps the old answer until then. */
   readonly version?: unknown;
+  /** How long an answer counts as current. */
+  readonly freshMs?: number;
 }
 
 /** Moves the token out of the address, so that links can be shared. */
@@ -53,28 +72,43 @@ export function adoptToken(): void {
 export function useAnswer<Name extends keyof Routes>(
   name: Name,
   query: QueryOf<Name>,
-  { everyMs, isCheap = false, backMs, version }: PollOptions,
-): Polled<Answer<Name>> {
+  { everyMs, isCheap = false, backMs, version, freshMs }: PollOptions,
+): Asked<Answer<Name>> {
   const id = JSON.stringify([name, query, backMs]);
-  const waiting = { id, data: undefined, error: null };
-  const [state, setState] = useState<Polled<Answer<Name>> & { readonly id: string }>(waiting);
+  const waiting = { id, data: undefined, error: null, unixMs: 0, version };
+  const [state, setState] = useState<Received<Answer<Name>>>(waiting);
   const ask = async (signal: AbortSignal): Promise<number | undefined> => {
     const startedMs = performance.now();
+    let waitMs = everyMs;
     try {
       const since = backMs === undefined ? undefined : Date.now() - backMs;
       const limited = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
       const response = await request(name, { ...query, since }, limited);
-      setState({ id, data: (await response.json()) as Answer<Name>, error: null });
+      const data = (await response.json()) as Answer<Name>;
+      setState({ id, data, error: null, unixMs: Date.now(), version });
     } catch (thrown) {
       const error = toServerError(thrown);
       if (!signal.aborted) setState((old) => ({ ...(old.id === id ? old : waiting), error }));
-      return RETRY_MS;
+      if (error.isPassing) waitMs = RETRY_MS;
     }
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (performance.now() - startedMs));
-    return everyMs === undefined || isCheap ? everyMs : Math.max(everyMs, restMs);
+    return waitMs === undefined || isCheap ? waitMs : Math.max(waitMs, restMs);
   };
   useRepeated(ask, [id, everyMs, version]);
-  return state.id === id ? state : waiting;
+  const known = state.id === id ? state : waiting;
+  const isOld = useIsPast(freshMs === undefined ? null : known.unixMs + freshMs);
+  return { data: known.data, error: known.error, isStale: isOld || known.version !== version };
+}
+
+/** Renders again when that time comes. */
+function useIsPast(unixMs: number | null): boolean {
+  const [passed, setPassed] = useState<number | null>(null);
+  useEffect(() => {
+    if (unixMs === null) return undefined;
+    const timer = window.setTimeout(() => setPassed(unixMs), unixMs - Date.now());
+    return () => clearTimeout(timer);
+  }, [unixMs]);
+  return unixMs !== null && (passed === unixMs || Date.now() >= unixMs);
 }
 
 /**
@@ -115,7 +149,9 @@ export async function request(name: string, query: object, signal: AbortSignal):
 
 export function toServerError(thrown: unknown): ServerError {
   if (thrown instanceof ServerError) return thrown;
-  return new ServerError(0, "the console's server does not answer. Check that it is still running");
+  if (thrown instanceof DOMException && thrown.name === "TimeoutError")
+    return new ServerError(0, `there was no response within ${TIMEOUT_MS / 1000} seconds`);
+  return new ServerError(0, "cannot reach the console's server. Check that it is still running");
 }
 
 function useIsVisible(): boolean {

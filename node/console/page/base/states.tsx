@@ -1,6 +1,6 @@
 /** Loading, empty, failed, and incomplete. */
 import type { ComponentChildren, VNode } from "preact";
-import { counted, sentence } from "./format.ts";
+import { sentence } from "./format.ts";
 import { Icon, type IconName } from "./icon.tsx";
 import type { Parent } from "./parts.tsx";
 import type { Polled, ServerError } from "./server.ts";
@@ -55,9 +55,9 @@ export function Failed({ error }: { readonly error: ServerError }): VNode {
     <div class={isDenied ? "" : "failed"} role="alert">
       <Empty
         icon={isDenied ? "leases" : "problem"}
-        title={isDenied ? "This user may not see this" : "Cannot load this"}
+        title={isDenied ? "Permission denied" : "Could not load this"}
       >
-        {sentence(error.message)} {error.status === 0 || error.status >= 500 ? "Retrying…" : ""}
+        {sentence(error.message)} {error.isPassing ? "Retrying…" : ""}
       </Empty>
     </div>
   );
@@ -67,13 +67,13 @@ export function Gaps({ gaps }: { readonly gaps: readonly string[] }): VNode | nu
   if (gaps.length === 0) return null;
   const lines = gaps.map((gap) => <p key={gap}>{gap}</p>);
   return (
-    <div class="notice gaps" role="note" aria-label="Not seen">
+    <div class="notice gaps" role="note" aria-label="Missing information">
       <Icon name="info" />
       {gaps.length <= GAPS_SHOWN_MAX ? (
         <div>{lines}</div>
       ) : (
         <details>
-          <summary>{counted(gaps.length, "thing")} could not be seen</summary>
+          <summary>Some information is missing ({gaps.length} notes)</summary>
           {lines}
         </details>
       )}

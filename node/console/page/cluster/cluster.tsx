@@ -18,16 +18,14 @@ import {
   type Tone,
 } from "../base/parts.tsx";
 import type { Route } from "../base/route.ts";
-import { useAnswer } from "../base/server.ts";
 import { Loaded } from "../base/states.tsx";
 import { type Column, numberColumn, Table } from "../base/table.tsx";
 import { Charts, revisionOf, revisionRate } from "./charts.tsx";
-import { Findings, Headline } from "./findings.tsx";
-import { healthOf, type Member, type Overview, type Pulse } from "./pulse.ts";
+import { Findings } from "./findings.tsx";
+import { healthOf } from "./health.ts";
+import type { Member, Overview, Pulse } from "./pulse.ts";
 import { Timeline } from "./timeline.tsx";
 import "./cluster.css";
-
-const FINDINGS_EVERY_MS = 15_000;
 
 const ROLE_TONES: Readonly<Record<Member["role"], Tone>> = {
   leader: "accent",
@@ -42,10 +40,6 @@ export function ClusterPage({
 }: Pick<Route, "query"> & { readonly pulse: Pulse }): VNode {
   const { data } = pulse.overview;
   const period = chosen(PERIOD, query);
-  const backMs = PERIOD_MS[period];
-  // When a role changes, the findings and events tell why at once.
-  const version = data?.members.map(({ role }) => role).join();
-  const diagnosis = useAnswer("findings", {}, { everyMs: FINDINGS_EVERY_MS, backMs, version });
   return (
     <>
       <PageHead
@@ -58,8 +52,8 @@ export function ClusterPage({
           )
         }
       />
+      <Findings pulse={pulse} tools={<Choices choice={PERIOD} value={period} />} />
       {data !== undefined && <Summary overview={data} pulse={pulse} />}
-      <Headline findings={diagnosis.data?.findings ?? []} />
       <Card title="Members">
         <Loaded from={pulse.overview}>
           {({ members }) => (
@@ -73,10 +67,9 @@ export function ClusterPage({
         </Loaded>
       </Card>
       {data !== undefined && <Charts pulse={pulse} />}
-      <Findings diagnosis={diagnosis} tools={<Choices choice={PERIOD} value={period} />} />
       <Timeline
-        backMs={backMs}
-        version={version}
+        backMs={PERIOD_MS[period]}
+        version={pulse.version}
         query={query}
         members={data?.members.map(({ name }) => name) ?? []}
       />
@@ -91,7 +84,7 @@ function Summary({
   readonly overview: Overview;
   readonly pulse: Pulse;
 }): VNode {
-  const health = healthOf(pulse.overview);
+  const health = healthOf(pulse);
   const leader = overview.members.find(({ role }) => role === "leader");
   const [fullest] = overview.members
     .flatMap(({ status }) => status ?? [])
@@ -147,15 +140,15 @@ function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
       cell: (member) => <Name member={member} color={colorAt(members.indexOf(member))} />,
     },
     { title: "Role", cell: ({ role }) => <Badge tone={ROLE_TONES[role]}>{role}</Badge> },
-    { title: "Protocol", cell: ({ status }) => status?.version ?? null },
+    { title: "etcd API", cell: ({ status }) => status?.version ?? null },
     numberColumn("Uptime", upMs, span),
     numberColumn(
       "Connections",
       (member) => vitalsOf(member, pulse)?.traffic.connections ?? null,
       count,
     ),
-    numberColumn("Lag", ({ status }) => status?.lag ?? null, count),
-    numberColumn("Answers in", ({ status }) => status && Math.ceil(status.answerMs), span),
+    numberColumn("Lag in entries", ({ status }) => status?.lag ?? null, count),
+    numberColumn("Response time", ({ status }) => status && Math.ceil(status.answerMs), span),
     {
       title: "Store",
       number: ({ status }) => status?.storeBytes ?? null,
@@ -186,5 +179,8 @@ function Name({ member, color }: { readonly member: Member; readonly color: stri
 }
 
 function problemOf({ status, reason }: Member): string {
-  return (status?.errors ?? [reason ?? "it does not answer"]).map(sentence).join(" ");
+  const errors = (status?.errors ?? [reason ?? "it does not respond"]).map((error) =>
+    sentence(error.replace(/^.*\balarm:\s*(\w+).*/, "the cluster has a $1 alarm")),
+  );
+  return [...new Set(errors)].join(" ");
 }

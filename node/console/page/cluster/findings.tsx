@@ -1,51 +1,129 @@
 /** What `quorate ctl doctor` says. */
 import type { ComponentChildren, VNode } from "preact";
+import { counted, sentence } from "../base/format.ts";
 import { Icon } from "../base/icon.tsx";
 import { Badge, Card, Time } from "../base/parts.tsx";
-import type { Answer, Polled } from "../base/server.ts";
-import { Empty, Loaded } from "../base/states.tsx";
+import { linkTo } from "../base/route.ts";
+import type { Answer } from "../base/server.ts";
+import { Failed, Loading } from "../base/states.tsx";
+import { type Finding, healthOf, troublesOf } from "./health.ts";
+import type { Pulse } from "./pulse.ts";
 
-type Finding = Answer<"findings">["findings"][number];
+/** They end the summary, and have a row of their own here. */
+const UNCHECKED_SENTENCES = / Not checked: .*/s;
 
-/** The worst of what is still wrong, for the top of the page. */
-export function Headline({ findings }: { readonly findings: readonly Finding[] }): VNode | null {
-  const [worst, ...others] = findings.filter(
-    ({ severity, isOngoing }) => severity !== "ok" && isOngoing,
-  );
+/** The worst of what is still wrong, for the top of the other pages. */
+export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {
+  const [worst, ...others] = troublesOf(pulse).filter(({ isOngoing }) => isOngoing);
   if (worst === undefined) return null;
+  const { isStale, error } = pulse.diagnosis;
   return (
-    <p class={`card notice headline ${worst.severity}`}>
+    <section class={`card notice headline ${worst.severity}`} aria-label="Top finding">
       <Icon name={worst.severity} />
-      <span>{worst.cause}</span>
-      <button class="link" onClick={() => document.getElementById("findings")?.focus()}>
-        {others.length === 0 ? "What to do" : `${others.length} more`}
-      </button>
-    </p>
+      <span>
+        {(isStale || error !== null) && "At the last check: "}
+        {withCode(worst.cause)}
+      </span>
+      <a class="link" href={linkTo("cluster")}>
+        {others.length === 0 ? "See what to do" : `See all ${others.length + 1} findings`}
+      </a>
+    </section>
+  );
+}
+
+/** For the navigation. It also counts what is over. */
+export function FindingCount({ pulse }: { readonly pulse: Pulse }): VNode | null {
+  const troubles = troublesOf(pulse);
+  const [worst] = troubles;
+  if (worst === undefined) return null;
+  const label = counted(troubles.length, "finding");
+  return (
+    <span class={`badge ${worst.severity}`} role="img" aria-label={label} title={label}>
+      {troubles.length}
+    </span>
   );
 }
 
 export function Findings(props: {
-  readonly diagnosis: Polled<Answer<"findings">>;
+  readonly pulse: Pulse;
   readonly tools: ComponentChildren;
 }): VNode {
-  const { diagnosis, tools } = props;
+  const { pulse, tools } = props;
+  const { data, error, isStale } = pulse.diagnosis;
+  if (data === undefined) {
+    return (
+      <Card title="Findings" tools={tools}>
+        {error === null ? <Loading /> : <Failed error={error} />}
+      </Card>
+    );
+  }
+  const isCurrent = error === null && !isStale && pulse.overview.error === null;
+  const passed = isCurrent ? data.findings.filter(({ severity }) => severity === "ok") : [];
+  const tone = healthOf(pulse).tone === "ok" ? "ok" : "info";
+  const note = (
+    <>
+      Checked at <Time unixMs={data.unixMs} />
+    </>
+  );
   return (
-    <Card title="Findings" tools={tools}>
-      <Loaded from={diagnosis}>
-        {({ findings }) =>
-          findings.length === 0 ? (
-            <Empty icon="ok" title="Nothing was found" />
-          ) : (
-            <ul class="findings" id="findings" tabIndex={-1}>
-              {findings.map((finding, at) => (
-                <FindingRow key={at} finding={finding} />
-              ))}
-            </ul>
-          )
-        }
-      </Loaded>
+    <Card title="Findings" note={note} tools={tools}>
+      {!isCurrent && (
+        <p class="notice warning" role="alert">
+          <Icon name="warning" />
+          <span>
+            These findings are out of date.{" "}
+            {error === null ? "Checking again…" : sentence(error.message)}
+          </span>
+        </p>
+      )}
+      <ul class="findings">
+        {troublesOf(pulse).map((finding, at) => (
+          <FindingRow key={at} finding={finding} />
+        ))}
+        <NotChecked {...data} />
+        {passed.map(({ cause }) => (
+          <li key={cause}>
+            <span class={tone} role="img" aria-label={tone}>
+              <Icon name={tone} />
+            </span>
+            <p>{cause.replace(UNCHECKED_SENTENCES, "")}</p>
+          </li>
+        ))}
+      </ul>
     </Card>
   );
+}
+
+function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
+  const lines = [...new Set(notChecked.map(({ reason }) => reason))].map((reason) => {
+    const subjects = notChecked
+      .filter((one) => one.reason === reason)
+      .map(({ subject }) => subject);
+    return sentence(`${subjects.join(", ")}: ${reason}`).replace(/^./, (first) =>
+      first.toUpperCase(),
+    );
+  });
+  if (lines.length + gaps.length === 0) return null;
+  return (
+    <li>
+      <span class="info">
+        <Icon name="unknown" />
+      </span>
+      <div>
+        <p class="cause">Not checked</p>
+        {[...lines, ...gaps].map((line) => (
+          <p key={line}>{withCode(line)}</p>
+        ))}
+      </div>
+    </li>
+  );
+}
+
+/** The doctor puts commands between backticks. */
+function withCode(text: string): ComponentChildren {
+  return text
+    .split(/`([^`]+)`/)
+    .map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>));
 }
 
 function FindingRow({ finding }: { readonly finding: Finding }): VNode {
@@ -56,20 +134,18 @@ function FindingRow({ finding }: { readonly finding: Finding }): VNode {
         <Icon name={severity} />
       </span>
       <div>
-        <p class={severity === "ok" ? "" : "cause"}>{cause}</p>
-        {effect !== "" && <p>{effect}</p>}
+        <p class="cause">{withCode(cause)}</p>
+        {effect !== "" && <p>{withCode(effect)}</p>}
         {remedy !== "" && (
           <p class="muted">
-            <b>What to do:</b> {remedy}
+            <b>What to do:</b> {withCode(remedy)}
           </p>
         )}
       </div>
-      {severity !== "ok" && (
-        <span class="when muted">
-          {unixMs !== null && <Time unixMs={unixMs} />}
-          <Badge tone={isOngoing ? severity : "info"}>{isOngoing ? "ongoing" : "over"}</Badge>
-        </span>
-      )}
+      <span class="when muted">
+        {unixMs !== null && <Time unixMs={unixMs} />}
+        <Badge tone={isOngoing ? severity : "info"}>{isOngoing ? "ongoing" : "ended"}</Badge>
+      </span>
     </li>
   );
 }

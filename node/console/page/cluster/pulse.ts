@@ -1,9 +1,10 @@
-/** The members' figures of the last minutes. Every page collects them, so that the charts have no holes. */
+/** The findings, and the members' figures of the last minutes. Every page collects them, to show problems and fill the charts. */
 import { useMemo, useRef } from "preact/hooks";
-import type { Tone } from "../base/parts.tsx";
-import { type Answer, type Polled, useAnswer } from "../base/server.ts";
+import { type Answer, type Asked, type Polled, useAnswer } from "../base/server.ts";
 
 const EVERY_MS = 2_000;
+const FINDINGS_EVERY_MS = 15_000;
+const FINDINGS_FRESH_MS = 3 * FINDINGS_EVERY_MS;
 export const WINDOW_MS = 600_000;
 
 export type Overview = Answer<"overview">;
@@ -17,40 +18,29 @@ export interface Sample<Data> {
 
 export interface Pulse {
   readonly overview: Polled<Overview>;
+  readonly diagnosis: Asked<Answer<"findings">>;
+  /** Changes with the role or the alarms of a member. The findings and events then tell why at once. */
+  readonly version: string | undefined;
   /** Oldest first. */
   readonly overviews: readonly Sample<Overview>[];
   readonly vitals: readonly Sample<Answer<"vitals">>[];
 }
 
-export interface Health {
-  readonly tone: Tone;
-  readonly title: string;
-  readonly note: string;
-}
-
-export function usePulse(): Pulse {
+/** The findings reach `backMs` into the past. */
+export function usePulse(backMs: number): Pulse {
   const overview = useAnswer("overview", {}, { everyMs: EVERY_MS, isCheap: true });
   const vitals = useAnswer("vitals", {}, { everyMs: EVERY_MS, isCheap: true });
-  return { overview, overviews: useSamples(overview.data), vitals: useSamples(vitals.data) };
-}
-
-export function healthOf({ data, error }: Polled<Overview>): Health {
-  if (error !== null) {
-    return error.status === 0 || error.status === 401
-      ? { tone: "warning", title: "Disconnected", note: "No contact with the console's server" }
-      : { tone: "problem", title: "Unreachable", note: "No member answers" };
-  }
-  if (data === undefined) return { tone: "info", title: "Connecting", note: "" };
-  const { members } = data;
-  const up = members.filter(({ status }) => status !== null).length;
-  const note = `${up} of ${members.length} ${members.length === 1 ? "member answers" : "members answer"}`;
-  if (!members.some(({ role }) => role === "leader"))
-    return { tone: "problem", title: up < members.length ? "No leader seen" : "No leader", note };
-  if (members.some(({ status }) => status !== null && status.errors.length > 0))
-    return { tone: "problem", title: "Needs attention", note };
-  return up < members.length
-    ? { tone: "warning", title: "Degraded", note }
-    : { tone: "ok", title: "Available", note };
+  const version = overview.data?.members
+    .map(({ role, status }) => `${role} ${status?.errors.length}`)
+    .join();
+  const pace = { everyMs: FINDINGS_EVERY_MS, freshMs: FINDINGS_FRESH_MS };
+  return {
+    overview,
+    diagnosis: useAnswer("findings", {}, { ...pace, backMs, version }),
+    version,
+    overviews: useSamples(overview.data),
+    vitals: useSamples(vitals.data),
+  };
 }
 
 function useSamples<Data>(data: Data | undefined): readonly Sample<Data>[] {

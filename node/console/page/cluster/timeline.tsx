@@ -52,7 +52,7 @@ export function Timeline({ backMs, version, query, members }: TimelineProps): VN
                 </>
               )}
               {(more || shown.length < matching.length) && (
-                <p class="more">Older events than these {count(shown.length)} are left out.</p>
+                <p class="more">Only the latest {count(shown.length)} events are shown.</p>
               )}
             </>
           );

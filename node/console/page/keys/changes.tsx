@@ -44,7 +44,7 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
         {({ changes, total, watches }) =>
           changes.length === 0 ? (
             <Empty icon="eye" title="No changes yet">
-              Writes to these keys appear here. Choose a key to see its value and its versions.
+              Writes to these keys appear here. Select a key to see its value and versions.
             </Empty>
           ) : (
             <>
@@ -63,7 +63,7 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
               <p class="more">
                 {total > changes.length && `The latest ${changes.length} of `}
                 {counted(total, "change")}.
-                {watches > 1 && " Those made while this page was not watching are missing."}
+                {watches > 1 && " Changes made while this page was not watching are missing."}
               </p>
             </>
           )

@@ -8,6 +8,7 @@ import { linkTo, linkWith } from "../base/route.ts";
 import { type Answer, useAnswer } from "../base/server.ts";
 import { Empty, Loaded } from "../base/states.tsx";
 import { CHANGE_TONES } from "./changes.tsx";
+import { Command } from "./command.tsx";
 import { Diff, FORMAT_NAMES, Value } from "./value.tsx";
 
 const EVERY_MS = 2_000;
@@ -39,7 +40,7 @@ export function Detail({ name, before }: DetailProps): VNode {
           {(data) =>
             data === null ? (
               <Empty icon="key" title="This key does not exist">
-                If it was deleted, its versions may still be below.
+                If it was deleted recently, its versions are listed below.
               </Empty>
             ) : (
               <>
@@ -67,8 +68,8 @@ function Facts({
     Size: bytes(value.bytes),
     Version: count(version),
     Revision: count(modRevision),
-    "First revision": count(createRevision),
-    Manager: value.manager,
+    "Created at revision": count(createRevision),
+    "Field manager": value.manager,
     Lease: lease && (
       <a class="key" href={linkTo("leases", { lease })}>
         {lease}
@@ -112,10 +113,15 @@ function Versions({
       <Loaded from={history}>
         {({ versions, nextBeforeRevision }) => (
           <>
-            {versions.length === 0 && <Empty icon="clock" title="No versions are kept" />}
+            {versions.length === 0 && <Empty icon="clock" title="No versions found" />}
             <ol class="versions" onClick={() => setIsHeld(true)}>
               {versions.map((version, at) => (
-                <VersionRow key={version.revision} version={version} isFirst={at === 0} />
+                <VersionRow
+                  key={version.revision}
+                  name={name}
+                  version={version}
+                  isFirst={at === 0}
+                />
               ))}
             </ol>
             {nextBeforeRevision !== null && (
@@ -130,31 +136,33 @@ function Versions({
   );
 }
 
+interface VersionProps {
+  readonly name: string;
+  readonly version: Version;
+}
+
 function VersionRow({
+  name,
   version,
   isFirst,
-}: {
-  readonly version: Version;
-  readonly isFirst: boolean;
-}): VNode {
-  const { revision, kind, unixMs, isTimeVague, by, source, value, diff } = version;
+}: VersionProps & { readonly isFirst: boolean }): VNode {
+  const { revision, kind, unixMs, isTimeVague, by, undoCommand } = version;
   const [choice, setChoice] = useState<boolean | null>(null);
-  const [showsWhole, setShowsWhole] = useState(false);
-  const isOpen = value !== null && (choice ?? (isFirst && diff !== null));
+  const isDeletion = kind === "deleted";
+  const isEmpty = isDeletion && undoCommand === null;
+  const isOpen = !isEmpty && (choice ?? (isFirst && kind !== "created"));
   return (
     <li>
       <button
         class="version"
         aria-expanded={isOpen}
-        disabled={value === null}
+        disabled={isEmpty}
         onClick={() => setChoice(!isOpen)}
       >
         <Icon name="chevron" />
         <Badge tone={CHANGE_TONES[kind]}>{kind}</Badge>
         <b>Revision {count(revision)}</b>
-        <span class="muted by">
-          {by !== "unknown" && by} {source === "archive" && "(from the archive)"}
-        </span>
+        <span class="muted by">{by !== "unknown" && by}</span>
         {unixMs !== null && (
           <span class="muted">
             {isTimeVague && "before "}
@@ -162,14 +170,40 @@ function VersionRow({
           </span>
         )}
       </button>
-      {isOpen && (diff === null || showsWhole ? <Value value={value} /> : <Diff diff={diff} />)}
-      {isOpen && diff !== null && (
-        <p class="more">
-          <button class="link" onClick={() => setShowsWhole(!showsWhole)}>
-            {showsWhole ? "Show the differences" : "Show the whole value"}
-          </button>
-        </p>
+      {isOpen && !isDeletion && <Opened name={name} version={version} />}
+      {isOpen && undoCommand !== null && (
+        <Command
+          lead={
+            isDeletion
+              ? "To undo this deletion, run this command. It asks before it writes."
+              : "To restore this version, run this command. It asks before it writes."
+          }
+          text={undoCommand}
+        />
       )}
     </li>
+  );
+}
+
+function Opened({ name, version: { revision } }: VersionProps): VNode {
+  const opened = useAnswer("version", { key: name, revision }, {});
+  const [showsWhole, setShowsWhole] = useState(false);
+  return (
+    <Loaded from={opened}>
+      {(data) => {
+        if (data === null) return <p class="more">This version has just been compacted.</p>;
+        if (data.diff === null) return <Value value={data.value} />;
+        return (
+          <>
+            {showsWhole ? <Value value={data.value} /> : <Diff diff={data.diff} />}
+            <p class="more">
+              <button class="link" onClick={() => setShowsWhole(!showsWhole)}>
+                {showsWhole ? "Show the differences" : "Show the whole value"}
+              </button>
+            </p>
+          </>
+        );
+      }}
+    </Loaded>
   );
 }

@@ -39,31 +39,48 @@ export function Tree(props: {
       </header>
       {from !== undefined && (
         <p class="more">
-          From <span class="key">{from}</span> on.{" "}
-          <a href={linkWith({ from: undefined })}>Back to the first</a>
+          Starting at <span class="key">{from}</span>.{" "}
+          <a href={linkWith({ from: undefined })}>Back to the first page</a>
         </p>
       )}
       <Loaded from={level}>
         {(data) =>
           data.entries.length === 0 && data.next === null ? (
-            <Empty
-              icon="search"
-              title={prefix === "" ? "There are no keys" : "No key has this prefix"}
-            >
-              {prefix === "" ? (
-                <code>quorate ctl put greeting hello</code>
-              ) : (
-                "The search matches only the beginning of a key."
-              )}
-            </Empty>
+            <NoKeys prefix={prefix} />
           ) : (
-            <div role="tree" aria-label="Keys" tabIndex={0} onKeyDown={onTreeKey}>
-              <Entries level={data} prefix={prefix} selected={selected} depth={1} />
-            </div>
+            <>
+              <div role="tree" aria-label="Keys" tabIndex={0} onKeyDown={onTreeKey}>
+                <Entries level={data} prefix={prefix} selected={selected} depth={1} />
+              </div>
+              {/[^/]$/.test(prefix) && from === undefined && data.entries[0]?.text !== prefix && (
+                <p class="more">
+                  No current key has exactly this name. <DeletedLink name={prefix} />
+                </p>
+              )}
+            </>
           )
         }
       </Loaded>
     </section>
+  );
+}
+
+function NoKeys({ prefix }: { readonly prefix: string }): VNode {
+  return prefix === "" ? (
+    <Empty icon="search" title="There are no keys">
+      To add one, run <code>quorate ctl put greeting hello</code>
+    </Empty>
+  ) : (
+    <Empty icon="search" title="No current key has this prefix">
+      The search matches only the beginning of a key. <DeletedLink name={prefix} />
+    </Empty>
+  );
+}
+
+/** Looking for versions makes etcd read the history of all keys, which is too costly for each letter of a search. */
+function DeletedLink({ name }: { readonly name: string }): VNode {
+  return (
+    <a href={linkWith({ key: name, before: undefined })}>Look for a deleted key with this name</a>
   );
 }
 
@@ -90,7 +107,7 @@ function Entries({ level, ...place }: Place & { readonly level: Level }): VNode 
           >
             <Icon name="key" />
             <Name entry={entry} prefix={place.prefix} />
-            {entry.hasLease && (
+            {entry.hasLease === true && (
               <span class="muted" role="img" aria-label="has a lease" title="Has a lease">
                 <Icon name="clock" />
               </span>

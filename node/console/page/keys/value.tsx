@@ -45,7 +45,7 @@ export function Value({ value }: { readonly value: ShownValue }): VNode {
       <pre class="code" tabIndex={0}>
         {content}
       </pre>
-      {isCut && <p class="more">This is only the beginning of {bytes(value.bytes)}.</p>}
+      {isCut && <p class="more">Only the beginning of this {bytes(value.bytes)} value is shown.</p>}
       {isHidden && (
         <p class="more">
           The content of this Secret is hidden. Start the console with <code>--show-secrets</code>{" "}
@@ -58,7 +58,15 @@ export function Value({ value }: { readonly value: ShownValue }): VNode {
 }
 
 export function Diff({ diff: { lines, isCut } }: { readonly diff: ValueDiff }): VNode {
-  if (lines.length === 0) return <p class="more">The text is the same as before.</p>;
+  if (lines.length === 0) {
+    return (
+      <p class="more">
+        {isCut
+          ? "The value is too large to compare in full. Its beginning is unchanged."
+          : "No visible difference from the previous version."}
+      </p>
+    );
+  }
   return (
     <>
       <pre class="code diff" tabIndex={0}>
@@ -68,7 +76,7 @@ export function Diff({ diff: { lines, isCut } }: { readonly diff: ValueDiff }): 
           </div>
         ))}
       </pre>
-      {isCut && <p class="more">There are more differences than these.</p>}
+      {isCut && <p class="more">There may be more differences than are shown.</p>}
     </>
   );
 }

@@ -14,8 +14,8 @@ export function clientCell(client: ShownClient | null | undefined): VNode | null
   return (
     <>
       <span class="key">{address}</span>{" "}
-      {closedUnixMs !== null && <Badge tone="info">closed</Badge>}
-      <p class="muted">{[user, member && `at ${member}`].filter(Boolean).join(" ")}</p>
+      {closedUnixMs !== null && <Badge tone="info">disconnected</Badge>}
+      <p class="muted">{[user, member && `via ${member}`].filter(Boolean).join(" ")}</p>
     </>
   );
 }

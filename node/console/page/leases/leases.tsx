@@ -56,7 +56,7 @@ export function LeasesPage({ query }: ViewProps): VNode {
     <>
       <PageHead
         title="Leases, locks, and watchers"
-        note="Who holds what, and why a lease has ended"
+        note="Which clients hold them, and why a lease ended"
       >
         <Choices choice={VIEW} value={view} />
       </PageHead>
@@ -73,7 +73,7 @@ const LEASE_COLUMNS: readonly Column<ShownLease>[] = [
     title: "Renewed",
     cell: ({ renewedUnixMs }) => renewedUnixMs && <Time unixMs={renewedUnixMs} />,
   },
-  { title: "Ends in", cell: remainingCell, number: ({ remainingSeconds }) => remainingSeconds },
+  { title: "Expires in", cell: remainingCell, number: ({ remainingSeconds }) => remainingSeconds },
 ];
 
 function Leases({ query: { lease } }: ViewProps): VNode {
@@ -101,7 +101,9 @@ function Leases({ query: { lease } }: ViewProps): VNode {
                 <Table columns={LEASE_COLUMNS} rows={rows} idOf={({ id }) => id} />
               )}
               {leases.length < total && (
-                <p class="more">The list ends after {counted(leases.length, "lease")}.</p>
+                <p class="more">
+                  Showing {count(leases.length)} of {counted(total, "lease")}.
+                </p>
               )}
             </>
           );
@@ -126,7 +128,7 @@ const ENDED_COLUMNS: readonly Column<EndedLease>[] = [
   },
   { title: "Lease", cell: ({ id }) => <code>{id}</code>, isWide: true },
   { title: "Keys", cell: keysCell, isWide: true },
-  { title: "Why", cell: ({ text }) => <p class="prose">{text}</p>, isWide: true },
+  { title: "Details", cell: ({ text }) => <p class="prose">{text}</p>, isWide: true },
 ];
 
 function Ended({ query }: ViewProps): VNode {
@@ -138,7 +140,7 @@ function Ended({ query }: ViewProps): VNode {
         {({ ended, more }) => (
           <>
             {ended.length === 0 ? (
-              <Empty icon="clock" title="No ended lease is on record for this period" />
+              <Empty icon="clock" title="No ended leases were recorded in this period" />
             ) : (
               <Table
                 columns={ENDED_COLUMNS}
@@ -146,7 +148,7 @@ function Ended({ query }: ViewProps): VNode {
                 idOf={({ id, endedUnixMs }) => `${id} ${endedUnixMs}`}
               />
             )}
-            {more && <p class="more">Older ones are left out.</p>}
+            {more && <p class="more">Only the leases that ended last are shown.</p>}
           </>
         )}
       </Loaded>
@@ -177,11 +179,11 @@ const LOCK_COLUMNS: readonly Column<ShownLock>[] = [
     isWide: true,
   },
   {
-    title: "Asked",
+    title: "Requested",
     cell: ({ holder }) => holder.queuedUnixMs && <Time unixMs={holder.queuedUnixMs} />,
   },
   {
-    title: "Ends in",
+    title: "Expires in",
     cell: ({ holder }) => remainingCell(holder.lease),
     number: ({ holder }) => holder.lease?.remainingSeconds ?? null,
   },
@@ -216,13 +218,14 @@ function Locks({ query: { prefix = "" } }: ViewProps): VNode {
         {({ locks, more }) => (
           <>
             {locks.length === 0 ? (
-              <Empty icon="leases" title="No lock is held">
-                A lock or an election shows here while its keys are named after their leases.
+              <Empty icon="leases" title="No locks are held">
+                Locks and elections of <code>quorate ctl</code> and of etcd's client libraries
+                appear here.
               </Empty>
             ) : (
               <Table columns={LOCK_COLUMNS} rows={locks} idOf={({ name }) => name.text} />
             )}
-            {more && <p class="more">There are more. Search by prefix to see them.</p>}
+            {more && <p class="more">There are more locks. Search by prefix to find them.</p>}
           </>
         )}
       </Loaded>
@@ -277,7 +280,7 @@ function Watchers(): VNode {
               />
             )}
             {watchers.length < total && (
-              <p class="more">These are the {count(watchers.length)} that lag most.</p>
+              <p class="more">Showing the {count(watchers.length)} watchers that lag the most.</p>
             )}
           </>
         )}

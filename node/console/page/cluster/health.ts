@@ -1,0 +1,46 @@
+/** The cluster's state in a few words. It is good only if the members answer and a recent, complete check has found nothing. */
+import { counted } from "../base/format.ts";
+import type { Tone } from "../base/parts.tsx";
+import type { Answer } from "../base/server.ts";
+import type { Pulse } from "./pulse.ts";
+
+export type Finding = Answer<"findings">["findings"][number];
+
+export interface Health {
+  readonly tone: Tone;
+  readonly title: string;
+  readonly note: string;
+}
+
+/** Problems first, then warnings. */
+export function troublesOf({ diagnosis }: Pulse): Finding[] {
+  return diagnosis.data?.findings.filter(({ severity }) => severity !== "ok") ?? [];
+}
+
+export function healthOf(pulse: Pulse): Health {
+  const { overview, diagnosis } = pulse;
+  if (overview.error !== null) {
+    return [0, 401].includes(overview.error.status)
+      ? { tone: "warning", title: "Disconnected", note: "No contact with the console's server" }
+      : { tone: "problem", title: "Unreachable", note: "Could not get the list of members" };
+  }
+  if (overview.data === undefined) return { tone: "info", title: "Connecting", note: "" };
+  const { members } = overview.data;
+  const up = members.filter(({ status }) => status !== null).length;
+  const note = `${up} of ${counted(members.length, "member")} responding`;
+  const worst = troublesOf(pulse).find(({ isOngoing }) => isOngoing)?.severity;
+  if (!members.some(({ role }) => role === "leader"))
+    return { tone: "problem", title: up < members.length ? "No leader seen" : "No leader", note };
+  if (members.some(({ status }) => status !== null && status.errors.length > 0))
+    return { tone: "problem", title: "Needs attention", note };
+  if (up < members.length) return { tone: worst ?? "warning", title: "Degraded", note };
+  if (worst !== undefined) return { tone: worst, title: "Needs attention", note };
+  if (diagnosis.error !== null) return { tone: "warning", title: "Not checked", note };
+  if (diagnosis.data === undefined || diagnosis.isStale)
+    return { tone: "info", title: "Checking", note };
+  const { gaps, notChecked } = diagnosis.data;
+  // Comparing the members' data reads whole stores, so the console always leaves that to the command.
+  if (gaps.length > 0 || notChecked.some(({ subject }) => subject !== "data"))
+    return { tone: "info", title: "Partly checked", note };
+  return { tone: "ok", title: "Available", note };
+}
