@@ -184,10 +184,14 @@ describe("kubectl quorate ctl", () => {
     const options = { env: environment, timeoutMs: WAIT_MS_MAX };
     const refused = await run(follow, options);
     assert.deepEqual([refused.code, refused.stdout], [2, ""]);
-    assert.match(refused.stderr, /kv follows no other cluster/);
+    assert.match(refused.stderr, /kv does not follow another cluster/);
     setCluster({ follow: { etcd: { endpoints: ["http://10.0.0.1:2379"] } } });
     const { code, stdout, stderr } = await run(follow, options);
-    assert.equal(stdout, "This cluster takes writes, and has followed no other one.\n", stderr);
+    assert.equal(
+      stdout,
+      "This cluster takes writes, and has never followed another one.\n",
+      stderr,
+    );
     assert.equal(code, 0);
   });
 
@@ -196,6 +200,13 @@ describe("kubectl quorate ctl", () => {
     assert.match(stdout, /^\{.*"name":"greeting"/, stderr);
     const help = await plugin("usage", "--help");
     assert.match(help.stdout, /^usage: kubectl quorate usage CLUSTER[^]*--depth[^]*--namespace/);
+  });
+
+  it("passes undo on with its flags", async () => {
+    await prepare("put", "undone/key", "back");
+    await prepare("del", "undone/", "--prefix");
+    const { code, stdout, stderr } = await plugin("undo", "kv", "undone/", "--prefix", "--yes");
+    assert.deepEqual([code, /Brought 1 key back/.test(stdout)], [0, true], stderr);
   });
 
   it("serves the console until Ctrl-C, also after its connections were cut", async () => {
@@ -210,6 +221,15 @@ describe("kubectl quorate ctl", () => {
       });
       stub.cutConnections();
     }
+    for (const value of ["old", "new"]) await ctl(["put", "undone", value]);
+    let command: string | undefined;
+    await until("the console lists the versions", 30_000, async () => {
+      const answer = await fetch(new URL("/api/history?key=undone", url), { headers });
+      command = /"kubectl quorate ([^"]+)"/.exec(await answer.text())?.[1];
+      return command !== undefined;
+    });
+    await plugin(...(command ?? "").split(" "), "--yes");
+    assert.equal((await ctl(["get", "undone"])).stdout, "undone\nold\n");
     terminal.type("\u0003");
     assert.equal((await terminal.end()).code, 0);
   });

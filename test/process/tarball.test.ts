@@ -137,8 +137,13 @@ describe("three members from the tarball", () => {
     const server = new Running(bare("etcdctl", `--endpoints=${member.endpoint}`, "console"));
     context.after(() => server.child.kill("SIGKILL"));
     await until("the console is served", 30_000, () => server.stdout.includes("\n"));
-    const page = await fetch(new URL("/console.css", /http\S+/.exec(server.stdout)?.[0]));
-    assert.match(await page.text(), /\.uplot/);
+    const url = new URL(/http\S+/.exec(server.stdout)?.[0] ?? "");
+    assert.match(await (await fetch(new URL("/console.css", url))).text(), /\.uplot/);
+    await ctl(member, "put", "object", '{"apiVersion":"v1","kind":"Pod","metadata":{}}');
+    const headers = { authorization: `Bearer ${url.searchParams.get("token")}` };
+    const value = await fetch(new URL("/api/value?key=object", url), { headers });
+    assert.match(await value.text(), /kind: Pod/);
+    await ctl(member, "del", "object");
   });
 
   it("start threads after an installer has replaced their file", async () => {
