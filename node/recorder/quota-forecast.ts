@@ -29,7 +29,6 @@ export interface SpaceSample {
   /** The puts so far that have created a key, and their size. */
   readonly createdKeys: number;
   readonly createdBytes: number;
-  /** Not positive if the store was never compacted. */
   readonly compactRevision: number;
 }
 
@@ -79,16 +78,15 @@ export class QuotaForecast {
       to = from;
     }
     const timeAt = (rate: number): number => (rate > 0 ? Math.round(roomBytes / rate) : Infinity);
-    const isBeforeRelief = timeAt(all) < this.#reliefInMs(now);
+    const isBeforeRelief = timeAt(all) < this.#reliefInMs(now.atMs);
     const fullInMs = timeAt(isBeforeRelief ? all : lasting);
     const growthMs = Math.round(now.atMs - to.atMs);
     return fullInMs <= REACH * growthMs ? { fullInMs, growthMs } : null;
   }
 
   /** The time within which a compaction can be relied on; infinite if none is expected. */
-  #reliefInMs({ atMs, compactRevision }: SpaceSample): number {
+  #reliefInMs(atMs: number): number {
     const automatic = this.#automatic;
-    if (compactRevision <= 0 && automatic.mode === "off") return Infinity;
     const beganMs = this.#beganMs ?? atMs;
     const times = this.#compactionsMs;
     const lastMs = times.at(-1) ?? beganMs;
@@ -99,7 +97,7 @@ export class QuotaForecast {
         : Math.max(USUAL_INTERVAL_MS, lastMs - beganMs);
     const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedMs;
     const dueInMs = lastMs + intervalMs - atMs;
-    // One compaction may be left out, as after a change of the leader.
+    // One compaction may be left out, as after a change of the leader, or the start of kube-apiserver.
     if (dueInMs < -1.5 * intervalMs) return Infinity;
     return Math.max(0, dueInMs) + intervalMs / 2;
   }

@@ -1,6 +1,6 @@
 /**
- * Counts what this member's clients write, by client and prefix. A client is a user at a host, so more connections do not split it.
- * Whatever is dropped from a summary goes to its rest: a client's total survives any number of prefixes.
+ * Counts what this member's clients write, by client and prefix. A client is a user at a host, so more connections do not split
+ * it. Whatever is dropped from a summary goes to its rest: a client's total survives any number of prefixes.
  */
 import type { RequestOp } from "../../src/api/gen/kv.ts";
 import type { WriterCount } from "../../src/api/gen/usage.ts";

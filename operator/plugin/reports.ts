@@ -27,7 +27,7 @@ function passed(
 }
 
 export const REPORT_COMMANDS: readonly PluginCommand[] = [
-  passed("usage", "[PREFIX]", "shows what fills the store, by prefix, resource or namespace"),
+  passed("usage", "[PREFIX]", "shows what fills the store, and which clients write most"),
   passed("doctor", "", "says what is wrong, what happened, and what to do about it"),
   passed("events", "", "lists what the members have recorded: elections, stalls, slow disks"),
   passed("history", "KEY", "shows the versions of a key, also from the archive", {

@@ -62,7 +62,7 @@ export interface UsageSpace {
   readonly quotaUsedBytes: number;
   /** Null if there is no quota, or the member does not tell it. */
   readonly quotaBytes: number | null;
-  /** The time until the quota at the latest growth, or at that since `sinceUnixMs` if that is sooner. Null if unknown or never. */
+  /** The time until the quota is reached, at the latest growth or that since `sinceUnixMs`; null if never, or if unknown. */
   readonly fullInMs: number | null;
   /** The time in which that growth was measured; null if it is not known. */
   readonly growthMs: number | null;

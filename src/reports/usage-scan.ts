@@ -6,8 +6,8 @@ import { toClientError } from "../client/error.ts";
 const PAGE_BYTES = 4 * 1024 * 1024;
 const FIRST_PAGE_ROWS = 4;
 /**
- * etcd limits a page only by rows, and has no way to tell the size of a value without loading it. So this is the only bound on the
- * page in which large values follow small ones.
+ * etcd limits a page only by rows, and has no way to tell the size of a value without loading it. So this is the only bound on
+ * the page in which large values follow small ones.
  */
 const PAGE_ROWS_MAX = 64;
 /** For each page, etcd counts all keys up to the end of the range. With more than these left, the range is narrowed. */

@@ -63,7 +63,9 @@ export async function readWriters(
       responses.flatMap(({ limits }) => limits),
       wanted,
     ),
-    gaps: isPartial ? [...gaps, "Only the role root sees the clients of other users."] : gaps,
+    gaps: isPartial
+      ? [...gaps, "Could not get the clients of other users: that needs the role root."]
+      : gaps,
   };
 }
 

@@ -85,6 +85,41 @@ describe("usage of etcd", () => {
     assert.equal((await readUsage(client, { prefix: Buffer.from("/a/") })).total.keys, 1_200);
   });
 
+  it("asks for few large values at once, also after small ones, and does not make etcd count all keys for each page", async (t) => {
+    const cluster = await Cluster.start({
+      product: "etcd",
+      members: 1,
+      flags: ["--unsafe-no-fsync"],
+    });
+    t.after(async () => cluster.stop());
+    await using client = new Client({ endpoints: [cluster.endpoints] });
+    const small = Array.from({ length: 30_000 }, (_, at) => `/a/${String(at).padStart(5, "0")}`);
+    const odd = ["\0", "/a", "/a/0\xff", "/a/0\xff\xff", "/a0", "\xff", "\xff\xff"];
+    const keys = [...small, ...odd, ...small.slice(0, 3_000).map((key) => `\xff\xff${key}`)];
+    for (let from = 0; from < keys.length; from += 128) {
+      const puts = keys
+        .slice(from, from + 128)
+        .map((key) => op.put(Buffer.from(key, "latin1"), ""));
+      await client.kv
+        .txn()
+        .do(...puts)
+        .commit();
+    }
+    for (let at = 0; at < 130; at++) await client.kv.put(`/a/29999+${at}`, Buffer.alloc(300_000));
+    const ranges = t.mock.method(client.kv, "range");
+    assert.equal((await readUsage(client, { by: "prefix" })).total.keys, keys.length + 130);
+    const pages = await Promise.all(ranges.mock.calls.flatMap(({ result }) => result ?? []));
+    const large = pages.map(({ rows }) => rows.filter(({ value }) => value.length > 0).length);
+    const [first = 0, ...later] = large.filter((count) => count > 0);
+    assert.ok(
+      first <= 64 && later.length > 0 && Math.max(...later) <= 13,
+      `${first} ${later.join()}`,
+    );
+    // Pages up to the end of the range would make it 260 times the keys.
+    const counted = pages.reduce((sum, { count }) => sum + count, 0);
+    assert.ok(counted < 30 * keys.length, `etcd has counted ${counted} keys`);
+  });
+
   it("is near the quota for doctor, also if only the metrics tell that, as before etcd 3.6", async (t) => {
     const flags = ["--quota-backend-bytes=20000"];
     const cluster = await Cluster.start({ product: "etcd", members: 1, flags });

@@ -233,6 +233,8 @@ describe("the console", () => {
       assert.equal(await statusOf(limited, `/api/${route}`), 403, route);
     for (const route of [
       "usage",
+      "usageScan",
+      "writers",
       "findings",
       "events",
       "leases",

@@ -1,6 +1,7 @@
 /** `quorate ctl usage` and `quorate snapshot usage` with real members. */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Usage } from "../../src/api/gen/methods.ts";
@@ -10,7 +11,7 @@ import { Client, op } from "../../src/client/client.ts";
 import type { UsageReport } from "../../src/reports/usage-report.ts";
 import { readUsage } from "../../src/reports/usage.ts";
 import { PATIENT } from "../released/programs.ts";
-import type { Member } from "../support/cluster.ts";
+import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
@@ -19,6 +20,7 @@ import { awaitCaughtUp, awaitLeader, withMembers } from "./support.ts";
 type Figures = Record<string, [keys: number, live: number, history: number | null]>;
 
 const EVERYTHING = { prefix: "" };
+const WRONG_CLOCK = import.meta.resolve("../support/wrong-clock-preload.ts");
 
 function figuresOf({ rows }: UsageReport): Figures {
   return Object.fromEntries(
@@ -116,7 +118,7 @@ describe("usage", { concurrency: true }, () => {
       const recalled = await readUsage(client, { maxAgeMs: 600_000 });
       assert.deepEqual(figuresOf(recalled), figuresOf(before));
       await put(client, "/new/", 10, 5_000);
-      const { rows, total, space } = await check(1);
+      const { rows, total } = await check(1);
       const fresh = rows.find(({ name }) => name === "/new/");
       assert.equal(fresh?.grewBytes, fresh?.liveBytes);
       await until(
@@ -129,14 +131,14 @@ describe("usage", { concurrency: true }, () => {
         },
         200,
       );
-      assert.ok((total.grewBytes ?? 0) > 50_000 && (space?.fullInMs ?? 0) > 0);
+      assert.ok((total.grewBytes ?? 0) > 50_000);
       assert.equal(
         (await readUsage(client, { maxAgeMs: 600_000 })).space?.quotaUsedBytes,
         (await client.maintenance.status()).dbSizeInUse,
       );
       const text = await command(["ctl", "usage", `--endpoints=${member.endpoint}`]);
       assert.match(text.stdout, /^\/new\/ +10 +49\.\d KiB +0 B +49\.\d KiB /m);
-      assert.match(text.stdout, /of its quota of 2\.0 GiB, and reaches it in \d+[mhd] /);
+      assert.match(text.stdout, /of its quota of 2\.0 GiB/);
 
       await client.kv.compact(compactAt, { physical: true });
       const compacted = await check(compactAt);
@@ -144,6 +146,39 @@ describe("usage", { concurrency: true }, () => {
       await command(["snapshot", "save", file, `--endpoints=${member.endpoint}`]);
       const saved = await command(["snapshot", "usage", file, "-w", "json"]);
       assert.deepEqual(figuresOf(JSON.parse(saved.stdout) as UsageReport), figuresOf(compacted));
+    });
+  });
+
+  it("forecasts from a day's growth, and not from a burst that has ended", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "usage-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const clock = join(folder, "clock");
+    const [node = "", ...rest] = commandOf("quorate");
+    const shifted = ["env", `CLOCK_FILE=${clock}`, node, `--import=${WRONG_CLOCK}`, ...rest];
+    const flags = [`--quota-backend-bytes=${8 << 20}`];
+    const cluster = await Cluster.start({
+      product: "quorate",
+      members: 1,
+      command: shifted,
+      flags,
+    });
+    await cluster.use(async () => {
+      await using client = new Client({ endpoints: [cluster.endpoints] });
+      await put(client, "/old/", 12, 100_000);
+      const isCounted = async (): Promise<boolean> =>
+        (await readUsage(client)).sinceUnixMs !== null;
+      await until("it has counted", 90_000, isCounted, 200);
+      await client.kv.put("/burst", Buffer.alloc(1_400_000));
+      assert.equal((await readUsage(client)).space?.fullInMs, null);
+      writeFileSync(clock, "86400000");
+      const words = ["ctl", "usage", `--endpoints=${cluster.endpoints}`];
+      const trend = /of 8\.0 MiB, and reaches it in \d+d at the rate of the last 24h\.\n$/;
+      await until(
+        "it forecasts",
+        30_000,
+        async () => trend.test((await command(words)).stdout),
+        200,
+      );
     });
   });
 

@@ -2,12 +2,14 @@
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { span } from "../../../../src/base/time-text.ts";
-import type {
-  UsageBy,
-  UsageFigures,
-  UsageReport,
-  UsageRow,
+import {
+  limitsWithoutRow,
+  type UsageBy,
+  type UsageFigures,
+  type UsageReport,
+  type UsageRow,
 } from "../../../../src/reports/usage-report.ts";
+import type { ShownLimit } from "../../../../src/reports/writers-report.ts";
 import { colorAt } from "../base/colors.ts";
 import { bytes, count, counted, moment, NONE, percent, rough } from "../base/format.ts";
 import {
@@ -26,11 +28,14 @@ import { linkTo, linkWith, type Route } from "../base/route.ts";
 import { useAnswer } from "../base/server.ts";
 import { Empty, Loaded } from "../base/states.tsx";
 import { type Column, numberColumn, Table } from "../base/table.tsx";
+import { ScanOffer, useScan } from "./scan.tsx";
 import { type Tile, Treemap } from "./treemap.tsx";
+import { NearlyFull, Writers } from "./writers.tsx";
 import "./usage.css";
 
 /** The server accepts a count of this age, so asking more often would bring nothing new. */
 const EVERY_MS = 30_000;
+const WRITERS_EVERY_MS = 5_000;
 const OTHER_COLOR = "#8892a4";
 
 const BY: Choice<UsageBy | "auto"> = {
@@ -53,42 +58,35 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
   const { prefix = "" } = query;
   const [by, growth] = [chosen(BY, query), chosen(GROWTH, query)];
 
-  const usage = useAnswer(
+  const grouping = by === "auto" ? undefined : by;
+  const writers = useAnswer("writers", { prefix }, { everyMs: WRITERS_EVERY_MS, isCheap: true });
+  const scan = useScan(prefix, grouping);
+  const asked = useAnswer(
     "usage",
-    { prefix, by: by === "auto" ? undefined : by },
+    { prefix, by: grouping },
     { everyMs: EVERY_MS, backMs: PERIOD_MS[growth] },
   );
-  const { data } = usage;
+  const usage = scan.data === undefined ? asked : scan;
+  const data = usage.data ?? undefined;
   const origin = useMemo(
     () => (data === undefined ? "What fills the store" : originOf(data)),
     [data],
   );
   const rows = data === undefined ? [] : rowsOf(data);
+  const limits = data === undefined ? [] : limitsWithoutRow(data);
   return (
     <>
       <PageHead title="Usage" note={origin} />
+      {writers.data !== undefined && <NearlyFull {...writers.data} />}
       {data !== undefined && <Summary {...data} />}
+      <Writers from={writers} />
       <section class="card" aria-label="Sizes">
         <header>
           <Crumbs prefix={prefix} linkOf={(above) => linkWith({ prefix: above })} />
           <Choices choice={BY} value={by} />
         </header>
         <Loaded from={usage}>
-          {({ total }) =>
-            rows.length === 0 ? (
-              <Empty icon="usage" title="Nothing is stored here" />
-            ) : (
-              <>
-                <Treemap tiles={rows.map(tileOf)} />
-                <p class="swatches muted">
-                  <span>Current versions</span>
-                  {total.historyBytes !== null && (
-                    <span class="hatched">History, which a compaction removes</span>
-                  )}
-                </p>
-              </>
-            )
-          }
+          {(report) => (report === null ? <ScanOffer {...scan} /> : <Sizes {...report} />)}
         </Loaded>
       </section>
       {data !== undefined && rows.length > 0 && (
@@ -103,11 +101,32 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
           />
         </Card>
       )}
+      {limits.length > 0 && (
+        <Card title="Limited prefixes">
+          <Table columns={LIMITS} rows={limits} idOf={(limit) => limit.prefix.text} />
+        </Card>
+      )}
       {data !== undefined && data.largest.length > 0 && (
         <Card title="Largest values">
           <Table columns={LARGEST} rows={data.largest} idOf={({ key }) => key.text} />
         </Card>
       )}
+    </>
+  );
+}
+
+function Sizes(report: UsageReport): VNode {
+  const rows = rowsOf(report);
+  if (rows.length === 0) return <Empty icon="usage" title="Nothing is stored here" />;
+  return (
+    <>
+      <Treemap tiles={rows.map(tileOf)} />
+      <p class="swatches muted">
+        <span>Current versions</span>
+        {report.total.historyBytes !== null && (
+          <span class="hatched">History, which a compaction removes</span>
+        )}
+      </p>
     </>
   );
 }
@@ -167,6 +186,7 @@ function rowsOf({ rows, other, prefix: { text: above } }: UsageReport): Row[] {
     name: "Others",
     prefix: null,
     key: null,
+    limit: null,
     color: OTHER_COLOR,
     href: undefined,
   };
@@ -223,8 +243,44 @@ function columnsOf(total: UsageFigures): Column<Row>[] {
     numberColumn("Growth", ({ grewBytes }) => grewBytes, growthText),
     numberColumn("Writes/s", ({ writesPerSecond }) => writesPerSecond, rough),
     numberColumn("Largest", ({ largestBytes }) => largestBytes, bytes),
+    limitColumn(({ limit }) => limit),
   ];
 }
+
+function limitColumn<Of>(limitOf: (row: Of) => ShownLimit | null): Column<Of> {
+  const shareOf = ({ usedBytes, limitBytes }: ShownLimit): number => usedBytes / limitBytes;
+  return {
+    title: "Limit",
+    number: (row) => {
+      const limit = limitOf(row);
+      return limit && shareOf(limit);
+    },
+    cell: (row) => {
+      const limit = limitOf(row);
+      if (limit === null) return null;
+      const share = shareOf(limit);
+      return (
+        <>
+          {share >= 1 ? "Reached" : `${percent(share)} of`} {bytes(limit.limitBytes)}
+          <Meter share={share} tone={fillTone(share)} />
+        </>
+      );
+    },
+  };
+}
+
+const LIMITS: readonly Column<ShownLimit>[] = [
+  {
+    title: "Prefix",
+    cell: ({ prefix: { text } }) => (
+      <a class="key" href={linkWith({ prefix: text, by: undefined })}>
+        {text}
+      </a>
+    ),
+  },
+  numberColumn("Current", ({ usedBytes }) => usedBytes, bytes),
+  limitColumn((limit) => limit),
+];
 
 const LARGEST: readonly Column<UsageReport["largest"][number]>[] = [
   {

@@ -20,6 +20,7 @@ describe("the count after a burst of writes", () => {
       logger: silentLogger,
       config: { quotaBytes: Infinity },
       dbSize: () => 0,
+      space: { quotaUsedBytes: 1 },
       identity: { clusterId: 1n },
       dataDir: { usagePath: join(folder, "usage"), space: { isFull: false } },
     } as never);

@@ -1,0 +1,70 @@
+/** The clients that write most, and the warning that the quota is near. */
+import type { VNode } from "preact";
+import { span } from "../../../../src/base/time-text.ts";
+import { NEAR_FULL_MS } from "../../../../src/reports/usage-report.ts";
+import {
+  busiestWriters,
+  placeOf,
+  type Writer,
+  type WritersReport,
+} from "../../../../src/reports/writers-report.ts";
+import { bytes, rough } from "../base/format.ts";
+import { Icon } from "../base/icon.tsx";
+import { Card } from "../base/parts.tsx";
+import { linkWith } from "../base/route.ts";
+import type { Polled } from "../base/server.ts";
+import { Loaded } from "../base/states.tsx";
+import { type Column, numberColumn, Table } from "../base/table.tsx";
+
+export function NearlyFull({ fullInMs }: WritersReport): VNode | null {
+  if (fullInMs === null || fullInMs >= NEAR_FULL_MS) return null;
+  return (
+    <p class="notice problem nearly-full" role="alert">
+      <Icon name="problem" />
+      <span>
+        <strong>The store reaches its quota in {span(fullInMs)} at the current rate.</strong> The
+        cluster then rejects writes. Stop the client that fills it, or raise the quota.
+      </span>
+    </p>
+  );
+}
+
+export function Writers({ from }: { readonly from: Polled<WritersReport> }): VNode {
+  const windowMs = from.data?.windowMs ?? 0;
+  return (
+    <Card title="Clients that write most" note={windowMs > 0 && `in the last ${span(windowMs)}`}>
+      <Loaded from={from}>
+        {({ writers }) =>
+          writers.length > 0 ? (
+            <Table
+              columns={COLUMNS}
+              rows={busiestWriters(writers)}
+              idOf={({ client, prefix }) => `${prefix.base64} ${client}`}
+            />
+          ) : (
+            windowMs > 0 && <p class="more">No writes were counted.</p>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}
+
+const COLUMNS: readonly Column<Writer>[] = [
+  { title: "Client", cell: ({ client }) => client },
+  {
+    title: "Writes to",
+    isWide: true,
+    cell: (writer) =>
+      writer.prefix.text === "" ? (
+        placeOf(writer)
+      ) : (
+        <a class="key" href={linkWith({ prefix: writer.prefix.text, by: undefined })}>
+          {placeOf(writer)}
+        </a>
+      ),
+  },
+  numberColumn("Writes/s", ({ writesPerSecond }) => writesPerSecond, rough),
+  numberColumn("Bytes/s", ({ bytesPerSecond }) => bytesPerSecond, bytes),
+  { title: "Members", cell: ({ members }) => members.join(", ") },
+];
