@@ -13,6 +13,7 @@ import { type ForceOptions, forceNew, noteFlag } from "./force-new.ts";
 import { readForceRequest } from "./force-request.ts";
 import { systemRandom } from "../runtime/random.ts";
 import type { Config } from "../config/config.ts";
+import { Authors } from "../storage/authors.ts";
 import { DataDir, type Identity } from "../storage/data-dir.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import type { DiskSpace } from "../storage/disk-space.ts";
@@ -70,6 +71,7 @@ export interface Opened {
   readonly rebuilt: boolean;
   readonly recollection: Recalled;
   readonly logTimes: LogTimes;
+  readonly authors: Authors;
   readonly lastRun: LastRun;
   readonly unlock: () => Promise<void>;
 }
@@ -157,7 +159,7 @@ async function awaitLock(
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code !== "configuration") throw error;
       if (isFirst) {
-        onStage("waiting until the process that uses the data directory has ended");
+        onStage("waiting for the process that uses the data directory to exit");
         logger.warn(
           { reason: error.message },
           "data directory is in use by another process; waiting",
@@ -177,7 +179,10 @@ interface Attempt {
   readonly undo: AsyncDisposableStack;
 }
 
-type Data = Omit<Opened, "dataDir" | "recollection" | "logTimes" | "lastRun" | "unlock">;
+type Data = Omit<
+  Opened,
+  "dataDir" | "recollection" | "logTimes" | "authors" | "lastRun" | "unlock"
+>;
 
 async function openLocked(
   options: OpenOptions,
@@ -189,9 +194,17 @@ async function openLocked(
   const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
   const recollection = recall(dataDir, data);
   const logTimes = await LogTimes.open(dataDir.timesPath, options.logger);
+  const authors = await Authors.open({
+    path: dataDir.authorsPath,
+    identity: data.identity,
+    log: data.wal,
+    revision: data.machine.store.revision,
+    space: dataDir.space,
+    logger: options.logger,
+  });
   lastRun.onStoreOpen();
   undo.move();
-  return { ...data, dataDir, recollection, logTimes, lastRun };
+  return { ...data, dataDir, recollection, logTimes, authors, lastRun };
 }
 
 /** The identity is written last: until then, the next start begins again. */

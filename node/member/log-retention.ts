@@ -28,6 +28,8 @@ export interface RetentionOptions {
   readonly catchUpEntries: number;
   /** Size of the log's files up to which followers and readers are waited for. Default 512 MiB. */
   readonly bytesMax?: number;
+  /** Called before the store is flushed. A restart does not apply the entries again that it has by then. */
+  readonly onFlush?: () => void;
   readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
 }
@@ -39,6 +41,7 @@ export class LogRetention {
   readonly #disk: RetentionOptions["disk"];
   readonly #catchUpEntries: number;
   readonly #bytesMax: number;
+  readonly #onFlush: RetentionOptions["onFlush"];
   readonly #onFatal: (error: unknown) => void;
   readonly #checkpoints: IndexCheckpoints;
   #flushing: Promise<void> | null = null;
@@ -53,6 +56,7 @@ export class LogRetention {
     this.#machine = options.machine;
     this.#catchUpEntries = options.catchUpEntries;
     this.#bytesMax = options.bytesMax ?? BYTES_MAX;
+    this.#onFlush = options.onFlush;
     this.#onFatal = options.onFatal;
     const flush = (): Promise<void> => this.#flush();
     this.#checkpoints = new IndexCheckpoints({ ...options, flush });
@@ -81,6 +85,7 @@ export class LogRetention {
 
   /** A call during a flush waits for that one. */
   async #flush(): Promise<void> {
+    if (this.#flushing === null) this.#onFlush?.();
     this.#flushing ??= this.#machine()
       .buffer.flush()
       .then(() => this.#release())

@@ -52,6 +52,8 @@ import { MemberRaftStorage, REPLICATION_LIMITS } from "../consensus/raft-storage
 import type { RequestIds } from "../consensus/request-ids.ts";
 import { LogRetention } from "./log-retention.ts";
 import { standbyReaderName, LogReaders } from "../consensus/log-readers.ts";
+import { authorOf } from "../recorder/change-author.ts";
+import type { Authors } from "../storage/authors.ts";
 import type { LogTimes } from "../storage/log-times.ts";
 import { DiskReads } from "../rpc/disk-reads.ts";
 import { ResponseBudget } from "../rpc/response-budget.ts";
@@ -108,6 +110,7 @@ export class Member implements Replica {
   readonly wal: Wal;
   readonly logReaders: LogReaders;
   readonly logTimes: LogTimes;
+  readonly authors: Authors;
   readonly events: EventRecord;
   readonly recorder: Recorder;
   readonly snapshots: SnapshotTransfer;
@@ -153,6 +156,7 @@ export class Member implements Replica {
     this.openMachine = opened.openMachine;
     this.wal = opened.wal;
     this.logTimes = opened.logTimes;
+    this.authors = opened.authors;
     this.events = new EventRecord(opened.dataDir.eventsPath, logger);
     this.logReaders = new LogReaders(opened.logTimes.hadReaders, performance.now());
     this.requestIds = opened.requestIds;
@@ -202,6 +206,7 @@ export class Member implements Replica {
       storePath: () => this.#storePath,
       disk: this.dataDir.space,
       catchUpEntries: config.snapshotCatchUpEntries,
+      onFlush: () => this.authors.sync(this.#machine),
       logger,
       onFatal: options.onFatal,
     });
@@ -260,6 +265,7 @@ export class Member implements Replica {
     await this.usage.stop();
     await this.#retention.settle();
     await this.logTimes.close();
+    await this.authors.close(this.#machine);
     await this.recorder.stop();
     await this.wal.close();
     await this.#machine.close();
@@ -407,7 +413,10 @@ export class Member implements Replica {
       isWaiting: (sequence) => this.loop.proposals.isWaiting(sequence),
       onReply: (sequence, reply) =>
         this.loop.proposals.settle(sequence, reply, this.loop.applied + 1),
-      onChanges: (revision, changes) => this.watch.onChanges(revision, changes),
+      onChanges: (revision, changes, command) => {
+        this.authors.note(revision, authorOf(command));
+        this.watch.onChanges(revision, changes);
+      },
       onRevoking: (lease, origin, request) => this.holders.onRevoking(lease, origin, request),
       onMembers: () => {
         this.#storage.membershipIndex = this.loop.applied + 1;

@@ -25,12 +25,14 @@ import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
 import type { Redirects } from "../rpc/redirects.ts";
 import { threadCpuMs } from "../runtime/thread-cpu.ts";
+import type { Authors } from "../storage/authors.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly admission: Admission;
   readonly authenticator: Authenticator;
+  readonly authors: Authors;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
   readonly holders: LeaseHolders;
@@ -135,6 +137,7 @@ export class PeriodicTasks {
     this.#context.recorder.onSecond();
     links.probe();
     this.#timeKeeper.tick();
+    this.#context.authors.tick(this.#context.machine);
     this.#context.freshness.tick();
     if (!this.#context.isLeader()) return;
     this.#version.tick();

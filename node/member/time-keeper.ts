@@ -56,6 +56,7 @@ export class TimeKeeper {
       Math.max(atMs - since.atMs, Math.abs(unixMs - since.unixMs)) > MARK_DELAY_MS_MAX;
     const mark = { index: loop.applied, revision: machine.store.revision, unixMs, isLate };
     if (logTimes.note(mark, logReaders.named.length)) logReaders.onMark();
+    void logTimes.maybeThin(machine.store);
   }
 
   #now(): Moment {

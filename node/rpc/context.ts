@@ -21,6 +21,7 @@ import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
 import type { StoreFormat } from "../storage/data-dir.ts";
+import type { Authors } from "../storage/authors.ts";
 import type { LogTimes } from "../storage/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { DiskReads } from "./disk-reads.ts";
@@ -77,6 +78,7 @@ export interface MaintenanceContext extends ClusterContext {
 }
 
 export interface LogContext extends CallContext {
+  readonly authors: Authors;
   readonly logReaders: LogReaders;
   readonly logTimes: LogTimes;
   readonly wal: Wal;

@@ -1,4 +1,4 @@
-/** The service quorate.History: the changes of a key from the store, their times from the marks, and their users from the log. */
+/** The service quorate.History: the changes of a key from the store, with the times and users that the member has noted. */
 import {
   decodeHistoryRequest,
   encodeHistoryResponse,
@@ -13,7 +13,7 @@ import { SUB_MAX } from "../../src/mvcc/key-index.ts";
 import type { Store } from "../../src/mvcc/store.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
-import { AuthorSearch, type Step } from "../recorder/change-author.ts";
+import { authorOfChange } from "../recorder/change-author.ts";
 import type { LogContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 import { outdated } from "./principal.ts";
@@ -67,10 +67,7 @@ async function respond(
   const header = headerOf(context, store.revision);
   const compactRevision = Math.max(0, store.compactRevision);
   const { rows, more } = await readRows(store, request);
-  const search = new AuthorSearch(context.wal);
-  const changes: KeyChange[] = [];
-  for (const [at, kv] of rows.entries())
-    changes.push(await explain(context, { kv, replaced: rows[at + 1] }, search));
+  const changes = rows.map((kv) => explain(context, kv));
   return { header, changes, more, compactRevision, isStale };
 }
 
@@ -97,24 +94,15 @@ async function readRows(
   }
 }
 
-async function explain(
-  { machine, logTimes }: LogContext,
-  step: Step,
-  search: AuthorSearch,
-): Promise<KeyChange> {
-  const { kv } = step;
+function explain({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyChange {
   const { appliedIndex: index, store, following } = machine;
+  const author = authorOfChange(authors.find(kv.modRevision), kv);
   const now = { index, revision: store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.around(kv.modRevision, now);
   const { unixMs } = next;
-  // What came from a followed cluster was written there at any earlier time, by an entry of another log.
+  // What came from a followed cluster was written there at any earlier time.
   if (following.isActive || kv.modRevision <= following.record.endedRevision || previous === null)
-    return { kv, unixMs, earliestUnixMs: 0, author: null };
+    return { kv, unixMs, earliestUnixMs: 0, author };
   const sinceMs = previous.unixMs < unixMs ? previous.unixMs : 0;
-  const earliestUnixMs = next.isLate ? sinceMs : unixMs - MARK_DELAY_MS_MAX;
-  // A promotion raises the revision by more than one.
-  const { endedIndex, endedRevision } = following.record;
-  const from =
-    previous.index < endedIndex ? { index: endedIndex, revision: endedRevision } : previous;
-  return { kv, unixMs, earliestUnixMs, author: await search.find(step, from, next) };
+  return { kv, unixMs, earliestUnixMs: next.isLate ? sinceMs : unixMs - MARK_DELAY_MS_MAX, author };
 }

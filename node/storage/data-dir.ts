@@ -11,6 +11,7 @@
  *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
  *   times                   when the member had applied which entry of the log (log-times.ts)
+ *   authors                 which user has made which revision (author-file.ts)
  *   events                  what has happened to the member (node/recorder/event-file.ts)
  *   usage                   what has filled the store in the last 30 days (node/recorder/usage-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
@@ -61,7 +62,7 @@ const FORMATS = { log: 1, store: 2, snapshot: 1 } as const;
 export type StoreFormat = 1 | 2;
 
 export const MEMBER_ENTRY: RegExp =
-  /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|usage|times)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
+  /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|usage|times|authors)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
 const STORE = /^store\.\d+$/;
 export const LOG_FILE: RegExp = /^(?:[0-9a-f]{16}\.wal|vote)(?:\.tmp)?$/;
 
@@ -129,6 +130,10 @@ export class DataDir {
 
   get timesPath(): string {
     return join(this.member, "times");
+  }
+
+  get authorsPath(): string {
+    return join(this.member, "authors");
   }
 
   get usagePath(): string {
@@ -338,10 +343,7 @@ export class DataDir {
   dropUnusedStores(): void {
     const used = this.storePath();
     if (!isThere(used)) {
-      throw new QuorateError(
-        "corruption",
-        `${used} is missing: the data of this member are damaged`,
-      );
+      throw new QuorateError("corruption", `${used} is missing: this member's data is damaged`);
     }
     for (const { name } of entriesOf(this.member)) {
       const path = join(this.member, name);

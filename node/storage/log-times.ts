@@ -1,6 +1,7 @@
 /**
  * When the member had applied which entry of the log: a restore to a point in time needs it. The member notes one mark a second
- * at most, and keeps those of a day in memory and in the file `times`.
+ * at most, in memory and in the file `times`. It keeps those of a day, and older ones as long as they tell the time of a version
+ * that the store has. The limits below allow about 16 MiB.
  *
  * The file is not synced, so a power cut may damage its end. Damage costs only marks: the file is read up to it.
  *
@@ -19,12 +20,14 @@ import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
+import { findKept, type Kept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
 const MARK_BYTES = 32;
 const CHECKED_BYTES = 28;
-const DAY_MARKS = 86_400;
-/** The oldest marks are dropped so many at a time. The file is rewritten then. */
-const DROPPED_MARKS = 3_600;
+/** An old mark is kept together with the one before it, where its stretch begins. */
+const KEPT: KeptLimits = { recentMin: 86_400, recentMax: 256 * 1024, oldMax: 128 * 1024 };
+/** Marks are dropped after so many new ones. The file is rewritten then. */
+const THINNED_EVERY_MARKS = 3_600;
 const GROWTH_MARKS = 1_024;
 
 export class LogTimes {
@@ -40,6 +43,10 @@ export class LogTimes {
   #isFailing = false;
   /** When `note` was last called, whether or not it added a mark. */
   #notedUnixMs = 0;
+  #thinAtCount = KEPT.recentMin + THINNED_EVERY_MARKS;
+  #isThinning = false;
+  /** How often all marks were discarded. */
+  #resets = 0;
 
   /** A file that is missing, damaged or cannot be read costs only marks. */
   static async open(path: string, logger: Logger): Promise<LogTimes> {
@@ -82,7 +89,7 @@ export class LogTimes {
     // The marks may be those of another log: see `note`.
     if ((this.last?.index ?? 0) > now.index)
       return { previous: null, next: { ...now, isLate: true } };
-    const position = this.#search((at) => this.#mark(at).revision < revision);
+    const position = this.#search((at) => this.#revisionOf(at) < revision);
     const isLate = Math.abs(now.unixMs - this.#notedUnixMs) > MARK_DELAY_MS_MAX;
     return {
       previous: position === 0 ? null : this.#mark(position - 1),
@@ -98,6 +105,7 @@ export class LogTimes {
     if (mark.index < last) {
       // The data directory was replaced by an older copy, and its log goes on in another way.
       this.#count = 0;
+      this.#resets++;
       this.#isStale = true;
     }
     this.#append(mark, readers);
@@ -105,6 +113,18 @@ export class LogTimes {
       this.#saving = null;
     });
     return true;
+  }
+
+  /** Drops the marks that are no longer needed, if enough were added since the last time. */
+  async maybeThin(store: VersionIndex): Promise<void> {
+    if (this.#isThinning || this.#count < this.#thinAtCount) return;
+    const resets = this.#resets;
+    const stretches = { count: this.#count, endOf: (at: number) => this.#revisionOf(at) };
+    this.#isThinning = true;
+    const kept = await findKept(store, stretches, KEPT);
+    this.#isThinning = false;
+    if (kept !== null && resets === this.#resets) this.#keep(kept);
+    this.#thinAtCount = Math.max(this.#count, KEPT.recentMin) + THINNED_EVERY_MARKS;
   }
 
   /** Waits for the write in progress. */
@@ -126,13 +146,12 @@ export class LogTimes {
     bytes.writeBigUInt64BE(BigInt(unixMs), at + 16);
     bytes.writeUInt8(Number(isLate), at + 24);
     bytes.writeUIntBE(readers, at + 25, 3);
-    bytes.writeUInt32BE(crc32c(bytes.subarray(at, at + CHECKED_BYTES)), at + CHECKED_BYTES);
+    seal(bytes, at);
     this.#count++;
   }
 
   /** Never rejects: the member works without the file, and the next call tries again. */
   async #save(): Promise<void> {
-    if (this.#count >= DAY_MARKS + DROPPED_MARKS) this.#dropOldest();
     const isWhole = this.#isStale;
     const count = this.#count;
     const from = isWhole ? 0 : this.#saved;
@@ -153,11 +172,26 @@ export class LogTimes {
     }
   }
 
-  #dropOldest(): void {
-    this.#bytes = Buffer.from(
-      this.#bytes.subarray((this.#count - DAY_MARKS) * MARK_BYTES, this.#count * MARK_BYTES),
-    );
-    this.#count = DAY_MARKS;
+  #keep({ recentFrom, old }: Kept): void {
+    // A write in progress still reads the old bytes.
+    const kept = Buffer.alloc((2 * old.length + 1 + this.#count - recentFrom) * MARK_BYTES);
+    let bytes = 0;
+    let copiedEnd = 0;
+    const copy = (position: number, end: number): void => {
+      const from = Math.max(copiedEnd, position - 1);
+      const at = bytes;
+      bytes += this.#bytes.copy(kept, at, from * MARK_BYTES, end * MARK_BYTES);
+      // After a hole, a mark no longer tells the time of the entries before it.
+      if (from > copiedEnd && kept.readUInt8(at + 24) !== 1) {
+        kept.writeUInt8(1, at + 24);
+        seal(kept, at);
+      }
+      copiedEnd = end;
+    };
+    for (const position of old) copy(position, position + 1);
+    copy(recentFrom, this.#count);
+    this.#bytes = kept;
+    this.#count = bytes / MARK_BYTES;
     this.#isStale = true;
   }
 
@@ -186,16 +220,25 @@ export class LogTimes {
     return Number(this.#bytes.readBigUInt64BE(position * MARK_BYTES));
   }
 
+  #revisionOf(position: number): number {
+    const at = position * MARK_BYTES + 8;
+    return this.#bytes.readUInt32BE(at) * 2 ** 32 + this.#bytes.readUInt32BE(at + 4);
+  }
+
   #mark(position: number): LogMark {
     const at = position * MARK_BYTES;
     return {
       index: this.#indexOf(position),
-      revision: Number(this.#bytes.readBigUInt64BE(at + 8)),
+      revision: this.#revisionOf(position),
       unixMs: Number(this.#bytes.readBigUInt64BE(at + 16)),
       // The marks before the oldest one were dropped or lost.
       isLate: position === 0 || this.#bytes.readUInt8(at + 24) === 1,
     };
   }
+}
+
+function seal(bytes: Buffer, at: number): void {
+  bytes.writeUInt32BE(crc32c(bytes.subarray(at, at + CHECKED_BYTES)), at + CHECKED_BYTES);
 }
 
 /** The number of valid marks before the first invalid one. Their indexes ascend. */

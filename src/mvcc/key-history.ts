@@ -1,7 +1,8 @@
-/** Lists the changes of one key from the index, through all its generations. */
+/** Lists from the index the changes of one key, through all its generations, or the revisions of all keys. */
 import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
-import { type Generation, SUB_MAX, versionAt } from "./key-index.ts";
+import { anySlot } from "./hash.ts";
+import { type Generation, retainedAt, SUB_MAX, versionAt } from "./key-index.ts";
 import { onlyPut } from "./leaf-slot.ts";
 import type { Version } from "./version.ts";
 
@@ -26,6 +27,25 @@ export function pastChanges(core: Core, key: Key, before: number, count: number)
     return false;
   });
   return changes;
+}
+
+/**
+ * Visits, in slices, the revision of each version that a compaction at `main` would keep from up to there. Nothing is pinned, so
+ * it may leave out what another compaction removes meanwhile. Resolves with false if the store was closed before the end.
+ */
+export async function forEachRevisionAt(
+  core: Core,
+  main: number,
+  visit: (revision: number) => void,
+): Promise<boolean> {
+  await anySlot(core, (leaf, slot) => {
+    const history = leaf.historyAt(slot);
+    const kept = history === null ? null : retainedAt(history, main);
+    const revision = history === null ? leaf.mains[slot] : kept?.generation.mains[kept.at];
+    if (revision !== undefined && revision <= main) visit(revision);
+    return core.closed;
+  });
+  return !core.closed;
 }
 
 function* changesUpTo(key: Key, newest: Generation, last: number): Generator<PastChange> {

@@ -21,7 +21,7 @@ import { Core, type StoreCounts } from "./core.ts";
 import { hashHistory, type HashOutcome, RecentHashes, type HistoryHash } from "./hash.ts";
 import { previousRecord, readChanges, readRecordNow, readRecords } from "./history.ts";
 import { estimateIndexSize, type IndexSize } from "./index-size.ts";
-import { type PastChange, pastChanges } from "./key-history.ts";
+import { forEachRevisionAt, type PastChange, pastChanges } from "./key-history.ts";
 import { SUB_MAX } from "./key-index.ts";
 import { measureKeys, type SizeQuery } from "./key-sizes.ts";
 import { slotVersionAt } from "./leaf-slot.ts";
@@ -208,6 +208,11 @@ export class Store implements History {
   /** See `pastChanges`. */
   pastChanges(key: Key, before: number, count: number): readonly PastChange[] {
     return pastChanges(this.#core, key, before, count);
+  }
+
+  /** See `forEachRevisionAt`. */
+  forEachRevisionAt(main: number, visit: (revision: number) => void): Promise<boolean> {
+    return forEachRevisionAt(this.#core, main, visit);
   }
 
   /** The encoded KeyValue of a version, unless that means waiting for the disk. Copy it to keep it. Throws "corruption". */

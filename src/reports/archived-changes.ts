@@ -6,8 +6,9 @@ import {
   type Change,
   type ChangeQuery,
   type Changes,
+  combined,
   FIRST_WRITE,
-  isTimed,
+  isComplete,
   type StoredChanges,
 } from "./key-changes.ts";
 import type { Report } from "./report.ts";
@@ -87,9 +88,7 @@ export async function withArchived(
 
 /** The newest revision up to `last` about which the archive may tell more. */
 function newestWanted({ changes, completeFrom }: Changes, last: number): number {
-  const lacking = changes.find(
-    (change) => change.kv.modRevision <= last && (change.author === null || !isTimed(change)),
-  );
+  const lacking = changes.find((change) => change.kv.modRevision <= last && !isComplete(change));
   return Math.max(lacking?.kv.modRevision ?? 0, Math.min(last, completeFrom - 1));
 }
 
@@ -106,9 +105,7 @@ function merged(known: Changes, added: Changes, count: number): Changes {
   const byRevision = new Map(added.changes.map((change) => [change.kv.modRevision, change]));
   for (const change of known.changes) {
     const other = byRevision.get(change.kv.modRevision) ?? change;
-    const { unixMs, earliestUnixMs } = isTimed(change) || other.unixMs === 0 ? change : other;
-    const author = change.author ?? other.author;
-    byRevision.set(change.kv.modRevision, { ...change, unixMs, earliestUnixMs, author });
+    byRevision.set(change.kv.modRevision, combined(change, other));
   }
   const changes = [...byRevision.values()].toSorted((a, b) => b.kv.modRevision - a.kv.modRevision);
   const completeFrom = Math.min(known.completeFrom, added.completeFrom);

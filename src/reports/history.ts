@@ -66,7 +66,9 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
       `No member that answered knows who made ${unknown === 1 ? "one" : unknown} of these changes.`,
     );
   if (!hasMore && completeFrom > FIRST_WRITE && (archived?.gaps.length ?? 0) === 0) {
-    const where = archive ? "The archive does not have them" : "Only an archive can still have them";
+    const where = archive
+      ? "The archive does not have them"
+      : "Only an archive can still have them";
     gaps.push(`Any changes before revision ${completeFrom} were compacted. ${where}.`);
   }
   return {

@@ -55,7 +55,7 @@ export async function readStored(client: Client, query: ChangeQuery): Promise<St
     return await readByHistory(client, query);
   } catch (thrown) {
     if (toClientError(thrown).code !== "unimplemented") throw thrown;
-    const gap = `The member does not tell the times and users of changes: ${whyUntold(thrown)}.`;
+    const gap = `Could not get the times and users of the changes from the member: ${whyUntold(thrown)}.`;
     return { ...(await readByRange(client, query)), gaps: [gap], knowsAuthors: false };
   }
 }
@@ -76,7 +76,8 @@ export function isComplete(change: KeyChange): boolean {
 
 /** Adds what a second source knows about the same change. */
 export function combined(change: Change, other: KeyChange): Change {
-  const isOtherCloser = isTimed(other) || (other.unixMs > 0 && other.unixMs < (change.unixMs || Infinity));
+  const isOtherCloser =
+    isTimed(other) || (other.unixMs > 0 && other.unixMs < (change.unixMs || Infinity));
   const { unixMs, earliestUnixMs } = !isTimed(change) && isOtherCloser ? other : change;
   return { ...change, unixMs, earliestUnixMs, author: change.author ?? other.author };
 }
@@ -98,7 +99,11 @@ export function withExtent(
 }
 
 /** Without `endpoint`, any member may answer. */
-export async function readByHistory(client: Client, query: ChangeQuery, endpoint?: string): Promise<StoredChanges> {
+export async function readByHistory(
+  client: Client,
+  query: ChangeQuery,
+  endpoint?: string,
+): Promise<StoredChanges> {
   const { key, before, count, signal } = query;
   const changes: Change[] = [];
   for (;;) {
@@ -117,7 +122,9 @@ export async function readByHistory(client: Client, query: ChangeQuery, endpoint
     )
       continue;
     const gaps = page.isStale
-      ? ["The newest changes may be missing, because the member that answered cannot reach a majority of the members."]
+      ? [
+          "The newest changes may be missing, because the member that answered cannot reach a majority of the members.",
+        ]
       : [];
     const extent = withExtent(changes, count, page.compactRevision);
     return { ...extent, ...originOf(page.header), gaps, knowsAuthors: true };

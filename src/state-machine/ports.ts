@@ -1,5 +1,5 @@
 /** What the state machine needs from the member, and the events that it reports. */
-import type { CommandKind } from "../api/gen/command.ts";
+import type { Command, CommandKind } from "../api/gen/command.ts";
 import type { Backend } from "../backend/backend.ts";
 import type { RunSoon } from "../backend/buffer.ts";
 import type { Clock } from "../base/ports.ts";
@@ -40,8 +40,8 @@ export interface StateMachineEvents {
   /** Returns whether a call on this member waits for the request. */
   isWaiting(sequence: number): boolean;
   onReply(sequence: number, reply: Reply): void;
-  /** The changes of one main revision, in order. */
-  onChanges(revision: Revision, changes: readonly Change[]): void;
+  /** The changes of one main revision, in order. For an entry of a followed cluster, `command` is the one from its log. */
+  onChanges(revision: Revision, changes: readonly Change[], command: Command): void;
   /** Called before an entry revokes a lease, which may not exist. `request` is valid until this returns. */
   onRevoking(lease: bigint, origin: Origin, request: RequestId): void;
   /** Called when a member was added, removed or changed. */

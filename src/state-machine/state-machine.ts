@@ -70,6 +70,8 @@ export class StateMachine {
   #term = 0;
   /** The kind of the current entry. */
   #kind: CommandKind["kind"] = "put";
+  /** The command that runs last. */
+  #command: Command | null = null;
 
   /** Opens the state in `backend`, and rebuilds the key index. */
   static async open(options: StateMachineOptions): Promise<StateMachine> {
@@ -243,6 +245,7 @@ export class StateMachine {
     const { kind } = command;
     if (kind === null) throw unknownCommand();
     this.#kind = kind.kind;
+    this.#command = command;
     const error = this.#errorBefore(command, kind);
     return error === null ? this.#run(command, kind, this.versions) : this.#error(error);
   }
@@ -406,6 +409,7 @@ export class StateMachine {
       default:
     }
     if (this.following.note(kind)) return null;
+    this.#command = command;
     const error =
       this.#permissionError(this.#sourceAuthorizer, command, kind) ??
       this.following.errorOfSourceAlarms(kind);
@@ -512,7 +516,8 @@ export class StateMachine {
   #end(txn: WriteTxn): boolean {
     const { changes } = txn;
     txn.end();
-    if (changes.length > 0) this.#events?.onChanges(this.store.revision, changes);
+    assert(this.#command !== null, "only a command writes");
+    if (changes.length > 0) this.#events?.onChanges(this.store.revision, changes, this.#command);
     return changes.length > 0;
   }
 

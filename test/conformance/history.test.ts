@@ -124,7 +124,7 @@ describe("the history of a key", () => {
       const history = new HistoryCommand(`--endpoints=${etcd.endpoints}`);
       const { versions, gaps } = await history.report("live");
       assert.deepEqual([versions[0]?.user, versions[0]?.unixMs], [null, null]);
-      assert.match(gaps.join(), /does not tell the times and users of changes: it runs etcd/);
+      assert.match(gaps.join(), /times and users of the changes from the member: it runs etcd/);
       await history.fails(/Use --revision/, "live", "--at=1h");
     });
   });

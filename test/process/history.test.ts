@@ -74,8 +74,6 @@ describe("the history of a key", () => {
     await ann.kv.put("app/color", "red");
     await root.kv.put("app/color", "\u001B[2Jblue");
     await root.kv.delete({ prefix: "app/c" });
-    // In the same second, the log would not tell which of the two deletions was the range.
-    await mark();
     const { id } = await ann.leases.grant(60);
     await ann.kv.put("app/color", "green", { lease: id });
     await root.leases.revoke(id);
@@ -151,7 +149,7 @@ created by ann
     await root.kv.compact(await mark());
     const gone = await history.report("app/size");
     assert.deepEqual(gone.versions, []);
-    assert.match(gone.gaps.join(), /were compacted, and only an archive/);
+    assert.match(gone.gaps.join(), /were compacted. Only an archive/);
     await history.fails(/An archive may have it/, "app/size", at);
     const archived = await history.report("app/size", ...archiver.flags);
     assert.deepEqual([outline(archived), archived.gaps], [outline(stored), []]);
@@ -159,13 +157,14 @@ created by ann
     await asks(history.with(...archiver.flags));
   });
 
-  it("takes users from the log after a restart, and else from the archive", async () => {
+  it("keeps users and times across a restart, and else takes them from the archive", async () => {
     await ann.kv.put("app/kept", "1");
     await mark();
-    const restart = async (losesTimes: boolean): Promise<HistoryReport> => {
+    const restart = async (losesFiles: boolean): Promise<HistoryReport> => {
       const member = cluster.member(0);
       await member.stop("SIGTERM");
-      if (losesTimes) rmSync(join(member.dataDir, "member", "times"));
+      for (const name of losesFiles ? ["times", "authors"] : [])
+        rmSync(join(member.dataDir, "member", name));
       cluster.restart(member);
       await member.awaitHealthy();
       return await history.report("app/kept");
@@ -211,7 +210,7 @@ created by ann
     assert.deepEqual(outline(report), ["created 1"]);
     assert.match(report.gaps.join(), /The archive cannot be read: .* no snapshot and log/);
     const { gaps } = await empty.report("app/new", "--no-archive");
-    assert.match(gaps.join(), /only an archive can have them/);
+    assert.match(gaps.join(), /Only an archive can still have them/);
   });
 
   it("says that a manifest is not the stored value, and keeps a Secret out of each form", async () => {

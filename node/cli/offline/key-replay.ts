@@ -1,4 +1,5 @@
 /** Notes the changes of one key while a snapshot and the log after it are restored. Only that tells which entries took effect. */
+import { decodeCommand } from "../../../src/api/gen/command.ts";
 import { decodeKeyValue, type KeyValue, keyValue } from "../../../src/api/gen/mvcc.ts";
 import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
 import type { ArchivedEntry } from "../../../src/archive/chain.ts";
@@ -13,7 +14,7 @@ import {
 } from "../../../src/reports/key-changes.ts";
 import type { Store } from "../../../src/mvcc/store.ts";
 import type { Version } from "../../../src/mvcc/version.ts";
-import { authorOf } from "../../recorder/change-author.ts";
+import { authorOf, authorOfChange } from "../../recorder/change-author.ts";
 import type { ReplayObserver } from "./log-source.ts";
 
 export class KeyReplay implements ReplayObserver {
@@ -56,7 +57,8 @@ export class KeyReplay implements ReplayObserver {
     if ((version?.main ?? 0) === this.#current) return;
     this.#current = version?.main ?? 0;
     const kv = this.#rowOf(store, store.revision, version);
-    this.#changes.unshift({ ...bareChange(kv, "archive"), author: authorOf(data, { kv }) });
+    const author = authorOfChange(authorOf(decodeCommand(data)), kv);
+    this.#changes.unshift({ ...bareChange(kv, "archive"), author });
     if (this.#changes.length > this.#query.count) this.#changes.pop();
   }
 

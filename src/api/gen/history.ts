@@ -164,7 +164,7 @@ export interface KeyChange {
   unixMs: number;
   /** It was not made before this time; 0 if unknown. */
   earliestUnixMs: number;
-  /** Absent unless it is certain. */
+  /** Absent if this member does not know it. */
   author: ChangeAuthor | null;
 }
 

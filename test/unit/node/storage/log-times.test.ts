@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
+import type { VersionIndex } from "../../../../node/storage/kept-stretches.ts";
 import { LogTimes } from "../../../../node/storage/log-times.ts";
 import { type Logger, silentLogger } from "../../../../src/base/ports.ts";
 
@@ -103,18 +104,38 @@ describe("the times of the log", () => {
     }
   });
 
-  it("keep those of a day", async () => {
+  it("keep those of a day, and older ones for as long as they tell the time of a version", async () => {
     using file = scratch();
     const times = await LogTimes.open(file.path, silentLogger);
     await note(times, 1);
     for (let index = 2; index <= 100_000; index++) times.note(mark(index), 0);
     await times.close();
-    await note(times, 100_001);
-    const again = await LogTimes.open(file.path, silentLogger);
-    for (const each of [times, again]) {
-      const kept = 100_001 - (each.from(0)?.index ?? 0) + 1;
-      assert.ok(kept >= 86_400 && kept <= 90_001, `${kept} marks`);
-      assert.deepEqual(each.last, mark(100_001));
+    const storeWith = (compactRevision: number, ...revisions: number[]): VersionIndex => ({
+      compactRevision,
+      forEachRevisionAt: async (main, visit) => {
+        for (const revision of revisions) if (revision <= main) visit(revision);
+        return true;
+      },
+    });
+    await times.maybeThin(storeWith(-1));
+    assert.equal(times.from(5)?.index, 5, "nothing is compacted");
+    for (let index = 100_001; index <= 104_000; index++) times.note(mark(index), 0);
+    await times.close();
+    await times.maybeThin(storeWith(200_000, 999, 1_002, 5_000));
+    await note(times, 104_001);
+    assert.equal(readFileSync(file.path).length, (5 + 1 + 86_400 + 1) * MARK_BYTES);
+    for (const each of [times, await LogTimes.open(file.path, silentLogger)]) {
+      const around = (revision: number): unknown => {
+        const { previous, next } = each.around(revision, mark(104_001));
+        return [previous?.index, next.index, next.isLate];
+      };
+      assert.deepEqual(around(999), [499, 500, false]);
+      assert.deepEqual(around(1_002), [500, 501, false]);
+      assert.deepEqual(around(5_000), [2_499, 2_500, false]);
+      assert.deepEqual(around(3_000), [501, 2_499, true], "its mark was dropped");
+      assert.deepEqual(around(35_000), [2_500, 17_600, true], "its mark was dropped");
+      assert.deepEqual(around(35_201), [17_600, 17_601, false]);
+      assert.deepEqual(each.last, mark(104_001));
     }
   });
 

@@ -15,7 +15,7 @@ function change(modRevision: number, value: string, user: string | null): Change
 
 /** The store has "new" at revision 20, and nothing before. */
 async function combine(lastRevision: number, ...changes: readonly Change[]): Promise<string[]> {
-  const origin = { clusterId: "1", revision: 30, knowsAuthors: true, gaps: [] };
+  const origin = { clusterId: "1", memberId: "2", revision: 30, knowsAuthors: true, gaps: [] };
   const stored = { ...origin, changes: [change(20, "new", null)], completeFrom: 20 };
   const read = async () => ({ changes, completeFrom: 0 });
   const archive: KeyArchive = {

@@ -1,7 +1,12 @@
 /** A state machine over a store in memory. Tests apply entries one by one. */
 import { setImmediate } from "node:timers/promises";
 
-import { command, encodeCommand, type CommandKind } from "../../../../src/api/gen/command.ts";
+import {
+  type Command,
+  command,
+  encodeCommand,
+  type CommandKind,
+} from "../../../../src/api/gen/command.ts";
 import {
   compactionRequest,
   deleteRangeRequest,
@@ -54,6 +59,8 @@ export class MachineFixture implements StateMachineEvents {
   readonly replies: Map<number, Reply> = new Map();
   /** Changes by main revision. */
   readonly changes: Map<number, readonly Change[]> = new Map();
+  /** The user of the command behind each main revision. */
+  readonly users: Map<number, string> = new Map();
   membersChanged = 0;
   readonly applied: string[] = [];
   authChanged = 0;
@@ -97,7 +104,8 @@ export class MachineFixture implements StateMachineEvents {
     this.replies.set(sequence, reply);
   }
 
-  onChanges(revision: number, changes: readonly Change[]): void {
+  onChanges(revision: number, changes: readonly Change[], { user }: Command): void {
+    this.users.set(revision, user);
     this.changes.set(revision, [...changes]);
   }
 

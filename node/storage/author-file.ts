@@ -1,0 +1,144 @@
+/**
+ * The file `authors`. It is advisory: most appends are not synced, and it is read up to the first damage. Releases that do not know it
+ * leave it alone, so it may be older than the store, or even belong to another history. Each frame therefore names the last entry
+ * that was applied, and the file counts only up to the last frame that the log confirms.
+ *
+ * ```
+ * 8 bytes   "QAUTHOR1": a file that begins otherwise, or with another cluster, counts as empty
+ * 8 bytes   cluster id, big-endian as all numbers
+ * 8 bytes   incarnation
+ * then any number of frames:
+ * offset  0  4 bytes  CRC-32 of the rest of the frame
+ *         4  4 bytes  size of the frame
+ *         8  8 bytes  index of the last entry that was applied, as a double
+ *        16  8 bytes  its term, as a double
+ *        24  4 bytes  position of the frame's first run: it replaces those that earlier frames have from there on
+ *        28  4 bytes  size of the names
+ *        32           names to add to the list, as a JSON array in UTF-8
+ *                     runs, as in author-runs.ts
+ * ```
+ */
+import { open, readFile } from "node:fs/promises";
+import { crc32 } from "../../src/base/checksum.ts";
+import { replaceFile } from "../../src/process/replace-file.ts";
+import type { Index } from "../../src/raft/types.ts";
+import type { Wal } from "../../src/wal/wal.ts";
+import { AuthorRuns } from "./author-runs.ts";
+import type { Identity } from "./data-dir.ts";
+
+const MAGIC = "QAUTHOR1";
+const CRC_BYTES = 4;
+const HEAD_BYTES = 32;
+/** The file is rewritten once the heads of its frames take about 1 MiB. */
+const FRAMES_MAX = 20_000;
+
+export type ConfirmingLog = Pick<Wal, "firstIndex" | "lastIndex" | "term">;
+
+export interface Applied {
+  readonly appliedIndex: number;
+  readonly appliedTerm: number;
+}
+
+export class AuthorFile {
+  readonly #path: string;
+  readonly #header: Buffer;
+  /** What the file has; null if it must be rewritten, as after a start, so that a damaged one is never appended to. */
+  #saved: { runs: number; names: number; frames: number } | null = null;
+
+  constructor(path: string, cluster: Pick<Identity, "clusterId" | "incarnation">) {
+    this.#path = path;
+    this.#header = Buffer.alloc(MAGIC.length + 16, MAGIC, "latin1");
+    this.#header.writeBigUInt64BE(cluster.clusterId, MAGIC.length);
+    this.#header.writeBigUInt64BE(cluster.incarnation, MAGIC.length + 8);
+  }
+
+  /** Never rejects. `isWhole` is false if there is a file, and not all of it counts. */
+  async read(log: ConfirmingLog): Promise<{ runs: AuthorRuns; isWhole: boolean }> {
+    const bytes = await readFile(this.#path).catch(() => Buffer.alloc(0));
+    const isOurs = bytes.subarray(0, this.#header.length).equals(this.#header);
+    const intact = isOurs ? framesOf(bytes.subarray(this.#header.length)) : [];
+    const frames = intact.slice(0, intact.findLastIndex((frame) => isConfirmed(frame, log)) + 1);
+    const runs = new AuthorRuns();
+    if (!frames.every((frame) => restore(runs, frame)))
+      return { runs: new AuthorRuns(), isWhole: false };
+    const used = frames.reduce((sum, { length }) => sum + length, this.#header.length);
+    return { runs, isWhole: bytes.length === 0 || used === bytes.length };
+  }
+
+  /** Runs were dropped, so the next save must rewrite the file. May be called during a save. */
+  invalidate(): void {
+    this.#saved = null;
+  }
+
+  /** Calls must not overlap. */
+  async save(runs: AuthorRuns, applied: Applied, syncs: boolean): Promise<void> {
+    const before = this.#saved !== null && this.#saved.frames < FRAMES_MAX ? this.#saved : null;
+    // The last run that was saved may have become longer.
+    const frame = encodeFrame(runs, applied, Math.max(0, (before?.runs ?? 0) - 1), before?.names);
+    const frames = (before?.frames ?? 0) + 1;
+    this.#saved = { runs: runs.count, names: runs.names.length, frames };
+    try {
+      await (before === null ? this.#rewrite(frame) : this.#append(frame, syncs));
+    } catch (error) {
+      this.#saved = null;
+      throw error;
+    }
+  }
+
+  async #rewrite(frame: Buffer): Promise<void> {
+    const bytes = Buffer.concat([this.#header, frame]);
+    await replaceFile(this.#path, (file) => file.writeFile(bytes), { isAdvisory: true });
+  }
+
+  async #append(frame: Buffer, syncs: boolean): Promise<void> {
+    await using file = await open(this.#path, "a", 0o600);
+    await file.writeFile(frame);
+    if (syncs) await file.datasync();
+  }
+}
+
+function encodeFrame(runs: AuthorRuns, applied: Applied, position: number, namesFrom = 0): Buffer {
+  const names = Buffer.from(JSON.stringify(runs.names.slice(namesFrom)));
+  const frame = Buffer.concat([Buffer.alloc(HEAD_BYTES), names, runs.bytesFrom(position)]);
+  frame.writeUInt32BE(frame.length, 4);
+  frame.writeDoubleBE(applied.appliedIndex, 8);
+  frame.writeDoubleBE(applied.appliedTerm, 16);
+  frame.writeUInt32BE(position, 24);
+  frame.writeUInt32BE(names.length, 28);
+  frame.writeUInt32BE(crc32(frame.subarray(CRC_BYTES)));
+  return frame;
+}
+
+/** Those before the first damage. */
+function framesOf(bytes: Buffer): Buffer[] {
+  const frames: Buffer[] = [];
+  for (let at = 0; at + HEAD_BYTES <= bytes.length;) {
+    const frame = bytes.subarray(at, at + bytes.readUInt32BE(at + 4));
+    if (frame.length < HEAD_BYTES || crc32(frame.subarray(CRC_BYTES)) !== frame.readUInt32BE())
+      break;
+    frames.push(frame);
+    at += frame.length;
+  }
+  return frames;
+}
+
+/** A term has one leader. So if the entry of the log that is nearest to the frame's has its term, both have the same history. */
+function isConfirmed(frame: Buffer, log: ConfirmingLog): boolean {
+  const nearest = Math.min(Math.max(frame.readDoubleBE(8), log.firstIndex() - 1), log.lastIndex());
+  return log.term(nearest as Index) === frame.readDoubleBE(16);
+}
+
+function restore(runs: AuthorRuns, frame: Buffer): boolean {
+  const runsAt = HEAD_BYTES + frame.readUInt32BE(28);
+  const names = parseNames(frame.toString("utf8", HEAD_BYTES, runsAt));
+  return names !== null && runs.restore(frame.readUInt32BE(24), names, frame.subarray(runsAt));
+}
+
+function parseNames(text: string): readonly string[] | null {
+  try {
+    const names: unknown = JSON.parse(text);
+    return Array.isArray(names) && names.every((name) => typeof name === "string") ? names : null;
+  } catch {
+    return null;
+  }
+}

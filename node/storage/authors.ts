@@ -1,0 +1,158 @@
+/**
+ * Who has made each version that the store has. The member notes it when it applies an entry, and saves it once a second in the
+ * background. It is not replicated, so a member knows nothing about the revisions that it got in a snapshot.
+ *
+ * After a crash, replaying the log notes the missing revisions again, except for those that the store had already made durable. So
+ * the file is synced whenever the store is flushed. Nothing waits for that, and a crash at that moment may cost the last authors.
+ */
+import type { ChangeAuthor } from "../../src/api/gen/history.ts";
+import type { Logger } from "../../src/base/ports.ts";
+import { type Applied, AuthorFile, type ConfirmingLog } from "./author-file.ts";
+import { AuthorRuns } from "./author-runs.ts";
+import type { Identity } from "./data-dir.ts";
+import { findKept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
+
+/** Together with `GROWTH_RUNS` they stay below `RUNS_MAX`, which leaves room for the writes while runs are dropped. */
+const KEPT: KeptLimits = { recentMin: 1, recentMax: 512 * 1024, oldMax: 512 * 1024 };
+/** Dropping runs takes a walk through the key index, so it waits for this many new ones. */
+const GROWTH_RUNS = 256 * 1024;
+/** Seconds between two attempts to save, or to get room for names. */
+const RETRY_TICKS = 30;
+
+export interface AuthorsOptions {
+  readonly path: string;
+  readonly identity: Pick<Identity, "clusterId" | "incarnation">;
+  readonly log: ConfirmingLog;
+  /** Of the store. */
+  readonly revision: number;
+  /** While the disk is full, its last space is left to the log and the store. */
+  readonly space: { readonly isFull: boolean };
+  readonly logger: Logger;
+}
+
+export class Authors {
+  readonly #file: AuthorFile;
+  readonly #space: AuthorsOptions["space"];
+  readonly #logger: Logger;
+  #runs: AuthorRuns;
+  #savedIndex = 0;
+  #syncedIndex = 0;
+  #wantsSync = false;
+  #saving: Promise<void> | null = null;
+  /** Null while saving works. */
+  #failedAtTick: number | null = null;
+  #ticks = 0;
+  #dropping: Promise<void> | null = null;
+  #lastDrop = { runs: 0, tick: 0, compactRevision: 0 };
+
+  /** A file that is missing, damaged or cannot be read costs only authors. */
+  static async open(options: AuthorsOptions): Promise<Authors> {
+    const { path, identity, log, revision, logger } = options;
+    const file = new AuthorFile(path, identity);
+    const { runs, isWhole } = await file.read(log);
+    if (!isWhole)
+      logger.warn(
+        { path, knownUpToRevision: runs.end },
+        "ignored a part of the record of who changed keys, because it is damaged or does not match the log",
+      );
+    runs.cutAfter(revision);
+    return new Authors(file, runs, options);
+  }
+
+  private constructor(file: AuthorFile, runs: AuthorRuns, { space, logger }: AuthorsOptions) {
+    this.#file = file;
+    this.#runs = runs;
+    this.#space = space;
+    this.#logger = logger;
+  }
+
+  /** Null if it is unknown. */
+  find(revision: number): ChangeAuthor | null {
+    return this.#runs.find(revision);
+  }
+
+  note(revision: number, author: ChangeAuthor | null): void {
+    if (revision <= this.#runs.end) {
+      // Only a store with another history repeats a revision.
+      this.#runs = new AuthorRuns();
+      this.#file.invalidate();
+    }
+    if (author !== null) this.#runs.add(revision, author);
+  }
+
+  /** Called once a second. */
+  tick(machine: Applied & { readonly store: VersionIndex }): void {
+    this.#ticks++;
+    if (this.#dropping === null && this.#isDropDue(machine.store))
+      this.#dropping = this.#drop(machine.store).finally(() => {
+        this.#dropping = null;
+      });
+    this.#maybeSave(machine);
+  }
+
+  /** Begins to make the file durable, or leaves that to the next tick if it is being written. */
+  sync(applied: Applied): void {
+    this.#wantsSync = true;
+    this.#maybeSave(applied);
+  }
+
+  /** Waits for the work in progress, and saves the rest. No more entries may be applied. */
+  async close(applied: Applied): Promise<void> {
+    await this.#dropping;
+    await this.#saving;
+    this.#wantsSync = true;
+    if (this.#isSaveDue(applied)) await this.#save(applied);
+  }
+
+  #maybeSave(applied: Applied): void {
+    if (this.#failedAtTick !== null && this.#ticks < this.#failedAtTick + RETRY_TICKS) return;
+    if (this.#saving !== null || !this.#isSaveDue(applied)) return;
+    this.#saving = this.#save(applied).finally(() => {
+      this.#saving = null;
+    });
+  }
+
+  /** Entries without a revision count too, since the log must still confirm the file when it has released the older ones. */
+  #isSaveDue({ appliedIndex }: Applied): boolean {
+    const doneIndex = this.#wantsSync ? this.#syncedIndex : this.#savedIndex;
+    return appliedIndex !== doneIndex && this.#runs.count > 0 && !this.#space.isFull;
+  }
+
+  /** Never rejects: the member works without the file. */
+  async #save({ appliedIndex, appliedTerm }: Applied): Promise<void> {
+    const syncs = this.#wantsSync;
+    this.#wantsSync = false;
+    try {
+      await this.#file.save(this.#runs, { appliedIndex, appliedTerm }, syncs);
+      this.#savedIndex = appliedIndex;
+      if (syncs) this.#syncedIndex = appliedIndex;
+      this.#failedAtTick = null;
+    } catch (error) {
+      if (this.#failedAtTick === null)
+        this.#logger.warn({ reason: String(error) }, "cannot save the record of who changed keys");
+      this.#failedAtTick = this.#ticks;
+    }
+  }
+
+  #isDropDue({ compactRevision }: VersionIndex): boolean {
+    const last = this.#lastDrop;
+    if (this.#runs.count >= last.runs + GROWTH_RUNS) return true;
+    const mayFreeNames =
+      compactRevision > last.compactRevision && this.#ticks >= last.tick + RETRY_TICKS;
+    return this.#runs.isShortOfNames && mayFreeNames;
+  }
+
+  async #drop(store: VersionIndex): Promise<void> {
+    const runs = this.#runs;
+    const { compactRevision } = store;
+    const { count } = runs;
+    const kept = await findKept(store, runs, KEPT);
+    const left = kept === null ? count : kept.old.length + count - kept.recentFrom;
+    // A walk that was cut short, or left more than the limits allow, must not raise the threshold out of reach.
+    const limit = KEPT.recentMax + KEPT.oldMax;
+    this.#lastDrop = { runs: Math.min(left, limit), tick: this.#ticks, compactRevision };
+    if (kept === null) return;
+    runs.keep(kept);
+    this.#file.invalidate();
+  }
+}

@@ -1,0 +1,56 @@
+/** Asks the other members about changes whose user or time the member that answered does not know, as after a snapshot. */
+import { equalBytes } from "../base/bytes.ts";
+import type { Client } from "../client/client.ts";
+import {
+  type Change,
+  type ChangeQuery,
+  combined,
+  isComplete,
+  readByHistory,
+  type StoredChanges,
+} from "./key-changes.ts";
+import { surveyMembers } from "./members.ts";
+import { idText } from "./report.ts";
+
+/** A member that takes longer is left out, since the answer is only less complete without it. */
+const ANSWER_TIMEOUT_MS = 5_000;
+
+/** Asks one member after the other, until nothing is missing. The last of the `count` changes is only there to be compared with. */
+export async function withPeers(
+  client: Client,
+  stored: StoredChanges,
+  query: ChangeQuery,
+): Promise<StoredChanges> {
+  let { changes } = stored;
+  const lacks = (change: Change, at: number): boolean =>
+    at < query.count - 1 && !isComplete(change);
+  if (!stored.knowsAuthors || !changes.some(lacks)) return stored;
+  const survey = await surveyMembers(client).catch(() => null);
+  for (const { id, endpoint } of survey?.reached ?? []) {
+    const first = changes.findIndex(lacks);
+    const newest = changes[first];
+    if (newest === undefined) break;
+    if (idText(id) === stored.memberId) continue;
+    const timeout = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+    const wanted = {
+      key: query.key,
+      before: newest.kv.modRevision + 1,
+      count: changes.findLastIndex(lacks) - first + 1,
+      signal: query.signal ? AbortSignal.any([query.signal, timeout]) : timeout,
+    };
+    const answer = await readByHistory(client, wanted, endpoint).catch(() => null);
+    query.signal?.throwIfAborted();
+    if (answer?.clusterId === stored.clusterId) changes = completed(changes, answer.changes);
+  }
+  return { ...stored, changes };
+}
+
+function completed(changes: readonly Change[], others: readonly Change[]): Change[] {
+  const byRevision = new Map(others.map((other) => [other.kv.modRevision, other]));
+  return changes.map((change) => {
+    const { modRevision, version, value } = change.kv;
+    const other = byRevision.get(modRevision);
+    const isSame = other?.kv.version === version && equalBytes(other.kv.value, value);
+    return isSame ? combined(change, other) : change;
+  });
+}
