@@ -62,8 +62,15 @@ class Listing {
     return this.grants?.read.has(key) ?? true;
   }
 
-  mayKnow({ user }: ClientInfo): boolean {
+  mayKnow({ user }: Pick<ClientInfo, "user">): boolean {
     return this.grants === null || user === this.#user;
+  }
+
+  /** No permission covers a lease without keys, and its ID is enough to revoke it. So only its own users may see it. */
+  mayKnowKeyless(...clients: readonly (Pick<ClientInfo, "user"> | null)[]): boolean {
+    return (
+      this.grants === null || clients.some((client) => client !== null && this.mayKnow(client))
+    );
   }
 
   client(client: ClientInfo | null): ClientInfo | null {
@@ -137,13 +144,14 @@ async function findLeases(
   const found = new Shortlist<LeaseView>(asked.limit);
   for (const lease of ids.length === 0 ? lessor.all() : named) {
     if (asked.isTired()) await asked.rest();
-    if (asked.grants === null || (await mayReadAll(asked, lease)))
+    if (asked.grants === null || (await maySeeLease(asked, lease)))
       found.add(lease, holderOf(lease)?.isKept === true);
   }
   const nowMs = performance.now();
   const leases = found.items().flatMap((lease) => {
     const info = leaseInfoOf(lease, lessor.isPrimary ? lessor.secondsLeft(lease.id, nowMs) : -1);
-    // A key may have been attached since the lease was checked.
+    // Its keys may have changed since the lease was checked.
+    if (info.keyCount === 0 && !asked.mayKnowKeyless(info.holder)) return [];
     return info.keys.every((key) => asked.mayRead(toKey(key))) ? [asked.lease(info)] : [];
   });
   const revisionUnixMs = revisions
@@ -158,7 +166,8 @@ function timeOfRevision({ logTimes, machine }: ReportContext, revision: number):
   return previous === null || next.isLate || revision > now.revision ? 0 : next.unixMs;
 }
 
-async function mayReadAll(asked: Listing, lease: LeaseView): Promise<boolean> {
+async function maySeeLease(asked: Listing, lease: LeaseView): Promise<boolean> {
+  if (lease.keyCount === 0) return asked.mayKnowKeyless(holderOf(lease));
   for (const key of lease.keys()) {
     if (asked.isTired()) await asked.rest();
     if (!asked.mayRead(key)) return false;
@@ -194,7 +203,8 @@ async function findEnds(asked: Listing, request: EndedLeasesRequest): Promise<En
 /** Keys that are no longer known may be any. But the only key of an end from the events is known once `key` has matched it. */
 function maySeeEnd(asked: Listing, { end, digests }: KeptEnd, key: Uint8Array): boolean {
   if (asked.grants === null) return true;
-  const { id, keys, keyCount } = end.lease;
+  const { id, keys, keyCount, holder } = end.lease;
+  if (keyCount === 0) return asked.mayKnowKeyless(holder, end.revoker);
   if (digests === null || keyCount !== 1 || key.length === 0)
     return keys.length === keyCount && keys.every((one) => asked.mayRead(toKey(one)));
   const name = toKey(key);

@@ -65,7 +65,7 @@ const LEADER_KEY = checkedLater("`readwrite` on the leader's key");
 
 const READ_LISTED = {
   needs:
-    "any user, who gets only what concerns keys that it may `read`, and only the addresses of its own clients",
+    "any user, who gets only what concerns keys that it may `read`, its own leases without keys, and only the addresses of its own clients",
   check: "user",
 } as const;
 

@@ -22,7 +22,7 @@ function causeOf(end: End): string {
     case "revoked":
       return `Revoked${by(end.revoker)}.`;
     case "neverRenewed":
-      return `Expired after ${ttl}: no client has tried to renew it.`;
+      return `Expired after ${ttl}: no client tried to renew it.`;
     case "clientSilent":
       return `Expired after ${ttl}: the client stopped renewing it without closing its connection. The cluster was healthy.`;
     case "disconnected":
@@ -37,8 +37,8 @@ function causeOf(end: End): string {
       return `${member} was down or cut off ${outage}, and the client did not renew it through another member.${gaveUp}`;
     case "unknown":
       return end.holder === null
-        ? `Expired after ${ttl}. Its client is unknown: it was not renewed since the leader's process started.`
-        : `Expired after ${ttl}. Its client is unknown: it used a member with an older release.`;
+        ? `Expired after ${ttl}. Its client is unknown, because the lease had not been renewed since the leader's process started.`
+        : `Expired after ${ttl}. Its client is unknown, because it was connected to a member that runs an older release.`;
   }
 }
 

@@ -1,16 +1,23 @@
 /** Who holds which lease, and why leases have ended. */
-import type { ClientInfo, HeldLeasesRequest, LeaseEnd, LeaseInfo } from "../api/gen/holders.ts";
+import type {
+  ClientInfo,
+  EndedLeasesRequest,
+  EndedLeasesResponse,
+  HeldLeasesRequest,
+  LeaseEnd,
+  LeaseInfo,
+} from "../api/gen/holders.ts";
 import { leaseInfo } from "../api/gen/holders.ts";
 import { Holders } from "../api/gen/methods.ts";
 import { type EndReason, isClusterFault, toEndReason } from "../api/lease-ends.ts";
 import { hex16 } from "../base/hex.ts";
-import { EMPTY } from "../base/bytes.ts";
+import { EMPTY, toKey } from "../base/bytes.ts";
 import { timeText } from "../base/time-text.ts";
 import type { Client } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
 import type { EndedLease, EndedLeases, Leases, ShownClient, ShownLease } from "./holders-report.ts";
 import { explainEnd } from "./lease-text.ts";
-import { askEach, type Survey, surveyMembers } from "./members.ts";
+import { type Answers, askEach, type Survey, surveyMembers } from "./members.ts";
 import { idText, printable, shownKey } from "./report.ts";
 
 export const LISTED_DEFAULT = 500;
@@ -21,6 +28,8 @@ export interface EndedLeasesOptions {
   readonly sinceUnixMs?: number | undefined;
   /** A key of the lease, or the name of a lock or an election. */
   readonly key?: Uint8Array | undefined;
+  /** Also finds the leases that had a key which begins with `key`. */
+  readonly isPrefix?: boolean | undefined;
   readonly id?: bigint | undefined;
   readonly reasons?: readonly EndReason[] | undefined;
   readonly limit?: number | undefined;
@@ -76,7 +85,10 @@ export async function findLeases(
     leases,
     total: base.total,
     revisionUnixMs: base.revisionUnixMs,
-    gaps: leading === undefined ? [...gaps, "No leader tells when the leases end."] : gaps,
+    gaps:
+      leading === undefined
+        ? [...gaps, "Could not get the remaining time of the leases, because no leader answered."]
+        : gaps,
   };
 }
 
@@ -84,7 +96,7 @@ function activeUnixMs({ grantedUnixMs, renewedUnixMs, holder }: LeaseInfo): numb
   return Math.max(grantedUnixMs, renewedUnixMs, holder?.closedUnixMs ?? 0);
 }
 
-/** What etcd tells: times and keys. */
+/** What etcd reports: times and keys. */
 async function findPlainLeases(
   client: Client,
   survey: Survey,
@@ -126,6 +138,7 @@ export async function readEndedLeases(
   {
     sinceUnixMs = 0,
     key = EMPTY,
+    isPrefix = false,
     id = 0n,
     reasons = [],
     limit = LISTED_DEFAULT,
@@ -134,33 +147,49 @@ export async function readEndedLeases(
 ): Promise<EndedLeases> {
   const survey = known ?? (await surveyMembers(client));
   const request = { sinceUnixMs, key, id, reasons, limit };
-  const { answers, gaps } = await askEach(
-    client,
-    survey,
-    Holders.listEndedLeases,
-    request,
-    "ended leases",
-  );
-  const responses = answers.map(({ response }) => response);
-  const merged = new Map<string, EndedLease>();
-  for (const end of responses.flatMap(({ ends }) => ends)) {
-    const shown = showEnd(end, survey);
-    const name = `${shown.id} ${end.unixMs} ${end.revision}`;
-    // A member that has restarted no longer knows the keys.
-    if (shown.keys.length >= (merged.get(name)?.keys.length ?? 0)) merged.set(name, shown);
+  const ask = (asked: EndedLeasesRequest): Promise<Answers<EndedLeasesResponse>> =>
+    askEach(client, survey, Holders.listEndedLeases, asked, "ended leases");
+  // Members search only for whole names, also among the ends whose keys they have forgotten. A prefix is compared here.
+  const [named, all] = await Promise.all([
+    ask(request),
+    isPrefix ? ask({ ...request, key: EMPTY, limit: 0 }) : null,
+  ]);
+  const merged = mergeEnds(named);
+  let unsearched = 0;
+  for (const [name, end] of all === null ? [] : mergeEnds(all)) {
+    const { keys = [], keyCount = 0 } = end.lease ?? {};
+    if (keys.some((one) => toKey(one).startsWith(toKey(key)))) merged.set(name, end);
+    else if (keys.length < keyCount && !merged.has(name)) unsearched++;
   }
   const ended = [...merged.values()].toSorted(
-    (a, b) => b.endedUnixMs - a.endedUnixMs || b.revision - a.revision,
+    (a, b) => b.unixMs - a.unixMs || b.revision - a.revision,
   );
+  const responses = [...named.answers, ...(all?.answers ?? [])].map(({ response }) => response);
   const droppedUnixMs = Math.max(0, ...responses.map((response) => response.droppedUnixMs));
   const more = ended.length > limit || responses.some((response) => response.more);
-  const oldestUnixMs = more ? (ended.at(Math.min(limit, ended.length) - 1)?.endedUnixMs ?? 0) : 0;
-  const dropped = `Some leases that ended by ${timeText(droppedUnixMs)} are forgotten: members keep only the newest for each reason.`;
-  return {
-    ended: ended.slice(0, limit),
-    more,
-    gaps: droppedUnixMs > oldestUnixMs ? [...gaps, dropped] : gaps,
-  };
+  const oldestUnixMs = more ? (ended.at(Math.min(limit, ended.length) - 1)?.unixMs ?? 0) : 0;
+  const gaps = new Set([...named.gaps, ...(all?.gaps ?? [])]);
+  if (droppedUnixMs > oldestUnixMs)
+    gaps.add(
+      `Some leases that ended at or before ${timeText(droppedUnixMs)} may be missing, because members keep only the newest ones for each reason.`,
+    );
+  if (unsearched > 0)
+    gaps.add(
+      `Could not compare all keys of ${unsearched === 1 ? "one ended lease" : `${unsearched} ended leases`} with the prefix. Members keep only the first ${KEYS_MAX} keys of a lease, and after a restart they find it only by a whole key or lock name.`,
+    );
+  return { ended: ended.slice(0, limit).map((end) => showEnd(end, survey)), more, gaps: [...gaps] };
+}
+
+/** Each end once, by a name that all members agree on. */
+function mergeEnds({ answers }: Answers<EndedLeasesResponse>): Map<string, LeaseEnd> {
+  const merged = new Map<string, LeaseEnd>();
+  for (const end of answers.flatMap(({ response }) => response.ends)) {
+    const name = `${end.lease?.id} ${end.unixMs} ${end.revision}`;
+    // A member that has restarted no longer knows the keys.
+    if ((end.lease?.keys.length ?? 0) >= (merged.get(name)?.lease?.keys.length ?? 0))
+      merged.set(name, end);
+  }
+  return merged;
 }
 
 function showEnd(end: LeaseEnd, survey: Survey): EndedLease {

@@ -81,13 +81,7 @@ async function askNames(
   prefix: Uint8Array,
   limit: number,
 ): Promise<Names | null> {
-  const { answers } = await askEach(
-    client,
-    survey,
-    Holders.listLocks,
-    { prefix, limit },
-    "locks",
-  );
+  const { answers } = await askEach(client, survey, Holders.listLocks, { prefix, limit }, "locks");
   if (answers.length === 0) return null;
   const names = new Set(answers.flatMap(({ response }) => response.names.map(toKey)));
   const more = names.size > limit || answers.some(({ response }) => response.more);
@@ -113,7 +107,7 @@ async function searchNames(
   )) {
     if (searched >= SEARCHED_KEYS_MAX)
       return result(false, [
-        `Only the first ${SEARCHED_KEYS_MAX} keys were searched for locks: give a longer prefix.`,
+        `Only the first ${SEARCHED_KEYS_MAX} keys were searched for locks. To search the others, give a longer prefix.`,
       ]);
     searched += rows.length;
     for (const row of rows) {

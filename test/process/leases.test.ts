@@ -86,7 +86,7 @@ describe("leases", { concurrency: true }, () => {
         new RegExp(`\n${leader.name} +127.0.0.1:\\d+ +jobs/boss/[\\da-f]+ +0 +0 B\n$`),
       );
       const cut = await users.ctl("lease list --holders --limit=1");
-      assert.equal(cut.stderr, "Listed 1 of 3 leases: raise --limit.\n");
+      assert.equal(cut.stderr, "Showing 1 of 3 leases. To see more, raise --limit.\n");
       assert.match((await users.ctl("lease list")).stdout, /^found 3 leases\n([\da-f]{16}\n){3}$/);
       await held.resign();
       await (await waiting).resign();
@@ -271,6 +271,37 @@ describe("leases", { concurrency: true }, () => {
       assert.match((await users.endOf(mixed)).text, /^Revoked by bob@127\.0\.0\.1:\d+\./);
     });
 
+    it("shows a lease without keys only to its own user, and to the user that has revoked it", async () => {
+      const [alice, bob] = [connect("alice"), connect("bob")];
+      const ids: bigint[] = [];
+      for (const client of [users.admin, alice, bob]) ids.push((await client.leases.grant(60)).id);
+      const [ofRoot = 0n, ofAlice = 0n, ofBob = 0n] = ids;
+      const among = (leases: readonly { id: string }[]): bigint[] =>
+        ids.filter((id) => leases.some((lease) => lease.id === hex16(id)));
+      assert.deepEqual(among((await readLeases(users.admin)).leases), ids);
+      assert.deepEqual(among((await readLeases(alice)).leases), [ofAlice]);
+      const request = { ids: [ofRoot], revisions: [], limit: 0 };
+      assert.equal((await alice.call(Holders.listLeases, request, "local")).total, 0);
+      for (const id of [ofRoot, ofAlice]) await users.admin.leases.revoke(id);
+      await alice.leases.revoke(ofBob);
+      assert.deepEqual(among((await readEndedLeases(alice)).ended), [ofAlice, ofBob]);
+      assert.deepEqual(among((await readEndedLeases(bob)).ended), [ofBob]);
+    });
+
+    it("finds ended leases by a prefix that ends with a slash, or with --prefix", async () => {
+      for (const key of ["jobs/a", "jobs/ab", "jobs2/a", "jobs/"])
+        await users.admin.leases.revoke(await users.renewOnce(users.admin, key, 60));
+      const find = async (args: string): Promise<string[]> => {
+        const { stdout } = await users.ctl(`--user=root:root lease history ${args}`);
+        return stdout.match(/(?<= revoked )\S+$/gm) ?? [stdout];
+      };
+      assert.deepEqual(await find("jobs/"), ["jobs/", "jobs/ab", "jobs/a"]);
+      assert.deepEqual(await find("jobs/ --limit=2"), ["jobs/", "jobs/ab"]);
+      assert.deepEqual(await find("jobs/a"), ["jobs/a"]);
+      assert.deepEqual(await find("jobs/a --prefix"), ["jobs/ab", "jobs/a"]);
+      assert.match((await find("jobs")).join(), /add --prefix/);
+    });
+
     it("names a renewal that was rejected", async () => {
       const bob = connect("bob");
       const id = await users.renewOnce(bob, "bob/rejected");
@@ -301,6 +332,12 @@ describe("leases", { concurrency: true }, () => {
       assert.deepEqual(await find("bob", "alice/stalled"), []);
       assert.deepEqual(await find("alice", "shared/mixed"), []);
       assert.deepEqual(await find("root", "shared/mixed"), ["revoked bob"]);
+      const byPrefix = await users.ctl("--user=root:root lease history jobs/");
+      assert.equal(byPrefix.stdout.match(/ revoked /g)?.length, 1, "the key that is the prefix");
+      assert.match(
+        byPrefix.stderr,
+        /Could not compare all keys of \d+ ended leases with the prefix/,
+      );
       const stored = readFileSync(join(member.dataDir, "member", "events"), "latin1");
       assert.match(stored, /serverSlow/);
       assert.doesNotMatch(stored, /stalled|shared\//);

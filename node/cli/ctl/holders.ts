@@ -41,7 +41,7 @@ export async function listHolders(ctl: Context, limit: number): Promise<void> {
   const titles = ["LEASE", "TTL", "ENDS IN", "HOLDER", "MEMBER", "AGE", "RENEWED", "KEYS"];
   showReport(ctl, report, (width) => columns(titles, rows, width));
   if (report.total > rows.length)
-    noteCut(ctl, `Listed ${rows.length} of ${report.total} leases: raise --limit.`);
+    noteCut(ctl, `Showing ${rows.length} of ${report.total} leases. To see more, raise --limit.`);
 }
 
 export const HOLDERS_FLAGS = {
@@ -54,8 +54,9 @@ export const HOLDERS_COMMANDS = [
     words: "lease history",
     // Not a flag: --key is the client's private key.
     usage: "[KEY]",
-    help: "lists the leases that have ended, and why: all, or those of a key or a lock",
+    help: "lists the leases that have ended, and why: all, or those of a key, a lock, or a prefix",
     flags: {
+      prefix: flag.boolean(false, "take KEY as a prefix, even if it does not end with a slash"),
       id: flag.text(null, "only this lease", { placeholder: "LEASE" }),
       since: momentFlag("since", null, "only leases that have ended since then"),
       reason: flag.text(null, `only for this reason: ${END_REASONS.join(", ")}`, {
@@ -64,7 +65,7 @@ export const HOLDERS_COMMANDS = [
       limit: limitFlag(50, LISTED_MAX, "leases, the newest"),
     },
     formats: REPORT_FORMATS,
-    misuse: "lease history takes at most one argument, a key or the name of a lock",
+    misuse: "lease history takes at most one argument, a key, the name of a lock, or a prefix",
     async run(ctl, [key]) {
       const { since, reason, limit } = ctl.flags;
       const reasons = END_REASONS.filter((one) => one === reason);
@@ -73,9 +74,11 @@ export const HOLDERS_COMMANDS = [
       const id = ctl.flags.id === null ? undefined : leaseOf(ctl.flags.id, "bad lease ID in --id");
       if (id === 0n) throw badArgs("--id is 0, which names no lease");
       if (key === "") throw badArgs("the key is empty");
+      const isPrefix = key !== undefined && (ctl.flags.prefix || key.endsWith("/"));
       const { readEndedLeases } = await import("../../../src/reports/leases.ts");
       const report = await readEndedLeases(await ctl.client(), {
         key: key === undefined ? undefined : Buffer.from(key),
+        isPrefix,
         id,
         sinceUnixMs: since ?? undefined,
         reasons,
@@ -83,10 +86,15 @@ export const HOLDERS_COMMANDS = [
       });
       showReport(ctl, report, (width) => {
         const texts = report.ended.map((end) => endText(end, width));
-        return texts.length === 0 ? "No such lease is known to have ended.\n" : texts.join("");
+        if (texts.length > 0) return texts.join("");
+        const hint = key === undefined || isPrefix ? "" : " To search by prefix, add --prefix.";
+        return `No ended lease was found.${hint}\n`;
       });
       if (report.more)
-        noteCut(ctl, `Listed the newest ${limit}: raise --limit, or give a key, --id or --reason.`);
+        noteCut(
+          ctl,
+          "Older leases are not shown. To see them, raise --limit, or narrow the search with a key, --id, or --reason.",
+        );
     },
   }),
   command({
@@ -100,7 +108,8 @@ export const HOLDERS_COMMANDS = [
       const report = await readLocks(await ctl.client(), { prefix: Buffer.from(prefix) });
       const titles = ["NAME", "STATE", "CLIENT", "ASKED", "ENDS IN", "LEASE", "VALUE"];
       showReport(ctl, report, (width) => columns(titles, report.locks.flatMap(lockRows), width));
-      if (report.more) noteCut(ctl, "There are more locks than are listed: give a longer prefix.");
+      if (report.more)
+        noteCut(ctl, "Not all locks are shown. To see the others, give a longer prefix.");
     },
   }),
   command({
@@ -125,7 +134,10 @@ export const HOLDERS_COMMANDS = [
         columns(["MEMBER", "CLIENT", "KEYS", "LAG", "QUEUED"], rows, width),
       );
       if (report.total > rows.length)
-        noteCut(ctl, `Listed ${rows.length} of ${report.total} watchers: raise --limit.`);
+        noteCut(
+          ctl,
+          `Showing ${rows.length} of ${report.total} watchers. To see more, raise --limit.`,
+        );
     },
   }),
 ];
