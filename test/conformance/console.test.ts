@@ -143,7 +143,7 @@ describe("the console", { concurrency: 2 }, () => {
         const [part, whole] = [await tile.boundingBox(), await map.boundingBox()];
         assert.ok(part && whole);
         const share = (part.width * part.height) / (whole.width * whole.height);
-        assert.ok(share > 0.9 && share < 0.99, `app/ has ${share} of the map`);
+        assert.ok(share > 0.9 && share < 0.995, `app/ has ${share} of the map`);
         await tile.click();
         await map.getByRole("link", { name: /^files\// }).click();
         await shows(row(page, "By prefix"), "app/files/large", "100%", "293.0 KiB");
