@@ -63,6 +63,11 @@ export function readYaml(file: string, text: string): FileSettings {
         `${place}: ${path} is a section: write its keys below it, indented`,
       );
     }
+    // A mapping is the natural way to write this flag. As unknown keys, its limits would only be ignored.
+    if (path.toLowerCase().startsWith("prefix-limits.")) {
+      const reason = "prefix-limits must be a list, such as [/jobs/=100MiB]";
+      throw new QuorateError("configuration", `${place}: ${reason}`);
+    }
     if (flag === undefined) {
       unread.push(entry);
       continue;

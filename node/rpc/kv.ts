@@ -114,13 +114,14 @@ function proposeWrite(
   const { kind } = write;
   const answer = kind === "put" ? answerPut : answerOp;
   call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
-  // If this member lags, a key may exist already, or its prefix may have room again. So it catches up before it rejects a write.
-  if (isPortable(context.machine, write, principal) && !context.prefixLimits.rejects(write)) {
+  const mayExceedLimit = context.prefixLimits.mayReject(write);
+  if (!mayExceedLimit && isPortable(context.machine, write, principal)) {
     proposeCall(context, call, CommandField[kind], message, answer, principal);
     return;
   }
   const kept = copyBytes(message);
-  linearize(context)
+  const caughtUp = mayExceedLimit ? context.prefixLimits.catchUp(kept.length) : linearize(context);
+  caughtUp
     .then(() => {
       const found = toPortable(context.machine, decodeWrite(kind, kept), principal);
       if ("error" in found) {

@@ -2,6 +2,7 @@
  * Keeps one runaway client from filling the quota: above its limit, a prefix gets no new or clearly larger keys. The member that
  * receives a write decides before it proposes it, so members need not have the same limits, and writes in flight can exceed one.
  */
+import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import type { PutRequest, RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
 import { type Key, fromKey, toKey } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -9,13 +10,16 @@ import type { PrefixSize } from "../../src/mvcc/prefix-size.ts";
 import type { Store } from "../../src/mvcc/store.ts";
 import { printable } from "../../src/reports/report.ts";
 import type { Write } from "../../src/state-machine/portable-write.ts";
-import { Executor, needsRecords, putsOf } from "../../src/state-machine/txn.ts";
+import { Executor, putsOf } from "../../src/state-machine/txn.ts";
 import type { PrefixLimit } from "../config/prefix-limits.ts";
+import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 
-/** Deleting a Kubernetes object can first add a timestamp, a finalizer, a condition, and a manager of these fields. */
-const GROWTH_BYTES_MAX = 1024;
+/** A kubelet deletes a pod only after it has written the final status, which can have 12 KiB of termination messages. */
+const GROWTH_BYTES_MAX = 16 * 1024;
+/** Of the writes that wait in `catchUp`. Without a quorum, each waits for the whole request timeout. */
+const WAITING_BYTES_MAX = 16 * 2 ** 20;
 /** For each prefix. A flood with short-lived keys crosses its limit all the time. */
 const WARNING_PAUSE_MS = 60_000;
 
@@ -34,6 +38,7 @@ export class PrefixLimits {
   readonly #context: Replica;
   #store: Store | null = null;
   #tracked: readonly Tracked[] = [];
+  #waitingBytes = 0;
   #isStopped = false;
 
   constructor(context: Replica) {
@@ -71,16 +76,35 @@ export class PrefixLimits {
     this.#isStopped = true;
   }
 
-  /** Whether the write is over a limit, judged by the entries that this member has applied. */
-  rejects(write: Write): boolean {
+  /** Whether a put in any branch is over a limit, judged by the entries that this member has applied. */
+  mayReject(write: Write): boolean {
     if (write.kind === "deleteRange" || !this.#tracked.some(isReached)) return false;
-    if (write.kind === "put") return this.#rejectsPut(write.value);
-    if (!allPuts(write.value).some(this.#rejectsPut)) return false;
-    // Comparing values could wait for the disk, so both branches count.
-    if (needsRecords(write.value)) return true;
-    // The update of a key that was just deleted must fail its compare, and not be taken for a create.
+    // These clusters reject every write, with an error that says where to write instead.
+    const { following, alarms } = this.#context.machine;
+    if (following.isActive || alarms.isFrozen) return false;
+    return (write.kind === "put" ? [write.value] : allPuts(write.value)).some(this.#rejectsPut);
+  }
+
+  /** Comes before a rejection: if this member lags, a key may exist already, or its prefix may have room again. */
+  async catchUp(writeBytes: number): Promise<void> {
+    if (this.#waitingBytes >= WAITING_BYTES_MAX) throw toError(API_ERRORS.tooManyRequests);
+    this.#waitingBytes += writeBytes;
+    try {
+      await linearize(this.#context);
+    } finally {
+      this.#waitingBytes -= writeBytes;
+    }
+  }
+
+  /** Like `mayReject`, for the branch that is taken: the update of a deleted key must fail its compare, and is not a create. */
+  rejects(write: Write): boolean {
+    if (!this.mayReject(write)) return false;
+    if (write.kind !== "txn") return true;
     const { store, lessor } = this.#context.machine;
-    return putsOf(new Executor(store, lessor).branch(write.value)).some(this.#rejectsPut);
+    const executor = new Executor(store, lessor);
+    const step = executor.loadBranch(write.value, executor.currentPosition()).next();
+    // If a compare would have to wait for the disk, both branches count.
+    return step.done !== true || putsOf(step.value).some(this.#rejectsPut);
   }
 
   readonly #rejectsPut = (put: PutRequest): boolean => {

@@ -82,6 +82,43 @@ async function contain(context: TestContext, plane: ControlPlane): Promise<void>
 
   await client.do([200], "DELETE", WIDGETS);
   await client.do([201], "POST", WIDGETS, widget("after"));
+  await endPod(client, plane);
+}
+
+/** What a kubelet reports for a pod whose container has failed with the longest termination message. */
+function failedStatus(): object {
+  const time = "2026-01-01T00:00:00Z";
+  const containerID = `containerd://${"c".repeat(64)}`;
+  const message = "m".repeat(4_096);
+  const terminated = { exitCode: 1, reason: "Error", message, containerID, finishedAt: time };
+  const types = ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"];
+  const container = { name: "web", image: "web", imageID: `web@sha256:${"1".repeat(64)}` };
+  return {
+    phase: "Failed",
+    startTime: time,
+    conditions: types.map((type) => ({ type, status: "False", lastTransitionTime: time })),
+    containerStatuses: [{ ...container, containerID, state: { terminated } }],
+  };
+}
+
+/** A kubelet deletes a pod only after it has written the final status. */
+async function endPod(client: PatientClient, plane: ControlPlane): Promise<void> {
+  await client.do([201], "POST", "/api/v1/namespaces", { metadata: { name: "full" } });
+  const pods = "/api/v1/namespaces/full/pods";
+  const spec = { nodeName: "node", containers: [{ name: "web", image: "web" }] };
+  await client.do([201, 409], "POST", pods, { metadata: { name: "web" }, spec });
+  const second = await client.do([201, 500], "POST", pods, { metadata: { name: "more" }, spec });
+  assert.match(JSON.stringify(second.body), /database space exceeded/);
+  await client.do([200], "DELETE", `${pods}/web`);
+  const { status, body } = await plane.call(
+    "PATCH",
+    `${pods}/web/status`,
+    { status: failedStatus() },
+    MERGE,
+  );
+  assert.equal(status, 200, JSON.stringify(body));
+  await client.do([200], "DELETE", `${pods}/web?gracePeriodSeconds=0`);
+  await client.do([201], "POST", pods, { metadata: { name: "more" }, spec });
 }
 
 it("a flood of one custom resource stops at its limit, and ends when it is deleted", async (context) => {
@@ -90,7 +127,7 @@ it("a flood of one custom resource stops at its limit, and ends when it is delet
   const flags = [
     "--election-timeout=5000",
     `--quota-backend-bytes=${QUOTA_BYTES}`,
-    `--prefix-limits=/registry/example.com/widgets/=${LIMIT_BYTES}`,
+    `--prefix-limits=/registry/example.com/widgets/=${LIMIT_BYTES},/registry/pods/full/=1`,
   ];
   const cluster = await Cluster.start({ product: "quorate", members: 3, tls: pki, flags });
   await cluster.use(async ({ members }) => {

@@ -1,9 +1,11 @@
 /** `--prefix-limits` on real members. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { Client, compare, op } from "../../src/client/client.ts";
 import { PATIENT } from "../released/programs.ts";
 import type { Member } from "../support/cluster.ts";
+import { startStandby } from "../support/following.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
@@ -12,6 +14,7 @@ import { awaitLeader, STABLE, withMembers } from "./support.ts";
 const FLAGS = [...STABLE, "--prefix-limits=/jobs/=40KiB,/jobs/small/=1KiB"];
 const NO_SPACE = { code: "resourceExhausted", message: /mvcc: database space exceeded/ };
 const VALUE = "v".repeat(4_096);
+const LARGER = VALUE.repeat(6);
 
 function clientOf({ endpoint }: Member, more: object = {}): Client {
   return new Client({ endpoints: [endpoint], ...PATIENT, ...more });
@@ -34,7 +37,7 @@ describe("a prefix at its size limit", () => {
       await using client = clientOf(cluster.member(0));
       const { kv } = client;
       await fill(client);
-      await assert.rejects(kv.put("/jobs/0", VALUE + VALUE), NO_SPACE);
+      await assert.rejects(kv.put("/jobs/0", LARGER), NO_SPACE);
       const nested = kv.txn().do(op.put("/jobs/new", "")).asOp();
       await assert.rejects(kv.txn().do(op.put("/other", ""), nested).commit(), NO_SPACE);
       const byValue = kv.txn().if(compare.value("/jobs/0", "=", VALUE));
@@ -54,6 +57,20 @@ describe("a prefix at its size limit", () => {
       await kv.put("/jobs/small/a", VALUE.slice(0, 1_024));
       await assert.rejects(kv.put("/jobs/small/b", ""), NO_SPACE);
       await kv.put("/jobs/new", "");
+    });
+  });
+
+  it("judges a transaction by the branch that it takes, also if it compares a value", async () => {
+    await withMembers(1, FLAGS, async (cluster) => {
+      await using client = clientOf(cluster.member(0));
+      const { kv } = client;
+      await kv.put("/state", "open");
+      await fill(client);
+      const ofDeleted = kv.txn().if(compare.value("/jobs/gone", "=", VALUE));
+      assert.equal((await ofDeleted.do(op.put("/jobs/gone", "")).commit()).succeeded, false);
+      const ifOpen = kv.txn().if(compare.value("/state", "=", "open"));
+      await ifOpen.do(op.delete("/jobs/0")).else(op.put("/jobs/retry", "")).commit();
+      assert.equal(await kv.get("/jobs/0"), null);
     });
   });
 
@@ -89,7 +106,7 @@ describe("a prefix at its size limit", () => {
     });
   });
 
-  it("takes a write on a member that has not seen the deletion yet", async () => {
+  it("judges a write by the latest state, on a member that has not seen it yet", async () => {
     const options = { product: "quorate", members: 3, flags: FLAGS } as const;
     await Sickness.use(options, async (sickness, cluster) => {
       const leader = await awaitLeader(cluster);
@@ -103,6 +120,48 @@ describe("a prefix at its size limit", () => {
       assert.equal(await lagging.kv.count({ prefix: "/jobs/" }, { serializable: true }), 10);
       cut.end();
       await written;
+
+      await current.kv.delete("/jobs/new");
+      await fill(lagging);
+      const again = sickness.begin(follower, { kind: "cut", only: "in" });
+      await current.kv.put("/jobs/0", VALUE);
+      const ifUpdated = lagging.kv.txn().if(compare.version("/jobs/0", "=", 2));
+      const rejected = assert.rejects(ifUpdated.do(op.put("/jobs/0", LARGER)).commit(), NO_SPACE);
+      assert.equal((await lagging.kv.get("/jobs/0", { serializable: true }))?.version, 1);
+      again.end();
+      await rejected;
+    });
+  });
+
+  it("does not collect a flood in memory while there is no quorum", async () => {
+    await withMembers(2, FLAGS, async (cluster) => {
+      const member = await awaitLeader(cluster);
+      await using client = clientOf(member);
+      await fill(client);
+      await cluster.members.find((other) => other !== member)?.stop("SIGKILL");
+      const [key, value] = ["/jobs/new", "v".repeat(2 ** 20)].map(btoa);
+      const done = new AbortController();
+      const request = { method: "POST", body: JSON.stringify({ key, value }), signal: done.signal };
+      const put = async (): Promise<string> =>
+        await (await fetch(`${member.clientUrl}/v3/kv/put`, request)).text();
+      const first = await Promise.race(Array.from({ length: 20 }, put));
+      done.abort();
+      assert.match(first, /too many requests/);
+    });
+  });
+
+  it("does not hide that a standby takes no writes at all", async () => {
+    await withMembers(1, FLAGS, async (primary) => {
+      await using writer = clientOf(primary.member(0));
+      await fill(writer);
+      const standby = await startStandby(primary, { kind: "quorate", flags: FLAGS });
+      await standby.use(async () => {
+        const member = standby.member(0);
+        await using client = clientOf(member);
+        await until("it is counted", 30_000, async () => ((await usedRatio(member)) ?? 0) > 1);
+        const { text: message } = FOLLOW_ERRORS.following;
+        await assert.rejects(client.kv.put("/jobs/new", ""), { message });
+      });
     });
   });
 });

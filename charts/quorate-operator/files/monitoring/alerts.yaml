@@ -459,6 +459,18 @@ groups:
             {{ range printf "topk(1, quorate_prefix_bytes{job=%q, prefix!='other'})" $labels.job | query }}The largest
             prefix is {{ .Labels.prefix }} with {{ .Value | humanize1024 }}B. {{ end }}'quorate ctl usage' shows what
             fills the store.
+      - alert: QuoratePrefixLimit
+        expr: |
+          max without (instance, pod, quorate_io_role) (quorate_prefix_limit_used_ratio{job=~".*(etcd|quorate).*|.+/.+"}) >= 0.9
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A prefix has reached 90% of its size limit.
+          description: >-
+            At the limit, writes that create or clearly enlarge a key under the prefix are rejected. 'quorate ctl usage'
+            shows which clients write there. Stop the client and delete its keys, or raise the limit.
       - alert: QuorateLogFull
         expr: |
           quorate_log_full{job=~".*(etcd|quorate).*|.+/.+"} == 1

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { loadConfig } from "../../../../node/config/config.ts";
+import { readYaml } from "../../../../node/config/config-file.ts";
 
 function limitsOf(text: string): unknown[] {
   const { prefixLimits } = loadConfig([`--prefix-limits=${text}`], {});
@@ -18,6 +19,14 @@ describe("--prefix-limits", () => {
       ["/e/", 3e9],
       ["\xc3\xa9", 4_000],
     ]);
+  });
+
+  it("is a list in a configuration file, where a mapping is an error and not ignored", () => {
+    const { values } = readYaml("f", "prefix-limits:\n  - /a/=1Mi\n  - /b/=2Mi\n");
+    assert.equal(values.get("prefix-limits"), "/a/=1Mi,/b/=2Mi");
+    assert.throws(() => readYaml("f", "prefix-limits:\n  /example.com/: 1Mi\n"), {
+      message: "line 2 of f: prefix-limits must be a list, such as [/jobs/=100MiB]",
+    });
   });
 
   it("names an item that is not a prefix and a size", () => {
