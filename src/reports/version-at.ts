@@ -24,8 +24,9 @@ export interface VersionOptions {
 type Answer = Change | null | string;
 
 const PAGE_CHANGES = 50;
+const ARCHIVE_HINT = "An archive may have it: name one with --cluster and the flags of its store";
 /** Smaller differences are no sign of a wrong clock: members note times a moment late, and not all at the same moment. */
-const SKEW_MS_MAX = 5_000;
+export const SKEW_MS_MAX = 5_000;
 
 /** Resolves with a put. Rejects with "notFound", and says why, if there was none or it is not certain which one it was. */
 export async function readVersion(
@@ -53,8 +54,9 @@ export async function readVersion(
     throw notFound(`the version of ${name} at ${when} is unknown: ${answer}`);
   const { version, modRevision } = answer.kv;
   if (version > 0) return { change: answer, gaps: stored.gaps };
+  const hint = answer.source === "store" ? ". The command undo brings it back" : "";
   throw notFound(
-    `${name} did not exist at ${when}: revision ${modRevision} deleted it, so its last version is --revision=${modRevision - 1}`,
+    `${name} did not exist at ${when}: revision ${modRevision} deleted it, so its last version is --revision=${modRevision - 1}${hint}`,
   );
 }
 
@@ -62,7 +64,7 @@ function findByRevision(stored: StoredChanges, revision: number): Answer {
   if (revision > stored.revision)
     throw notFound(`revision ${revision} is in the future: the store is at ${stored.revision}`);
   const isCompacted = revision < stored.completeFrom;
-  return stored.changes[0] ?? (isCompacted ? "it was compacted. An archive may have it" : null);
+  return stored.changes[0] ?? (isCompacted ? `it was compacted. ${ARCHIVE_HINT}` : null);
 }
 
 /** As in a restore, the result is never a later write, and may lack a write of the last second or two. */
@@ -91,7 +93,7 @@ async function findByTime(
     }
     if (page.completeFrom <= FIRST_WRITE) return doubtAbout(later);
     if (page.changes.length < query.count)
-      return "the key did not exist, or that version was compacted. An archive may have it";
+      return `the key did not exist, or that version was compacted. ${ARCHIVE_HINT}`;
   }
 }
 
@@ -101,7 +103,7 @@ function doubtAbout(change: Change | undefined): string | null {
   return isAhead ? wrongClock(change) : null;
 }
 
-function wrongClock({ kv }: Change): string {
+export function wrongClock({ kv }: Change): string {
   return `the member's clock was wrong at or before revision ${kv.modRevision}, or this machine's is. Use --revision`;
 }
 

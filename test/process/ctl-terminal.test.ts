@@ -142,6 +142,13 @@ describe("quorate ctl on a terminal", () => {
     }
   });
 
+  it("prints the control characters of del --dry-run as text", async () => {
+    await expectOutput("put dry/\u001B[2K \u001B[1A", /OK/);
+    const preview = ctl("del dry/ --prefix --prev-kv --dry-run");
+    await preview.shows("dry/\\x1b[2K\r\n\\x1b[1A\r\n");
+    assert.equal((await preview.end()).code, 0);
+  });
+
   it("warns that a value with spaces needs quotes", async () => {
     const terminal = ctl("put greeting hello world");
     await terminal.shows("Quote a value that has spaces");

@@ -9,6 +9,9 @@ export interface KeyLine {
   readonly value: Buffer;
 }
 
+/** Only etcd's JSON has these: in a row, or in a whole response. */
+const ETCD_FIELDS = ["create_revision", "mod_revision", "kvs"];
+
 /** With the newline. */
 export function toKeyLine(key: Uint8Array, value: Uint8Array): string {
   return `${JSON.stringify({ ...field("key", key), ...field("value", value) })}\n`;
@@ -23,6 +26,12 @@ export function parseKeyLine(text: string, where: string, number: number): KeyLi
     // See below.
   }
   const fields = typeof parsed === "object" && parsed !== null ? { ...parsed } : {};
+  // There, "key" and "value" are base64, and a missing value may be empty or left out by --keys-only.
+  if (ETCD_FIELDS.some((name) => name in fields))
+    throw new QuorateError(
+      "configuration",
+      `${where}: line ${number} is output of 'get -w json', whose keys and values are base64. To bring back keys of a past revision, use 'quorate ctl undo'. Otherwise, write lines such as {"keyBase64":"L2E=","valueBase64":"eA=="}`,
+    );
   const key = bytesOf("key", fields);
   const value = bytesOf("value", fields);
   if (key !== null && key.length > 0 && value !== null) return { key, value };

@@ -22,6 +22,7 @@ import { ROLE_COMMANDS } from "./role.ts";
 import { SNAPSHOT_COMMAND } from "./snapshot.ts";
 import type { Tool } from "./tool.ts";
 import { TXN_COMMAND } from "./txn.ts";
+import { UNDO_COMMAND } from "./undo/command.ts";
 import { USAGE_COMMAND } from "./usage.ts";
 import { VERSION_COMMAND } from "./version.ts";
 import { WATCH_COMMAND } from "./watch.ts";
@@ -54,6 +55,7 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   EVENTS_COMMAND,
   ...HOLDERS_COMMANDS,
   HISTORY_COMMAND,
+  UNDO_COMMAND,
   CONSOLE_COMMAND,
 ];
 

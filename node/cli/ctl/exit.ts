@@ -11,6 +11,8 @@ export const Exit = {
   /** A flag has a value that the command does not support. */
   badFeature: 4,
   interrupted: 5,
+  /** `undo` has left keys that differ from the revision. */
+  incomplete: 6,
   badArgs: 128,
   /** Ctrl-C at a password prompt, or a signal ended the program that the command ran. */
   signal: 255,

@@ -92,7 +92,7 @@ function sizeOf(statuses: readonly StatusResponse[]): Finding {
     problem:
       bytes < QUOTA_DEFAULT_BYTES
         ? null
-        : `the data need more than a member takes by default: start the new members with --quota-backend-bytes=${2 * bytes}`,
+        : `the data exceeds the default quota of a member: start the new members with --quota-backend-bytes=${2 * bytes}`,
   };
 }
 
@@ -124,7 +124,7 @@ async function usersOf(client: Client): Promise<Finding> {
     return { name: "users", text, problem: null };
   } catch (thrown) {
     if (!(thrown instanceof ClientError) || thrown.code !== "unimplemented") throw thrown;
-    const text = "etcd 3.4 does not tell when users change: change none until the switch";
+    const text = "etcd 3.4 does not report changes of users: do not change any until the switch";
     return { name: "users", text, problem: null };
   }
 }
@@ -170,7 +170,7 @@ async function historyOf(client: Client, endpoint: string): Promise<Finding> {
     problem:
       needed < keptMs
         ? null
-        : `revisions are compacted sooner than members start from a snapshot, about ${rounded(needed)}: compact less often${isKubernetes ? ", with a larger --etcd-compaction-interval of the kube-apiservers" : ""}`,
+        : `starting members from a snapshot takes about ${rounded(needed)}, and revisions are compacted sooner than that: compact less often${isKubernetes ? ", with a larger --etcd-compaction-interval of the kube-apiservers" : ""}`,
   };
 }
 

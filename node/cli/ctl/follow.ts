@@ -27,7 +27,7 @@ function describe(answer: FollowStatusResponse): string {
   if (follow.state === FollowState.off) {
     const role = answer.isFrozen ? "is frozen" : "takes writes";
     if (follow.endedIndex === 0)
-      return `This cluster ${role}, and has followed no other one.\n${remarks}`;
+      return `This cluster ${role}, and has never followed another one.\n${remarks}`;
     return `This cluster ${role}. It has followed the cluster ${follow.clusterId.toString(16)}.\n${remarks}`;
   }
   const kind = follow.source === FollowSource.etcd ? "etcd" : "Quorate";
@@ -46,7 +46,7 @@ function describe(answer: FollowStatusResponse): string {
 /** What has become of a switch whose leader was lost. */
 async function outcomeOf(client: Client): Promise<string> {
   const end = performance.now() + OUTCOME_MS_MAX;
-  let last = "no leader has decided about it";
+  let last = "no leader has completed or canceled it";
   while (performance.now() < end) {
     try {
       const answer = await statusOf(client);
@@ -55,7 +55,7 @@ async function outcomeOf(client: Client): Promise<string> {
       if ((freezeId === 0n || thaws) && answer.problem === "")
         throw new CtlError(
           Exit.error,
-          "the switch was given up: the other cluster takes writes again",
+          "the switch was canceled: the other cluster takes writes again",
         );
     } catch (thrown) {
       if (thrown instanceof CtlError) throw thrown;
@@ -73,9 +73,9 @@ async function outcomeOf(client: Client): Promise<string> {
 function lossOf({ asOfUnixMs, revision, sourceRevision }: FollowPromoteResponse): string {
   const missing = sourceRevision - revision;
   const known = missing > 0 ? ` At least ${missing} revisions are missing.` : "";
-  if (asOfUnixMs === 0) return `It is not known how new its data are.${known}`;
+  if (asOfUnixMs === 0) return `It is not known how current its data is.${known}`;
   const time = new Date(asOfUnixMs).toISOString();
-  return `It has everything that the other one had at ${time}. Later writes there may be lost.${known}`;
+  return `It has everything that the other cluster had at ${time}. Later writes there may be lost.${known}`;
 }
 
 export const FOLLOW_COMMANDS = [
@@ -103,7 +103,7 @@ export const FOLLOW_COMMANDS = [
     flags: {
       "max-freeze": flag.duration(
         "10s",
-        "give the switch up if both clusters have refused writes for so long",
+        "cancel the switch if both clusters have rejected writes for this long",
       ),
     },
     formats: MESSAGE_FORMATS,
@@ -145,7 +145,7 @@ export const FOLLOW_COMMANDS = [
       if (!ctl.flags["acknowledge-data-loss"]) {
         throw new CtlError(
           Exit.badArgs,
-          "the last writes of the other cluster may be missing here, and it goes on taking writes if it runs. Use 'follow switch' if it does, or add --acknowledge-data-loss",
+          "the last writes of the other cluster may be missing here. If that cluster still runs, it would keep taking writes, so use 'follow switch'. Otherwise, confirm with --acknowledge-data-loss",
         );
       }
       const answer = await (await ctl.client()).call(Follow.promote, {}, "write");

@@ -21,13 +21,6 @@ export class Input {
   }
 
   /** The bytes as they are, until the end of the input, which is Ctrl-D on a terminal. */
-  async all(): Promise<Buffer> {
-    const parts: Buffer[] = [];
-    for await (const piece of this.pieces()) parts.push(piece);
-    return Buffer.concat(parts);
-  }
-
-  /** Like `all`, as the bytes arrive. */
   async *pieces(): AsyncGenerator<Buffer, void, undefined> {
     do yield this.#rest.take();
     while (await this.#receive());

@@ -6,7 +6,10 @@ import {
   type RangeResponse,
   rangeRequest,
 } from "../../../src/api/gen/kv.ts";
+import { columnsOf } from "../../../src/base/terminal-text.ts";
+import { CompactedError } from "../../../src/client/client.ts";
 import * as flag from "../../../src/process/flag.ts";
+import { printable } from "../../../src/reports/report.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 import { FIELD_FORMATS, formatOf } from "./globals.ts";
@@ -28,6 +31,7 @@ import {
   simplePut,
   simpleRange,
 } from "./kv-text.ts";
+import { readValue } from "./too-large.ts";
 
 const PAUSE_MS = 2_000;
 
@@ -45,7 +49,6 @@ async function showDecoded(
   isValueOnly: boolean,
   showsSecrets: boolean,
 ): Promise<void> {
-  const { printable } = await import("../../../src/reports/report.ts");
   const { showValue } = await import("../../../src/reports/value.ts");
   for (const { key, value } of kvs) {
     const { text, isCut } = await showValue(key, value, { showsSecrets });
@@ -61,7 +64,12 @@ async function previewDelete(ctl: Context, request: DeleteRangeRequest): Promise
   const { header, count, kvs } = await kv.answer(
     rangeRequest({ key, rangeEnd, keysOnly: !prevKv }),
   );
-  showDelete(ctl, { header, deleted: count, prevKvs: kvs }, !prevKv);
+  // On a terminal, the control characters of one key could erase the others.
+  const isEscaped = ctl.format === "simple" && !ctl.isHex && columnsOf(ctl.io.stdout) !== null;
+  const shown = (bytes: Uint8Array): Uint8Array =>
+    isEscaped ? Buffer.from(printable(bytes)) : bytes;
+  const prevKvs = kvs.map((row) => ({ ...row, key: shown(row.key), value: shown(row.value) }));
+  showDelete(ctl, { header, deleted: count, prevKvs }, !prevKv);
   ctl.warn(`Dry run: ${count} ${count === 1 ? "key" : "keys"} would be deleted.`);
 }
 
@@ -109,7 +117,13 @@ export const KV_COMMANDS = [
     async run(ctl) {
       const request = getRequest(ctl);
       const { kv } = await ctl.client();
-      const answer = ctl.flags.stream ? await kv.streamedAnswer(request) : await kv.answer(request);
+      const reading = ctl.flags.stream ? kv.streamedAnswer(request) : kv.answer(request);
+      const answer = await reading.catch((thrown: unknown) => {
+        // Scripts get etcdctl's text alone.
+        if (!(thrown instanceof CompactedError) || !ctl.io.isTerminal) throw thrown;
+        const hint = "If you have an archive, 'quorate archive extract' reads older revisions.";
+        throw new CtlError(Exit.error, `${thrown.message}\n${hint}`);
+      });
       const { decode, "print-value-only": isValueOnly, "show-secrets": showsSecrets } = ctl.flags;
       if (decode) await showDecoded(ctl, answer, isValueOnly, showsSecrets);
       else showRange(ctl, answer, isValueOnly);
@@ -122,7 +136,9 @@ export const KV_COMMANDS = [
     flags: PUT_FLAGS,
     formats: FIELD_FORMATS,
     async run(ctl) {
-      const request = await putRequestOf(ctl, () => ctl.input.all());
+      const request = await putRequestOf(ctl, () =>
+        readValue(ctl.input.pieces(), () => ctl.client()),
+      );
       // Like etcdctl, which says nothing about them.
       if (ctl.args.length > 2 && ctl.io.isTerminal)
         ctl.warn("Warning: arguments after the value are ignored. Quote a value that has spaces.");
@@ -161,7 +177,12 @@ export const KV_COMMANDS = [
         );
         await pause(ctl);
       }
-      showDelete(ctl, await (await ctl.client()).call(KV.deleteRange, request, "write"));
+      const answer = await (await ctl.client()).call(KV.deleteRange, request, "write");
+      showDelete(ctl, answer);
+      if (ctl.io.isTerminal && ctl.flags.prefix && answer.deleted > 0 && answer.header !== null)
+        ctl.warn(
+          `Until the next compaction, undo with --prefix --revision=${answer.header.revision - 1} brings the keys back.`,
+        );
     },
   }),
   command({

@@ -2,17 +2,24 @@
 import { QuorateError } from "../../../src/base/errors.ts";
 import { decodeLines } from "../../../src/base/text.ts";
 import { descriptorOf, isPipe, streamUserBytes } from "../../../src/base/user-file.ts";
-import type { Client } from "../../../src/client/client.ts";
+import { ClientError } from "../../../src/client/client.ts";
+import { printable } from "../../../src/reports/report.ts";
 import { type KeyLine, parseKeyLine } from "../base/key-lines.ts";
 import { type Context, command } from "./context.ts";
 import { badArgs } from "./exit.ts";
+import { isTooLarge } from "./too-large.ts";
 
 /** Puts at the same time. */
 const PARALLEL = 32;
 const PIPE_BYTES_MAX = 1024 ** 3;
 
-async function put(client: Client, { key, value }: KeyLine): Promise<void> {
-  await client.kv.put(key, value);
+interface NumberedLine extends KeyLine {
+  readonly number: number;
+}
+
+interface Failure {
+  readonly line: NumberedLine;
+  readonly thrown: unknown;
 }
 
 /** The content of what can be read only once; null for a file. It stays in memory, since values may be secrets. */
@@ -39,12 +46,12 @@ async function keepPiped(
 async function* keysOf(
   where: string,
   pieces: AsyncIterable<Buffer> | Iterable<Buffer>,
-): AsyncGenerator<KeyLine, void, undefined> {
+): AsyncGenerator<NumberedLine, void, undefined> {
   let number = 0;
   try {
     for await (const text of decodeLines(where, pieces)) {
       number++;
-      if (text.trim() !== "") yield parseKeyLine(text, where, number);
+      if (text.trim() !== "") yield { ...parseKeyLine(text, where, number), number };
     }
   } catch (thrown) {
     const isUnreadable = thrown instanceof QuorateError && thrown.cause !== undefined;
@@ -52,36 +59,74 @@ async function* keysOf(
   }
 }
 
+/** A key is in a batch only once, so that its last line wins. */
+async function* batchesOf(
+  lines: AsyncIterable<NumberedLine>,
+): AsyncGenerator<readonly NumberedLine[], void, undefined> {
+  let batch: NumberedLine[] = [];
+  for await (const line of lines) {
+    if (batch.length === PARALLEL || batch.some(({ key }) => key.equals(line.key))) {
+      yield batch;
+      batch = [];
+    }
+    batch.push(line);
+  }
+  yield batch;
+}
+
+/** `failures` are in the order of their lines. */
+function failureText(
+  where: string,
+  written: number,
+  total: number,
+  failures: readonly Failure[],
+): string {
+  const unknown = failures.filter(
+    ({ thrown }) => thrown instanceof ClientError && thrown.outcomeUnknown && !isTooLarge(thrown),
+  ).length;
+  const count = `${written} of ${total} keys were written${unknown > 0 ? `, and ${unknown} more may have been` : ""}.`;
+  const [first] = failures;
+  if (first === undefined) return `${count} The command can be repeated.`;
+  const line = `line ${first.line.number} of ${where}, with the key ${printable(first.line.key)}`;
+  return isTooLarge(first.thrown)
+    ? `${count} The member's --max-request-bytes is too small for ${line}. Raise it or remove the line, and repeat the command.`
+    : `${count} The first error was at ${line}. The command can be repeated.`;
+}
+
 export const LOAD_COMMAND = command({
   words: "load",
   usage: "FILE",
-  help: "writes the keys that 'quorate snapshot extract' has printed; - is standard input",
+  help: "writes the keys that 'snapshot extract' or 'archive extract' has printed; - is standard input",
   misuse: "load needs one argument, the file with the keys, or - for standard input",
   async run(ctl, [path]) {
     const where = descriptorOf(path) === 0 ? "standard input" : path;
     const kept = await keepPiped(ctl, path, where);
-    const keys = (): AsyncIterable<KeyLine> => keysOf(where, kept ?? streamUserBytes(path));
+    const keys = (): AsyncIterable<NumberedLine> => keysOf(where, kept ?? streamUserBytes(path));
     // A mistake in the file is found before anything is written.
     let total = 0;
     for await (const _ of keys()) total++;
     if (total === 0) throw new QuorateError("configuration", `${where} has no keys`);
     const client = await ctl.client();
     let written = 0;
-    let batch: KeyLine[] = [];
-    const write = async (): Promise<void> => {
-      await Promise.all(batch.map((line) => put(client, line)));
-      written += batch.length;
-      batch = [];
+    const failures: Failure[] = [];
+    const put = async (line: NumberedLine): Promise<void> => {
+      try {
+        await client.kv.put(line.key, line.value);
+        written++;
+      } catch (thrown) {
+        failures.push({ line, thrown });
+      }
     };
     try {
-      for await (const line of keys()) {
-        if (batch.push(line) === PARALLEL) await write();
+      for await (const batch of batchesOf(keys())) {
+        await Promise.all(batch.map(put));
+        const [first] = failures.sort((a, b) => a.line.number - b.line.number);
+        if (first !== undefined) throw first.thrown;
       }
-      await write();
       if (written !== total)
         throw new QuorateError("aborted", `${where} changed while it was read`);
     } catch (thrown) {
-      ctl.warn(`${written} of ${total} keys were written. The command can be repeated.`);
+      ctl.warn(failureText(where, written, total, failures));
       throw thrown;
     }
     ctl.print(`${written} keys written\n`);

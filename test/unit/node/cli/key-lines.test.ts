@@ -12,6 +12,12 @@ describe("a key in a line of JSON", () => {
         assert.deepEqual(parseKeyLine(toKeyLine(key, value), "f", 1), { key, value });
   });
 
+  it("is not taken from etcd's JSON, in which the same fields are base64", () => {
+    const row = '{"key":"L2E=","create_revision":2,"mod_revision":2,"version":1,"value":"eA=="}';
+    for (const line of [row, `{"header":{},"kvs":[${row}]}`])
+      assert.throws(() => parseKeyLine(line, "f", 7), /line 7 is output of 'get -w json'.*undo/);
+  });
+
   it("is rejected with its line if something is missing or ambiguous", () => {
     const lines = [
       "x",

@@ -24,6 +24,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   get: "k",
   history: "k",
   del: "k",
+  undo: "k --dry-run",
   compaction: "1",
   watch: "k --rev=1",
   load: "FOLDER/keys.jsonl",
@@ -123,6 +124,8 @@ describe("quorate ctl with a member", () => {
       "get k --count-only",
       "get k --print-value-only -w json",
       "del k -w table",
+      "undo k --delete-new",
+      "undo k --at=1m --revision=2",
       "user get u --detail -w table",
     ];
     for (const line of wrong) {
@@ -153,6 +156,24 @@ describe("quorate ctl with a member", () => {
     const withValues = await ctl("del dry/ --prefix --prev-kv --dry-run");
     assert.equal(withValues.stdout, "2\ndry/a\nv\ndry/b\nv\n");
     assert.equal((await ctl("del dry/ --prefix --prev-kv")).stdout, withValues.stdout);
+  });
+
+  it("load counts the keys that it wrote, and names the line that is too large", async () => {
+    const line = (_: unknown, at: number): string =>
+      JSON.stringify({ key: `load/${at + 1}`, value: "x".repeat(at === 40 ? 3e6 : 1) });
+    const { code, stderr } = await ctl("load -", Array.from({ length: 100 }, line).join("\n"));
+    const count = /"Count" : (\d+)/.exec((await ctl("get load/ --prefix -w fields")).stdout)?.[1];
+    assert.equal(code, Exit.error);
+    assert.match(
+      stderr,
+      new RegExp(`^${count} of 100 keys were written\\. .*line 41 .*load/41\\.`),
+    );
+  });
+
+  it("put stops reading a value that the member would reject", async () => {
+    const { code, stderr } = await ctl("put huge", "x".repeat(17 * 1024 * 1024));
+    assert.equal(code, Exit.error);
+    assert.match(stderr, /standard input has more than 16 MiB/);
   });
 
   it("get loads neither the other commands nor the description of all messages", async () => {

@@ -1,0 +1,35 @@
+/** How `history` and `undo` name a key and a point in its past. */
+import * as flag from "../../../src/process/flag.ts";
+import type { HistoryPoint } from "../../../src/reports/archived-changes.ts";
+import { fromPrintable, printable } from "../../../src/reports/report.ts";
+import type { Context } from "./context.ts";
+import { badArgs } from "./exit.ts";
+
+export const LITERAL_FLAG = {
+  literal: flag.boolean(
+    false,
+    "take KEY as it is, even if it looks like a Kubernetes object or has \\xNN",
+  ),
+};
+
+export function pointOf(flags: Record<"at" | "revision", number | null>): HistoryPoint | null {
+  const { at, revision } = flags;
+  if (at !== null && revision !== null)
+    throw badArgs("--at and --revision exclude each other: leave one out");
+  if (at !== null) return { kind: "time", unixMs: at };
+  return revision === null ? null : { kind: "revision", revision };
+}
+
+/** `isObject`: the name is that of a Kubernetes object, such as `deployments/prod/web`. */
+export async function keyOf(
+  ctl: Context<typeof LITERAL_FLAG>,
+  name: string,
+  isPrefix = false,
+): Promise<{ readonly key: Uint8Array; readonly isObject: boolean }> {
+  if (name === "" && !isPrefix) throw badArgs("the key is empty");
+  if (ctl.flags.literal) return { key: Buffer.from(name), isObject: false };
+  const { resolveKey } = await import("../../../src/reports/object-name.ts");
+  const resolved = isPrefix ? name : await resolveKey(await ctl.client(), name);
+  if (resolved !== name) ctl.warn(`Key: ${printable(resolved)} (see --literal)`);
+  return { key: fromPrintable(resolved), isObject: resolved !== name };
+}

@@ -1,0 +1,49 @@
+/** Declares the command undo, which brings a key or a prefix back to a past revision. */
+import * as flag from "../../../../src/process/flag.ts";
+import { type Context, command } from "../context.ts";
+import { badArgs } from "../exit.ts";
+import { keyOf, LITERAL_FLAG, pointOf } from "../past.ts";
+import { momentFlag, REPORT_FORMATS } from "../report.ts";
+
+const FLAGS = {
+  prefix: flag.boolean(false, "all keys with this prefix"),
+  revision: flag.integer(
+    null,
+    "go back to this revision, instead of the one before the latest deletion",
+    { min: 1, max: Number.MAX_SAFE_INTEGER - 1 },
+  ),
+  at: momentFlag("at", null, "go back to this time"),
+  overwrite: flag.boolean(false, "also overwrite keys that were changed or recreated since then"),
+  "delete-new": flag.boolean(false, "also delete keys that were created since then"),
+  "drop-leases": flag.boolean(
+    false,
+    "also bring back keys whose lease has ended; they then never expire",
+  ),
+  "dry-run": flag.boolean(false, "print the plan, and write nothing"),
+  yes: flag.boolean(false, "write without asking", { short: "y" }),
+  "show-keys": flag.integer(10, "most keys to name in each part of the plan", { min: 0 }),
+  ...LITERAL_FLAG,
+};
+
+export type UndoContext = Context<typeof FLAGS>;
+
+export const UNDO_COMMAND = command({
+  words: "undo",
+  usage: "KEY",
+  help: "brings back deleted keys, or the values of a past revision or time; shows its plan first",
+  misuse:
+    "undo needs one argument: a key, a prefix with --prefix, or a Kubernetes object as deployments/NAMESPACE/NAME",
+  flags: FLAGS,
+  formats: REPORT_FORMATS,
+  // It tells how far it has come, and saves the remaining values.
+  atSignal: "cleansUp",
+  async run(ctl, [name]) {
+    const point = pointOf(ctl.flags);
+    // Otherwise a second run would undo the deletions of the first.
+    if (ctl.flags["delete-new"] && point === null)
+      throw badArgs("--delete-new needs --revision or --at. --dry-run alone finds the revision");
+    const { key } = await keyOf(ctl, name, ctl.flags.prefix);
+    const { undo } = await import("./run.ts");
+    return await undo(ctl, key, point);
+  },
+});

@@ -1,0 +1,42 @@
+/** A file for `load` with the values that `undo` could not write. The next compaction may leave no other copy of them. */
+import { appendFile, mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { toKeyLine } from "../../base/key-lines.ts";
+import { messageOf } from "../exit.ts";
+import type { Step } from "./plan.ts";
+import { keysText } from "./report.ts";
+
+export class Leftovers {
+  #path: string | null = null;
+  #count = 0;
+  #problem: string | null = null;
+
+  /** Null unless it has all values that were added, and at least one. */
+  get path(): string | null {
+    return this.#problem === null ? this.#path : null;
+  }
+
+  /** What the user needs to know; null if nothing was added. */
+  get note(): string | null {
+    const where = this.#path ?? tmpdir();
+    if (this.#problem !== null)
+      return `Could not save the unwritten values in ${where}: ${this.#problem}`;
+    if (this.#path === null) return null;
+    return `In case the revision is compacted, ${where} has the ${keysText(this.#count)} not written, for 'quorate ctl load'. Delete it when you no longer need it.`;
+  }
+
+  /** Never rejects, so that it hides no error of the writes. */
+  async add(steps: readonly Step[]): Promise<void> {
+    const puts = steps.filter(({ action }) => action !== "delete");
+    if (puts.length === 0 || this.#problem !== null) return;
+    try {
+      this.#path ??= join(await mkdtemp(join(tmpdir(), "quorate-undo-")), "keys.jsonl");
+      const lines = puts.map(({ key, value }) => toKeyLine(key, value));
+      await appendFile(this.#path, lines.join(""), { mode: 0o600 });
+      this.#count += puts.length;
+    } catch (thrown) {
+      this.#problem = messageOf(thrown);
+    }
+  }
+}

@@ -1,0 +1,180 @@
+/** Compares a range at a past revision with its present, and decides what happens to each key. */
+import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
+import { keyAfter } from "../../../../src/client/bytes.ts";
+import { CompactedError } from "../../../../src/client/client.ts";
+import type { Scope } from "../../../../src/reports/past-revision.ts";
+
+/** What the user has allowed besides bringing back deleted keys. */
+export interface Choices {
+  readonly overwrites: boolean;
+  readonly deletesNew: boolean;
+  readonly dropsLeases: boolean;
+}
+
+/** A write, which must happen only if the key is still at `modRevision`. That is 0 for a key that does not exist. */
+export interface Step {
+  readonly action: "recreate" | "overwrite" | "delete";
+  readonly key: Uint8Array;
+  /** Empty for a deletion. */
+  readonly value: Uint8Array;
+  readonly lease: bigint;
+  readonly modRevision: number;
+}
+
+export interface Skip {
+  readonly action: "same" | "keepChanged" | "keepNew" | "leaseEnded";
+  readonly key: Uint8Array;
+}
+
+export type Decision = Step | Skip;
+
+/** One key in the past and in the present. It existed in at least one of them. */
+interface Pair {
+  readonly key: Uint8Array;
+  readonly past: KeyValue | undefined;
+  readonly present: KeyValue | undefined;
+}
+
+/** A read has no limit in bytes, so the number of values in it follows the largest one of the read before. */
+const READ_BYTES = 4 * 1024 * 1024;
+const READ_KEYS_FIRST = 4;
+const READ_KEYS_MAX = 64;
+const KNOWN_LEASES_MAX = 10_000;
+
+export function isStep(decision: Decision): decision is Step {
+  return "value" in decision;
+}
+
+export class Planner {
+  readonly #scope: Scope;
+  readonly #revision: number;
+  readonly #choices: Choices;
+  readonly #leases = new Map<bigint, Promise<boolean>>();
+  #readKeys = READ_KEYS_FIRST;
+  #lastKey: Uint8Array | null = null;
+  /** If a compaction has overtaken the plan: the last key that it covers. */
+  cutAfter: Uint8Array | null = null;
+
+  constructor(scope: Scope, revision: number, choices: Choices) {
+    this.#scope = scope;
+    this.#revision = revision;
+    this.#choices = choices;
+  }
+
+  /** In the order of the keys. What was read before a compaction is still planned, since it may be the last copy. */
+  async *decisions(): AsyncGenerator<Decision, void, undefined> {
+    try {
+      let group: Pair[] = [];
+      for await (const pair of this.#pairs())
+        if (group.push(pair) >= this.#readKeys) {
+          yield* await this.#decideAll(group);
+          group = [];
+        }
+      yield* await this.#decideAll(group);
+    } catch (thrown) {
+      if (!(thrown instanceof CompactedError) || this.#lastKey === null) throw thrown;
+      this.cutAfter = this.#lastKey;
+    }
+  }
+
+  /** Without values. */
+  async *#pairs(): AsyncGenerator<Pair, void, undefined> {
+    const { client, range, revision, signal } = this.#scope;
+    const rowsAt = (at: number): AsyncGenerator<KeyValue, void, undefined> =>
+      client.kv.rows(range, { revision: at, keysOnly: true, signal });
+    await using pastRows = rowsAt(this.#revision);
+    await using presentRows = rowsAt(revision);
+    const next = async (rows: typeof pastRows): Promise<KeyValue | undefined> =>
+      (await rows.next()).value ?? undefined;
+    let [past, present] = [await next(pastRows), await next(presentRows)];
+    for (let row = past ?? present; row !== undefined; row = past ?? present) {
+      const order = past && present ? Buffer.compare(past.key, present.key) : past ? -1 : 1;
+      yield {
+        key: order > 0 && present ? present.key : row.key,
+        past: order <= 0 ? past : undefined,
+        present: order >= 0 ? present : undefined,
+      };
+      if (order <= 0) past = await next(pastRows);
+      if (order >= 0) present = await next(presentRows);
+    }
+  }
+
+  async #decideAll(group: readonly Pair[]): Promise<Decision[]> {
+    const differing = group.filter(({ past, present }) => past && !isSameVersion(past, present));
+    const replaced = differing.filter(({ present }) => present !== undefined);
+    const [past, present] = await Promise.all([
+      this.#read(differing, this.#revision),
+      this.#read(replaced, this.#scope.revision),
+    ]);
+    const sizes = [...past.values(), ...present.values()].map(({ value }) => value.length);
+    if (sizes.length > 0) {
+      const fitting = Math.ceil(READ_BYTES / Math.max(1, ...sizes));
+      this.#readKeys = Math.min(READ_KEYS_MAX, 2 * this.#readKeys, fitting);
+    }
+    const decisions = await Promise.all(
+      group.map((pair) =>
+        this.#decide({
+          key: pair.key,
+          past: past.get(textOf(pair.key)) ?? pair.past,
+          present: present.get(textOf(pair.key)) ?? pair.present,
+        }),
+      ),
+    );
+    this.#lastKey = group.at(-1)?.key ?? this.#lastKey;
+    return decisions;
+  }
+
+  /** The whole rows from the first of these keys to the last. */
+  async #read(pairs: readonly Pair[], revision: number): Promise<ReadonlyMap<string, KeyValue>> {
+    const [first, last] = [pairs[0], pairs.at(-1)];
+    if (first === undefined || last === undefined) return new Map();
+    const { client, signal } = this.#scope;
+    const range = first === last ? first.key : { from: first.key, end: keyAfter(last.key) };
+    const { rows } = await client.kv.range(range, { revision, signal });
+    return new Map(rows.map((row) => [textOf(row.key), row]));
+  }
+
+  async #decide({ key, past, present }: Pair): Promise<Decision> {
+    const { overwrites, deletesNew, dropsLeases } = this.#choices;
+    const modRevision = present?.modRevision ?? 0;
+    if (past === undefined)
+      return deletesNew
+        ? { action: "delete", key, value: new Uint8Array(), lease: 0n, modRevision }
+        : { action: "keepNew", key };
+    if (isSameVersion(past, present)) return { action: "same", key };
+    const hasEnded = past.lease !== 0n && !(await this.#lives(past.lease));
+    if (present !== undefined) {
+      const isEqual = Buffer.compare(past.value, present.value) === 0;
+      if (isEqual && (hasEnded || past.lease === present.lease)) return { action: "same", key };
+      if (!overwrites && !this.#isTheMistake(past, present)) return { action: "keepChanged", key };
+    }
+    if (hasEnded && !dropsLeases) return { action: "leaseEnded", key };
+    const action = present === undefined ? "recreate" : "overwrite";
+    return { action, key, value: past.value, lease: hasEnded ? 0n : past.lease, modRevision };
+  }
+
+  /** If the user names a key that was written only once since the revision, that write is what they want undone. */
+  #isTheMistake(past: KeyValue, present: KeyValue): boolean {
+    const isNext =
+      present.createRevision === past.createRevision && present.version === past.version + 1;
+    return isNext && !("prefix" in this.#scope.range);
+  }
+
+  #lives(lease: bigint): Promise<boolean> {
+    const { client, signal } = this.#scope;
+    if (this.#leases.size >= KNOWN_LEASES_MAX) this.#leases.clear();
+    const lives =
+      this.#leases.get(lease) ??
+      client.leases.timeToLive(lease, { signal }).then(({ ttl }) => ttl >= 0);
+    this.#leases.set(lease, lives);
+    return lives;
+  }
+}
+
+function isSameVersion(past: KeyValue, present: KeyValue | undefined): boolean {
+  return past.modRevision === present?.modRevision;
+}
+
+function textOf(key: Uint8Array): string {
+  return Buffer.from(key).toString("latin1");
+}

@@ -1,0 +1,216 @@
+/** A run of `undo`: finds the revision, makes the plan, asks, and writes. */
+import { columnsOf } from "../../../../src/base/terminal-text.ts";
+import { ClientError, CompactedError } from "../../../../src/client/client.ts";
+import { isStreamRetryable } from "../../../../src/client/retry.ts";
+import type { HistoryPoint } from "../../../../src/reports/archived-changes.ts";
+import { describeChanges } from "../../../../src/reports/history.ts";
+import {
+  ARCHIVE_ADVICE,
+  changeOf,
+  type Deletion,
+  findDeletions,
+  readableRevision,
+  readRevision,
+  revisionAt,
+  type Scope,
+} from "../../../../src/reports/past-revision.ts";
+import { shownKey } from "../../../../src/reports/report.ts";
+import { CLEAR_LINE } from "../../base/command-io.ts";
+import { badArgs, CtlError, Exit } from "../exit.ts";
+import type { UndoContext } from "./command.ts";
+import { Leftovers } from "./leftovers.ts";
+import { type Decision, isStep, Planner, type Step } from "./plan.ts";
+import {
+  countOf,
+  keysText,
+  planText,
+  resultText,
+  type ShownDeletion,
+  Tally,
+  type UndoPlan,
+  type UndoResult,
+} from "./report.ts";
+import { Spool } from "./spool.ts";
+import { type Outcome, writeSteps } from "./write.ts";
+
+type Target = Pick<UndoPlan, "revision" | "deletion" | "largerDeletion">;
+
+/** Keys between two updates of the progress line. */
+const PROGRESS_KEYS = 500;
+
+/** Resolves with the exit code. */
+export async function undo(
+  ctl: UndoContext,
+  key: Uint8Array,
+  point: HistoryPoint | null,
+): Promise<number> {
+  const [client, { signal }] = [await ctl.client(), ctl.io];
+  const range = ctl.flags.prefix ? { prefix: key } : key;
+  const scope = { client, range, signal, revision: await readRevision(client, range, signal) };
+  await using spool = new Spool();
+  const plan = await makePlan(ctl, scope, point, spool).catch((thrown: unknown) => {
+    if (!(thrown instanceof CompactedError)) throw thrown;
+    throw new CtlError(Exit.error, `the revision was compacted just now. ${ARCHIVE_ADVICE}`);
+  });
+  if (ctl.format === "simple") ctl.print(planText(plan));
+  let result: UndoResult | null = null;
+  try {
+    const count = countOf(plan.plan, "recreate", "overwrite", "delete");
+    if (ctl.flags["dry-run"]) {
+      ctl.warn("Dry run: nothing was written.");
+      return Exit.success;
+    }
+    if (count === 0) ctl.warn("Nothing to write.");
+    else {
+      await confirm(ctl, plan, count);
+      await write(ctl, scope, plan, spool, (known) => (result = known));
+    }
+    return isComplete(plan, result) ? Exit.success : Exit.incomplete;
+  } finally {
+    if (ctl.format === "json") ctl.print(`${JSON.stringify({ ...plan, result })}\n`);
+  }
+}
+
+async function findTarget(scope: Scope, point: HistoryPoint | null): Promise<Target> {
+  if (point !== null) {
+    const revision = point.kind === "time" ? await revisionAt(scope, point.unixMs) : point.revision;
+    return { revision, deletion: null, largerDeletion: null };
+  }
+  const found = await findDeletions(scope);
+  if (found === null) throw new CtlError(Exit.error, await whyNoDeletion(scope));
+  const { latest, largest } = found;
+  return {
+    revision: latest.revision - 1,
+    deletion: await showDeletion(scope, latest),
+    largerDeletion: largest.count > latest.count ? await showDeletion(scope, largest) : null,
+  };
+}
+
+async function whyNoDeletion({ client, range, signal }: Scope): Promise<string> {
+  const older = `The store has no deletions from before its last compaction. ${ARCHIVE_ADVICE}`;
+  if ("prefix" in range)
+    return `found no deletion under this prefix. To undo other changes, add --at or --revision.\n${older}`;
+  const row = await client.kv.get(range, { signal });
+  return row === null
+    ? `found no deletion of this key. If it is a prefix, add --prefix.\n${older}`
+    : `found no deletion of this key. To undo its latest change, add --revision=${row.modRevision - 1}`;
+}
+
+async function showDeletion(scope: Scope, deletion: Deletion): Promise<ShownDeletion> {
+  const { revision, count, firstKey: key } = deletion;
+  const change = await changeOf(scope, { key, modRevision: revision });
+  const [shown] = await describeChanges([change], {});
+  const unixMs = shown === undefined || shown.isTimeVague ? null : shown.unixMs;
+  return { revision, count, unixMs, by: shown?.user === null ? null : (shown?.by ?? null) };
+}
+
+async function makePlan(
+  ctl: UndoContext,
+  scope: Scope,
+  point: HistoryPoint | null,
+  spool: Spool,
+): Promise<UndoPlan> {
+  const { flags } = ctl;
+  const target = await findTarget(scope, point);
+  const planner = new Planner(scope, await readableRevision(scope, target.revision), {
+    overwrites: flags.overwrite,
+    deletesNew: flags["delete-new"],
+    dropsLeases: flags["drop-leases"],
+  });
+  const tally = new Tally<Decision["action"]>(flags["show-keys"]);
+  using progress = progressOf(ctl, "Compared");
+  for await (const decision of planner.decisions()) {
+    tally.add(decision.action, decision.key);
+    progress.count();
+    if (isStep(decision) && !flags["dry-run"]) await spool.add(decision);
+  }
+  const { range } = scope;
+  return {
+    key: shownKey("prefix" in range ? range.prefix : range),
+    isPrefix: flags.prefix,
+    ...target,
+    plan: tally.groups,
+    cutAfter: planner.cutAfter && shownKey(planner.cutAfter),
+  };
+}
+
+/** Rejects unless the user agrees. */
+async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise<void> {
+  const { flags, io } = ctl;
+  if (flags.yes) return;
+  if (!io.isTerminal || columnsOf(io.stdin) === null)
+    throw badArgs("nothing was written: without a terminal, confirm the plan with --yes");
+  if (ctl.format !== "simple" || columnsOf(io.stdout) === null) io.stderr.write(planText(plan));
+  io.stderr.write(`Change ${keysText(count)}? [y/N] `);
+  if (!/^y(es)?$/i.test(await ctl.input.word()))
+    throw new CtlError(Exit.interrupted, "canceled: nothing was written");
+}
+
+/** Tells the result even if it rejects. */
+async function write(
+  ctl: UndoContext,
+  { client, range, signal, revision }: Scope,
+  plan: UndoPlan,
+  spool: Spool,
+  onResult: (result: UndoResult) => void,
+): Promise<void> {
+  const tally = new Tally<Outcome>(ctl.flags["show-keys"]);
+  const leftovers = new Leftovers();
+  const progress = progressOf(ctl, "Wrote");
+  const failures: unknown[] = [];
+  const revisionBefore = await readRevision(client, range, signal).catch((thrown: unknown) => {
+    failures.push(thrown);
+    return revision;
+  });
+  for await (const steps of spool.batches()) {
+    const unwritten = new Map(steps.map((step) => [step.key, step]));
+    const onOutcome = ({ key }: Step, outcome: Outcome): void => {
+      tally.add(outcome, key);
+      progress.count();
+      if (outcome !== "tooLarge") unwritten.delete(key);
+    };
+    const options = { client, signal, onOutcome, dropsLeases: ctl.flags["drop-leases"] };
+    if (failures.length === 0)
+      await writeSteps(options, steps).catch((thrown: unknown) => failures.push(thrown));
+    await leftovers.add([...unwritten.values()]);
+  }
+  progress[Symbol.dispose]();
+  const result = { outcomes: tally.groups, revisionBefore, savedFile: leftovers.path };
+  onResult(result);
+  if (ctl.format === "simple") ctl.print(resultText(plan, result));
+  if (failures.length > 0) ctl.warn(adviceAfter(failures[0], plan.revision));
+  if (leftovers.note !== null) ctl.warn(leftovers.note);
+  if (failures.length > 0) throw failures[0];
+}
+
+function adviceAfter(failure: unknown, revision: number): string {
+  const repeat = `run undo again with --revision=${revision}, which skips the keys that are back.`;
+  if (!(failure instanceof ClientError)) return `To continue, ${repeat}`;
+  if (failure.is("noSpace"))
+    return `The store has reached its quota, or the prefix its size limit. Make room without compacting beyond revision ${revision}, for example by raising the limit. Then ${repeat}`;
+  if (failure.is("permissionDenied"))
+    return `As a user who may write these keys and the other keys of their leases, ${repeat}`;
+  const isUnsure = failure.outcomeUnknown || isStreamRetryable(failure.code);
+  return `${isUnsure ? "The last transaction may have been applied too. " : ""}To continue, ${repeat}`;
+}
+
+/** Under a prefix, new keys do not keep the old ones from being back. */
+function isComplete({ plan, isPrefix, cutAfter }: UndoPlan, result: UndoResult | null): boolean {
+  const kept =
+    countOf(plan, "keepChanged", "leaseEnded") + (isPrefix ? 0 : countOf(plan, "keepNew"));
+  const missed = countOf(result?.outcomes ?? {}, "changedMeanwhile", "leaseEnded", "tooLarge");
+  return kept + missed === 0 && cutAfter === null;
+}
+
+function progressOf({ io }: UndoContext, verb: string): Disposable & { count(): void } {
+  let keys = 0;
+  const show = (text: string): void => {
+    if (io.isTerminal && keys >= PROGRESS_KEYS) io.stderr.write(CLEAR_LINE + text);
+  };
+  return {
+    count() {
+      if (++keys % PROGRESS_KEYS === 0) show(`${verb} ${keys} keys`);
+    },
+    [Symbol.dispose]: () => show(""),
+  };
+}

@@ -1,0 +1,77 @@
+/**
+ * Holds the writes of a plan, so that a compaction cannot take their values while the user decides or the writes run. What does
+ * not fit into memory goes to a temporary file without a name, which nothing can leave behind.
+ */
+import { randomUUID } from "node:crypto";
+import { type FileHandle, open, unlink } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { deserialize, serialize } from "node:v8";
+import { CtlError, Exit, messageOf } from "../exit.ts";
+import type { Step } from "./plan.ts";
+
+const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
+/** A batch fits into a transaction under the default limits. */
+const BATCH_STEPS_MAX = 128;
+const BATCH_BYTES_MAX = 1024 * 1024;
+
+export class Spool implements AsyncDisposable {
+  /** Each batch, or its length if it is in the file. */
+  readonly #batches: (Buffer | number)[] = [];
+  #bytes = 0;
+  #file: FileHandle | null = null;
+  #open: Step[] = [];
+  #openBytes = 0;
+
+  async add(step: Step): Promise<void> {
+    // A transaction has the key twice.
+    const bytes = 2 * step.key.length + step.value.length;
+    if (this.#open.length === BATCH_STEPS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX)
+      await this.#store();
+    this.#open.push(step);
+    this.#openBytes += bytes;
+  }
+
+  async *batches(): AsyncGenerator<readonly Step[], void, undefined> {
+    let position = 0;
+    for (const batch of this.#batches) {
+      const bytes = typeof batch === "number" ? Buffer.alloc(batch) : batch;
+      if (typeof batch === "number") {
+        await this.#file?.read(bytes, 0, batch, position);
+        position += batch;
+      }
+      yield deserialize(bytes) as Step[];
+    }
+    if (this.#open.length > 0) yield this.#open;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#file?.close();
+  }
+
+  async #store(): Promise<void> {
+    if (this.#open.length === 0) return;
+    const bytes = serialize(this.#open);
+    this.#open = [];
+    this.#openBytes = 0;
+    this.#bytes += bytes.length;
+    if (this.#bytes <= MEMORY_BYTES_MAX) {
+      this.#batches.push(bytes);
+      return;
+    }
+    try {
+      if (this.#file === null) {
+        const path = join(tmpdir(), `quorate-undo-${randomUUID()}`);
+        this.#file = await open(path, "ax+", 0o600);
+        await unlink(path);
+      }
+      await this.#file.appendFile(bytes);
+    } catch (thrown) {
+      throw new CtlError(
+        Exit.error,
+        `could not keep the old values in ${tmpdir()}: ${messageOf(thrown)}. Nothing was written. Set TMPDIR to a folder with more space, or undo a longer prefix at a time`,
+      );
+    }
+    this.#batches.push(bytes.length);
+  }
+}

@@ -1,0 +1,94 @@
+/** Carries out the steps of a plan in transactions. Each step has its own compare, so sending one twice does no harm. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
+import { type Client, ClientError, compare, op } from "../../../../src/client/client.ts";
+import { retryPauseMs } from "../../../../src/client/retry.ts";
+import { isTooLarge } from "../too-large.ts";
+import type { Step } from "./plan.ts";
+
+/** `done` includes a step that another run has carried out. */
+export type Outcome = "done" | "changedMeanwhile" | "leaseEnded" | "tooLarge";
+
+/** Attempts of one transaction that may fail in a row without settling a step. */
+const ATTEMPTS_MAX = 4;
+const PARALLEL_READS = 16;
+
+export interface WriteOptions {
+  readonly client: Client;
+  readonly dropsLeases: boolean;
+  /** Takes effect between transactions, so that the outcome of each is known. */
+  readonly signal: AbortSignal;
+  readonly onOutcome: (step: Step, outcome: Outcome) => void;
+}
+
+/** Reports each step once, unless it rejects. */
+export async function writeSteps(options: WriteOptions, steps: readonly Step[]): Promise<void> {
+  let pending = steps;
+  for (let attempt = 1; pending.length > 0; attempt++) {
+    options.signal.throwIfAborted();
+    let failure: unknown = new ClientError("aborted", "other clients keep changing the keys");
+    try {
+      if (await commit(options.client, pending)) {
+        for (const step of pending) options.onOutcome(step, "done");
+        return;
+      }
+    } catch (thrown) {
+      if (!(thrown instanceof ClientError)) throw thrown;
+      if (isTooLarge(thrown) || thrown.is("tooManyOps") || thrown.is("leaseNotFound"))
+        return await writeApart(options, pending, thrown);
+      if (!thrown.outcomeUnknown && !thrown.is("tooManyRequests")) throw thrown;
+      failure = thrown;
+      await sleep(retryPauseMs(attempt));
+    }
+    const left = await settle(options, pending);
+    if (left.length < pending.length) attempt = 0;
+    if (attempt === ATTEMPTS_MAX) throw failure;
+    pending = left;
+  }
+}
+
+async function commit(client: Client, steps: readonly Step[]): Promise<boolean> {
+  const compares = steps.map(({ key, modRevision }) => compare.modRevision(key, "=", modRevision));
+  const ops = steps.map(({ action, key, value, lease }) =>
+    action === "delete" ? op.delete(key) : op.put(key, value, { lease }),
+  );
+  const txn = client.kv.txn().if(...compares);
+  return (await txn.do(...ops).commit()).succeeded;
+}
+
+/** Halves a rejected transaction until its parts are accepted, or the step that causes the error is alone. */
+async function writeApart(
+  options: WriteOptions,
+  steps: readonly Step[],
+  error: ClientError,
+): Promise<void> {
+  const [step] = steps;
+  if (step === undefined || steps.length > 1) {
+    const half = Math.ceil(steps.length / 2);
+    await writeSteps(options, steps.slice(0, half));
+    await writeSteps(options, steps.slice(half));
+  } else if (isTooLarge(error)) options.onOutcome(step, "tooLarge");
+  else if (!error.is("leaseNotFound") || step.lease === 0n) throw error;
+  else if (options.dropsLeases) await writeSteps(options, [{ ...step, lease: 0n }]);
+  else options.onOutcome(step, "leaseEnded");
+}
+
+/** Reports the steps whose keys have changed since the plan, and returns the others. */
+async function settle(options: WriteOptions, steps: readonly Step[]): Promise<Step[]> {
+  const left: Step[] = [];
+  for (let from = 0; from < steps.length; from += PARALLEL_READS) {
+    const some = steps.slice(from, from + PARALLEL_READS);
+    const rows = await Promise.all(some.map(({ key }) => options.client.kv.get(key)));
+    for (const [at, step] of some.entries()) {
+      const row = rows[at] ?? null;
+      if ((row?.modRevision ?? 0) === step.modRevision) left.push(step);
+      else options.onOutcome(step, isDone(step, row) ? "done" : "changedMeanwhile");
+    }
+  }
+  return left;
+}
+
+function isDone({ action, value, lease }: Step, row: KeyValue | null): boolean {
+  if (action === "delete") return row === null;
+  return row?.lease === lease && Buffer.compare(row.value, value) === 0;
+}

@@ -1,0 +1,241 @@
+/** Finds a revision at which the store can still read a key or a prefix: by its number, by a time, or before a deletion. */
+import { History } from "../api/gen/methods.ts";
+import { type KeyValue, keyValue } from "../api/gen/mvcc.ts";
+import { QuorateError } from "../base/errors.ts";
+import { timeText } from "../base/time-text.ts";
+import { type KeyRange, toWireRange } from "../client/bytes.ts";
+import type { Client } from "../client/client.ts";
+import { CompactedError, toClientError } from "../client/error.ts";
+import type { WatchOptions } from "../client/watch.ts";
+import { bareChange, type Change, isTimed } from "./key-changes.ts";
+import { SKEW_MS_MAX, wrongClock } from "./version-at.ts";
+
+/** A key or a prefix in a store that is at `revision`. */
+export interface Scope {
+  readonly client: Client;
+  readonly range: Uint8Array | { readonly prefix: Uint8Array };
+  readonly revision: number;
+  readonly signal: AbortSignal;
+}
+
+export interface Deletion {
+  readonly revision: number;
+  readonly count: number;
+  readonly firstKey: Uint8Array;
+}
+
+export interface Deletions {
+  readonly latest: Deletion;
+  /** Among the revisions that were searched. It may be the latest. */
+  readonly largest: Deletion;
+}
+
+/** A watch makes etcd read the changes of all keys, so the search goes further back only if it has found nothing. */
+const SEARCH_REVISIONS = 10_000;
+const SEARCH_GROWTH = 10;
+/** A server ignores a request for progress until the watch has caught up, so it is repeated. */
+const PROGRESS_EVERY_MS = 100;
+const WATCH_MS_MAX = 60_000;
+
+export const ARCHIVE_ADVICE =
+  "If you have an archive, recover the keys with 'quorate archive extract' and 'quorate ctl load'";
+
+export async function readRevision(
+  client: Client,
+  range: KeyRange,
+  signal: AbortSignal,
+): Promise<number> {
+  return (await client.kv.range(range, { countOnly: true, signal })).revision;
+}
+
+/** Null if the store has no deletion in the range. */
+export async function findDeletions(scope: Scope): Promise<Deletions | null> {
+  for (let [span, oldest] = [SEARCH_REVISIONS, 1]; ;) {
+    const from = Math.max(oldest, scope.revision - span);
+    try {
+      const found = await deletionsFrom(scope, from);
+      if (found !== null || from === oldest) return found;
+      span *= SEARCH_GROWTH;
+    } catch (thrown) {
+      if (!(thrown instanceof CompactedError) || thrown.compactRevision <= from) throw thrown;
+      oldest = thrown.compactRevision;
+    }
+  }
+}
+
+async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | null> {
+  let latest: Deletion | undefined;
+  let largest: Deletion | undefined;
+  for await (const { key, modRevision: revision } of rowsFrom(scope, from, "deletes")) {
+    latest =
+      latest?.revision === revision
+        ? { ...latest, count: latest.count + 1 }
+        : { revision, count: 1, firstKey: key };
+    if (latest.count >= (largest?.count ?? 0)) largest = latest;
+  }
+  return latest === undefined || largest === undefined ? null : { latest, largest };
+}
+
+/** A revision at which the range reads as it did at `revision`. Rejects if there is none. */
+export async function readableRevision(scope: Scope, revision: number): Promise<number> {
+  if (revision > scope.revision)
+    throw notFound(`revision ${revision} is in the future: the store is at ${scope.revision}`);
+  const oldest = await oldestFrom(scope, revision);
+  if (oldest === revision) return revision;
+  const kept = await keptRow(scope, oldest);
+  if (kept !== null && kept.modRevision <= revision) return oldest;
+  throw notFound(
+    `revision ${revision} was compacted: the oldest revision in the store is ${oldest}. ${ARCHIVE_ADVICE}`,
+  );
+}
+
+/** Like `readVersion`, this never includes a later write, and may miss a write of the last seconds before that time. */
+export async function revisionAt(scope: Scope, unixMs: number): Promise<number> {
+  const probe = { key: toWireRange(scope.range).key, modRevision: 1 };
+  if ((await dated(scope, probe)) === "unsupported")
+    throw notFound("the member does not record the times of changes. Use --revision");
+  const oldest = await oldestFrom(scope, 1);
+  const { before, after } = await bisect(scope, oldest, unixMs);
+  const revision = (after?.kv.modRevision ?? scope.revision + 1) - 1;
+  if (after !== null) {
+    const advice = `Use --revision=${revision} to undo that change, or a later revision to keep it`;
+    if (!isTimed(after) && after.earliestUnixMs <= unixMs)
+      throw notFound(
+        `the member does not know whether revision ${revision + 1} was written before ${timeText(unixMs)}. ${advice}`,
+      );
+    if (after.unixMs > Date.now() + SKEW_MS_MAX) throw notFound(wrongClock(after));
+  }
+  if (before !== null || oldest === 1 || (await reachesBack(scope, oldest, unixMs)))
+    return revision;
+  throw notFound(
+    `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
+  );
+}
+
+/** The last change of the range that is known to be made by that time, and the next one. */
+async function bisect(
+  scope: Scope,
+  oldest: number,
+  unixMs: number,
+): Promise<Record<"before" | "after", Change | null>> {
+  let before: Change | null = null;
+  let after: Change | null = null;
+  for (let [low, high] = [oldest, scope.revision]; low <= high;) {
+    const middle = Math.floor((low + high) / 2);
+    const row = await firstRow({ ...scope, revision: high }, middle);
+    const change = row === null ? null : await changeOf(scope, row);
+    if (change === null || !isBy(change, unixMs)) {
+      after = change ?? after;
+      high = middle - 1;
+      continue;
+    }
+    if (before !== null && before.unixMs > change.unixMs + SKEW_MS_MAX)
+      throw notFound(wrongClock(change));
+    before = change;
+    low = change.kv.modRevision + 1;
+  }
+  return { before, after };
+}
+
+/** Whether the compaction has removed no change of the range that was made after that time. */
+async function reachesBack(scope: Scope, oldest: number, unixMs: number): Promise<boolean> {
+  const kept = await keptRow(scope, oldest);
+  if (kept !== null) return isBy(await changeOf(scope, kept), unixMs);
+  try {
+    // Only a change has a time, and any key will do.
+    const row = await firstRow({ ...scope, range: { prefix: new Uint8Array() } }, oldest);
+    return row !== null && isBy(await changeOf(scope, row), unixMs);
+  } catch (thrown) {
+    if (toClientError(thrown).is("permissionDenied")) return false;
+    throw thrown;
+  }
+}
+
+type Place = Pick<KeyValue, "key" | "modRevision">;
+
+/** The change at this place, with its time and user if the member knows them. */
+export async function changeOf(scope: Scope, place: Place): Promise<Change> {
+  const found = await dated(scope, place);
+  const isIt = typeof found === "object" && found.kv.modRevision === place.modRevision;
+  return isIt
+    ? found
+    : bareChange(keyValue({ key: place.key, modRevision: place.modRevision }), "store");
+}
+
+async function dated(
+  { client, signal }: Scope,
+  { key, modRevision }: Place,
+): Promise<Change | "none" | "unsupported"> {
+  try {
+    const request = { key, beforeRevision: modRevision + 1, limit: 1 };
+    const [change] = (await client.call(History.list, request, "local", { signal })).changes;
+    return change?.kv ? { ...change, kv: change.kv, source: "store" } : "none";
+  } catch (thrown) {
+    if (toClientError(thrown).code === "unimplemented") return "unsupported";
+    throw thrown;
+  }
+}
+
+function isBy(change: Change, unixMs: number): boolean {
+  return change.unixMs > 0 && change.unixMs <= unixMs;
+}
+
+/** The version that a single key had at the compaction, which may be much older. Null for a prefix. */
+async function keptRow(
+  { client, range, signal }: Scope,
+  revision: number,
+): Promise<KeyValue | null> {
+  return "prefix" in range ? null : await client.kv.get(range, { revision, signal });
+}
+
+/** The first revision from `revision` on that is not compacted. */
+async function oldestFrom(scope: Scope, revision: number): Promise<number> {
+  const { key } = toWireRange(scope.range);
+  let [compacted, readable] = [revision - 1, scope.revision];
+  for (let next = revision; next < readable; next = Math.ceil((compacted + readable) / 2)) {
+    try {
+      await scope.client.kv.count(key, { revision: next, signal: scope.signal });
+      readable = next;
+    } catch (thrown) {
+      if (!(thrown instanceof CompactedError)) throw thrown;
+      compacted = next;
+    }
+  }
+  return readable;
+}
+
+async function firstRow(scope: Scope, from: number): Promise<KeyValue | null> {
+  for await (const row of rowsFrom(scope, from)) return row;
+  return null;
+}
+
+/** The changes from `fromRevision` up to the revision of the scope. */
+async function* rowsFrom(
+  { client, range, revision, signal }: Scope,
+  fromRevision: number,
+  only?: WatchOptions["only"],
+): AsyncGenerator<KeyValue, void, undefined> {
+  if (fromRevision > revision) return;
+  // etcd takes very long to split a large deletion into fragments.
+  const watch = client.watch(range, { fromRevision, only, signal, fragments: false });
+  const asking = setInterval(() => watch.requestProgress(), PROGRESS_EVERY_MS);
+  const timer = setTimeout(() => void watch.close(), WATCH_MS_MAX);
+  try {
+    for await (const { events, nextRevision } of watch) {
+      for (const { row } of events) if (row.modRevision <= revision) yield row;
+      if (nextRevision > revision) return;
+    }
+  } finally {
+    clearInterval(asking);
+    clearTimeout(timer);
+  }
+  signal.throwIfAborted();
+  throw new QuorateError(
+    "deadlineExceeded",
+    "the member did not send the past changes within a minute. With --revision, they are not needed",
+  );
+}
+
+function notFound(text: string): QuorateError {
+  return new QuorateError("notFound", text);
+}

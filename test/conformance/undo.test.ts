@@ -1,0 +1,185 @@
+// @needs control-plane
+/** `quorate ctl undo` against etcd and Quorate alike, and behind a real kube-apiserver. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readFileSync, rmSync } from "node:fs";
+import { dirname } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { toKeyLine } from "../../node/cli/base/key-lines.ts";
+import { Planner } from "../../node/cli/ctl/undo/plan.ts";
+import { Client } from "../../src/client/client.ts";
+import { Cluster } from "../support/cluster.ts";
+import { succeed, tool, until } from "../support/tools.ts";
+import { contentOf, expectUndo, undo } from "../support/undo.ts";
+import { ControlPlane } from "./support/kubernetes.ts";
+import { withQuorate } from "./support/twins.ts";
+
+const REQUEST_BYTES_MAX = 100_000;
+
+for (const product of ["etcd", "quorate"] as const)
+  describe(`undo with ${product}`, () => {
+    let cluster: Cluster;
+    let client: Client;
+    let at: string;
+
+    before(async () => {
+      const flags = ["--max-txn-ops=20", `--max-request-bytes=${REQUEST_BYTES_MAX}`];
+      cluster = await Cluster.start({ product, members: 1, flags });
+      at = cluster.endpoints;
+      client = new Client({ endpoints: [at], timeoutMs: 60_000 });
+    });
+    after(async () => {
+      client.close();
+      await cluster.stop();
+    });
+
+    async function putAll(prefix: string, names: Iterable<string | number>): Promise<void> {
+      await Promise.all([...names].map((name) => client.kv.put(`${prefix}${name}`, `old ${name}`)));
+    }
+
+    it("undoes the latest deletion byte for byte, within the member's limits, and only once", async () => {
+      await putAll("a/", Array(150).keys());
+      for (let big = 0; big < 20; big++) await client.kv.put(`a/big${big}`, randomBytes(60_000));
+      await client.kv.put(Buffer.from("a/\xff\x00", "latin1"), "");
+      await client.kv.put("a0", "outside");
+      const wanted = await contentOf(client, "a");
+      const { revision } = await client.kv.delete({ prefix: "a/" });
+      await client.kv.put("other", "");
+
+      await expectUndo(at, "a/ --prefix --dry-run --yes", 0, { recreate: 171 });
+      await expectUndo(at, "a/ --prefix", 128, { recreate: 171 });
+      assert.deepEqual(await contentOf(client, "a"), ["a0=outside"]);
+      await expectUndo(at, String.raw`a/\xff\x00 --yes`, 0, { recreate: 1 });
+      const report = await expectUndo(at, "a/ --prefix --yes", 0, { recreate: 170, same: 1 });
+      assert.deepEqual(
+        [report.revision, report.deletion?.count, report.result?.outcomes.done?.count],
+        [revision - 1, 171, 170],
+      );
+      assert.deepEqual(await contentOf(client, "a"), wanted);
+      assert.equal((await expectUndo(at, "a/ --prefix --yes", 0, { same: 171 })).result, null);
+    });
+
+    it("keeps later changes unless it is asked, and tells how to take itself back", async () => {
+      await putAll("b/", ["changed", "deleted", "recreated", "untouched"]);
+      const wanted = await contentOf(client, "b/");
+      const back = `b/ --prefix --yes --revision=${(await client.kv.delete("b/deleted")).revision - 1}`;
+      await client.kv.delete("b/recreated");
+      for (const name of ["changed", "new", "recreated"]) await client.kv.put(`b/${name}`, "later");
+      await expectUndo(at, back, 6, { recreate: 1, keepChanged: 2, keepNew: 1, same: 1 });
+      const mixed = await contentOf(client, "b/");
+      assert.equal(mixed.filter((row) => row.endsWith("=later")).length, 3);
+
+      const { code, stdout } = await undo(at, `${back} --overwrite --delete-new`);
+      assert.deepEqual([code, await contentOf(client, "b/")], [0, wanted]);
+      const flags = /To take this back, run undo with (.*)\.\n/.exec(stdout)?.[1] ?? "";
+      await expectUndo(at, `b/ --prefix --yes ${flags}`, 0, { recreate: 1, overwrite: 2, same: 2 });
+      assert.deepEqual(await contentOf(client, "b/"), mixed);
+    });
+
+    it("undoes the only write to a single key, but not the ones after it", async () => {
+      const { revision } = await client.kv.put("c", "good");
+      await client.kv.put("c", "bad");
+      assert.match((await undo(at, "c")).stderr, new RegExp(`add --revision=${revision}\n`));
+      await expectUndo(at, `c --revision=${revision} --yes`, 0, { overwrite: 1 });
+      assert.deepEqual(await contentOf(client, "c"), ["c=good"]);
+      await client.kv.put("c", "later");
+      await expectUndo(at, `c --revision=${revision} --yes`, 6, { keepChanged: 1 });
+      await expectUndo(at, `c --revision=${revision - 1} --yes`, 6, { keepNew: 1 });
+    });
+
+    it("points to a larger deletion before the latest", async () => {
+      await putAll("d/", [1, 2, 3]);
+      const { revision } = await client.kv.delete({ prefix: "d/" });
+      await putAll("d/", [4]);
+      await client.kv.delete("d/4");
+      const { stdout } = await undo(at, "d/ --prefix --dry-run");
+      assert.match(stdout, new RegExp(`: 3 keys.* add --revision=${revision - 1}\\.\n`));
+      assert.match(stdout, /Recreate 1 key .*\n +d\/4\n$/);
+    });
+
+    it("attaches a key to its lease, and skips it if the lease has ended", async () => {
+      const [living, ended] = [await client.leases.grant(600), await client.leases.grant(600)];
+      await client.kv.put("e/ended", "x", { lease: ended.id });
+      await client.kv.put("e/living", "x", { lease: living.id });
+      await client.kv.delete({ prefix: "e/" });
+      await client.leases.revoke(ended.id);
+      await expectUndo(at, "e/ --prefix --yes", 6, { recreate: 1, leaseEnded: 1 });
+      await expectUndo(at, "e/ --prefix --yes --drop-leases", 0, { recreate: 1, same: 1 });
+      await expectUndo(at, "e/ --prefix --yes", 0, { same: 2 });
+      assert.deepEqual(await contentOf(client, "e/"), ["e/ended=x", `e/living=x@${living.id}`]);
+    });
+
+    it("saves a value that fits only into a put without a compare, and writes the others", async () => {
+      const [key, value] = [
+        Buffer.from(`f/${"k".repeat(2_000)}`),
+        randomBytes(REQUEST_BYTES_MAX - 3_000),
+      ];
+      await client.kv.put(key, value);
+      await putAll("f/", ["a", "z"]);
+      await client.kv.delete({ prefix: "f/" });
+      const { result } = await expectUndo(at, "f/ --prefix --yes", 6, { recreate: 3 });
+      assert.ok(result?.savedFile);
+      assert.equal(readFileSync(result.savedFile, "utf8"), toKeyLine(key, value));
+      rmSync(dirname(result.savedFile), { recursive: true });
+      assert.deepEqual(await contentOf(client, "f/"), ["f/a=old a", "f/z=old z"]);
+    });
+
+    it("plans what it has read when a compaction overtakes it", async () => {
+      await putAll("g/", "abcdefghijklmnopqrstuvwxyz");
+      const { revision } = await client.kv.delete({ prefix: "g/" });
+      const range = { prefix: Buffer.from("g/") };
+      const scope = { client, range, revision, signal: new AbortController().signal };
+      const choices = { overwrites: false, deletesNew: false, dropsLeases: false };
+      const planner = new Planner(scope, revision - 1, choices);
+      const keys: Uint8Array[] = [];
+      for await (const { key } of planner.decisions())
+        if (keys.push(key) === 1) await client.kv.compact(revision, { physical: true });
+      assert.ok(keys.length < 26);
+      assert.deepEqual(planner.cutAfter, keys.at(-1));
+    });
+
+    it("reaches a version that a compaction has kept, and names the archive for the others", async () => {
+      const { revision } = await client.kv.put("h", "kept");
+      await client.kv.put("other", "");
+      const oldest = (await client.kv.put("other", "")).revision;
+      await client.kv.delete("h");
+      await client.kv.compact(oldest, { physical: true });
+      const lost = await undo(at, `h --prefix --revision=${revision}`);
+      assert.match(lost.stderr, new RegExp(`oldest revision in the store is ${oldest}.*archive`));
+      assert.match((await undo(at, "a/ --prefix")).stderr, /found no deletion.*archive/s);
+      assert.match((await undo(at, "h --revision=99999")).stderr, /is in the future/);
+      await expectUndo(at, `h --revision=${revision} --dry-run`, 0, { recreate: 1 });
+      await expectUndo(at, "h --yes", 0, { recreate: 1 });
+      assert.deepEqual(await contentOf(client, "h"), ["h=kept"]);
+      if (product === "etcd") assert.match((await undo(at, "h --at=1s")).stderr, /Use --revision/);
+    });
+  });
+
+it("undo brings back objects that kube-apiserver then serves and updates", async () => {
+  await withQuorate({}, async (cluster) => {
+    const plane = await ControlPlane.start([cluster.member(0).clientUrl], {
+      controllers: false,
+      flags: ["--advertise-address=127.0.0.1"],
+    });
+    const flags = [`--kubeconfig=${plane.kubeconfig}`, `--cache-dir=${plane.folder}/cache`];
+    const kubectl = (args: string): Promise<string> =>
+      succeed([tool("kubectl"), ...flags, "-n", "prod", ...args.split(" ")]);
+    const objects = (): Promise<string> =>
+      kubectl("get deployments -o jsonpath={.items[*].metadata.uid}{.items[*].spec}");
+    try {
+      await using client = new Client({ endpoints: [cluster.endpoints] });
+      await kubectl("create namespace prod");
+      for (const name of ["db", "web"]) await kubectl(`create deployment ${name} --image=${name}`);
+      const wanted = await objects();
+      await client.kv.delete({ prefix: "/registry/deployments/" });
+      await until("the objects are gone", 60_000, async () => (await objects()) === "");
+      await expectUndo(cluster.endpoints, "/registry/deployments/ --prefix -y", 0, { recreate: 2 });
+      await kubectl("delete deployments/web");
+      await expectUndo(cluster.endpoints, "deployments/prod/web -y", 0, { recreate: 1 });
+      await until("the objects are back", 60_000, async () => (await objects()) === wanted);
+      assert.match(await kubectl("scale deployments/web --replicas=2"), /scaled/);
+    } finally {
+      await plane.stop();
+    }
+  });
+});
