@@ -12,7 +12,7 @@ export function isTooLarge(thrown: unknown): boolean {
   return isOfGrpc || thrown.is("requestTooLarge");
 }
 
-/** Collects the value of a put. Each time a large one has doubled, a read of that size shows whether the member would accept it. */
+/** Collects the value of a put. Whenever a large one has doubled, a read of that size shows whether the member accepts it. */
 export async function readValue(
   pieces: AsyncIterable<Buffer>,
   connect: () => Promise<Client>,
