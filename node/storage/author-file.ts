@@ -1,7 +1,7 @@
 /**
- * The file `authors`. It is advisory: most appends are not synced, and it is read up to the first damage. Releases that do not know it
- * leave it alone, so it may be older than the store, or even belong to another history. Each frame therefore names the last entry
- * that was applied, and the file counts only up to the last frame that the log confirms.
+ * The file `authors`. It is advisory: most appends are not synced, and it is read up to the first damage. Releases that do not
+ * know it leave it alone, so it may be older than the store, or even belong to another history. Each frame therefore names the
+ * last entry that was applied, and the file counts only up to the last frame that the log confirms.
  *
  * ```
  * 8 bytes   "QAUTHOR1": a file that begins otherwise, or with another cluster, counts as empty
@@ -18,7 +18,7 @@
  *                     runs, as in author-runs.ts
  * ```
  */
-import { open, readFile } from "node:fs/promises";
+import { type FileHandle, open, readFile } from "node:fs/promises";
 import { crc32 } from "../../src/base/checksum.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
 import type { Index } from "../../src/raft/types.ts";
@@ -86,8 +86,11 @@ export class AuthorFile {
   }
 
   async #rewrite(frame: Buffer): Promise<void> {
-    const bytes = Buffer.concat([this.#header, frame]);
-    await replaceFile(this.#path, (file) => file.writeFile(bytes), { isAdvisory: true });
+    const write = async (file: FileHandle): Promise<void> => {
+      await file.writeFile(this.#header);
+      await file.writeFile(frame);
+    };
+    await replaceFile(this.#path, write, { isAdvisory: true });
   }
 
   async #append(frame: Buffer, syncs: boolean): Promise<void> {

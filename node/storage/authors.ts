@@ -2,8 +2,8 @@
  * Who has made each version that the store has. The member notes it when it applies an entry, and saves it once a second in the
  * background. It is not replicated, so a member knows nothing about the revisions that it got in a snapshot.
  *
- * After a crash, replaying the log notes the missing revisions again, except for those that the store had already made durable. So
- * the file is synced whenever the store is flushed. Nothing waits for that, and a crash at that moment may cost the last authors.
+ * After a crash, replaying the log notes the missing revisions again, except for those that the store had already made durable.
+ * So the file is synced whenever the store is flushed. Nothing waits for that: a crash at that moment may cost the last authors.
  */
 import type { ChangeAuthor } from "../../src/api/gen/history.ts";
 import type { Logger } from "../../src/base/ports.ts";

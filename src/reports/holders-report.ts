@@ -17,7 +17,7 @@ export interface ShownLease {
   /** In hexadecimal, as `lease list` prints it. */
   readonly id: string;
   readonly ttlSeconds: number;
-  /** Null if the leader does not tell, and once the lease has ended. */
+  /** Null if no leader has answered, and once the lease has ended. */
   readonly remainingSeconds: number | null;
   /** At most 16 of the keys. */
   readonly keys: readonly ShownKey[];
