@@ -193,7 +193,7 @@ async function openLocked(
   const attempt = { options, dataDir, lastRun, undo };
   const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
   const recollection = recall(dataDir, data);
-  const logTimes = await LogTimes.open(dataDir.timesPath, options.logger);
+  const logTimes = await LogTimes.open(dataDir.timesPath, options.logger, dataDir.space);
   const authors = await Authors.open({
     path: dataDir.authorsPath,
     identity: data.identity,

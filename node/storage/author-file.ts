@@ -18,15 +18,17 @@
  *                     runs, as in author-runs.ts
  * ```
  */
-import { type FileHandle, open, readFile } from "node:fs/promises";
+import { type FileHandle, open, readFile, truncate } from "node:fs/promises";
 import { crc32 } from "../../src/base/checksum.ts";
+import { codeOf } from "../../src/base/errors.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
-import { AuthorRuns } from "./author-runs.ts";
+import { AuthorRuns, RUN_BYTES } from "./author-runs.ts";
 import type { Identity } from "./data-dir.ts";
+import type { DiskSpace } from "./disk-space.ts";
 
-const MAGIC = "QAUTHOR1";
+const MAGIC = Buffer.from("QAUTHOR1", "latin1");
 const CRC_BYTES = 4;
 const HEAD_BYTES = 32;
 /** The file is rewritten once the heads of its frames take about 1 MiB. */
@@ -39,30 +41,51 @@ export interface Applied {
   readonly appliedTerm: number;
 }
 
+export interface AuthorFileOptions {
+  readonly path: string;
+  readonly identity: Pick<Identity, "clusterId" | "incarnation">;
+  readonly space: Pick<DiskSpace, "fits">;
+}
+
 export class AuthorFile {
   readonly #path: string;
+  readonly #space: AuthorFileOptions["space"];
   readonly #header: Buffer;
-  /** What the file has; null if it must be rewritten, as after a start, so that a damaged one is never appended to. */
+  /** What the file has; null if it must be rewritten, so that a damaged one is never appended to. */
   #saved: { runs: number; names: number; frames: number } | null = null;
 
-  constructor(path: string, cluster: Pick<Identity, "clusterId" | "incarnation">) {
+  constructor({ path, identity, space }: AuthorFileOptions) {
     this.#path = path;
-    this.#header = Buffer.alloc(MAGIC.length + 16, MAGIC, "latin1");
-    this.#header.writeBigUInt64BE(cluster.clusterId, MAGIC.length);
-    this.#header.writeBigUInt64BE(cluster.incarnation, MAGIC.length + 8);
+    this.#space = space;
+    this.#header = Buffer.alloc(MAGIC.length + 16, MAGIC);
+    this.#header.writeBigUInt64BE(identity.clusterId, MAGIC.length);
+    this.#header.writeBigUInt64BE(identity.incarnation, MAGIC.length + 8);
   }
 
-  /** Never rejects. `isWhole` is false if there is a file, and not all of it counts. */
-  async read(log: ConfirmingLog): Promise<{ runs: AuthorRuns; isWhole: boolean }> {
-    const bytes = await readFile(this.#path).catch(() => Buffer.alloc(0));
+  /** Reads the runs up to `revision`. Never rejects. `isWhole` is false if there is a file, and not all of it counts. */
+  async load(
+    log: ConfirmingLog,
+    revision: number,
+  ): Promise<{ runs: AuthorRuns; isWhole: boolean }> {
+    let bytes: Buffer;
+    try {
+      bytes = await readFile(this.#path);
+    } catch (error) {
+      return { runs: new AuthorRuns(), isWhole: codeOf(error) === "ENOENT" };
+    }
     const isOurs = bytes.subarray(0, this.#header.length).equals(this.#header);
     const intact = isOurs ? framesOf(bytes.subarray(this.#header.length)) : [];
     const frames = intact.slice(0, intact.findLastIndex((frame) => isConfirmed(frame, log)) + 1);
     const runs = new AuthorRuns();
     if (!frames.every((frame) => restore(runs, frame)))
       return { runs: new AuthorRuns(), isWhole: false };
-    const used = frames.reduce((sum, { length }) => sum + length, this.#header.length);
-    return { runs, isWhole: bytes.length === 0 || used === bytes.length };
+    runs.cutAfter(revision);
+    const used = frames.reduce((sum, { length }) => sum + length, isOurs ? this.#header.length : 0);
+    // The log of an older copy may still reach the terms of the other frames, with other entries.
+    if (used < bytes.length) await truncate(this.#path, used).catch(() => {});
+    else if (isOurs)
+      this.#saved = { runs: runs.count, names: runs.names.length, frames: frames.length };
+    return { runs, isWhole: used === bytes.length };
   }
 
   /** Runs were dropped, so the next save must rewrite the file. May be called during a save. */
@@ -73,6 +96,9 @@ export class AuthorFile {
   /** Calls must not overlap. */
   async save(runs: AuthorRuns, applied: Applied, syncs: boolean): Promise<void> {
     const before = this.#saved !== null && this.#saved.frames < FRAMES_MAX ? this.#saved : null;
+    // Appends are small, and keep the file confirmed on a full disk. A second copy could take the room that the store needs.
+    if (before === null && !this.#space.fits(runs.count * RUN_BYTES))
+      throw new Error("the disk is nearly full");
     // The last run that was saved may have become longer.
     const frame = encodeFrame(runs, applied, Math.max(0, (before?.runs ?? 0) - 1), before?.names);
     const frames = (before?.frames ?? 0) + 1;

@@ -3,13 +3,18 @@
  * background. It is not replicated, so a member knows nothing about the revisions that it got in a snapshot.
  *
  * After a crash, replaying the log notes the missing revisions again, except for those that the store had already made durable.
- * So the file is synced whenever the store is flushed. Nothing waits for that: a crash at that moment may cost the last authors.
+ * So the file is synced whenever the store is flushed. Nothing waits for that, and under heavy load LevelDB also writes tables by
+ * itself, so a crash may cost the last authors.
  */
 import type { ChangeAuthor } from "../../src/api/gen/history.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { type Applied, AuthorFile, type ConfirmingLog } from "./author-file.ts";
+import {
+  type Applied,
+  AuthorFile,
+  type AuthorFileOptions,
+  type ConfirmingLog,
+} from "./author-file.ts";
 import { AuthorRuns } from "./author-runs.ts";
-import type { Identity } from "./data-dir.ts";
 import { findKept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
 /** Together with `GROWTH_RUNS` they stay below `RUNS_MAX`, which leaves room for the writes while runs are dropped. */
@@ -19,20 +24,15 @@ const GROWTH_RUNS = 256 * 1024;
 /** Seconds between two attempts to save, or to get room for names. */
 const RETRY_TICKS = 30;
 
-export interface AuthorsOptions {
-  readonly path: string;
-  readonly identity: Pick<Identity, "clusterId" | "incarnation">;
+export interface AuthorsOptions extends AuthorFileOptions {
   readonly log: ConfirmingLog;
   /** Of the store. */
   readonly revision: number;
-  /** While the disk is full, its last space is left to the log and the store. */
-  readonly space: { readonly isFull: boolean };
   readonly logger: Logger;
 }
 
 export class Authors {
   readonly #file: AuthorFile;
-  readonly #space: AuthorsOptions["space"];
   readonly #logger: Logger;
   #runs: AuthorRuns;
   #savedIndex = 0;
@@ -47,22 +47,20 @@ export class Authors {
 
   /** A file that is missing, damaged or cannot be read costs only authors. */
   static async open(options: AuthorsOptions): Promise<Authors> {
-    const { path, identity, log, revision, logger } = options;
-    const file = new AuthorFile(path, identity);
-    const { runs, isWhole } = await file.read(log);
+    const { path, log, revision, logger } = options;
+    const file = new AuthorFile(options);
+    const { runs, isWhole } = await file.load(log, revision);
     if (!isWhole)
       logger.warn(
         { path, knownUpToRevision: runs.end },
-        "ignored a part of the record of who changed keys, because it is damaged or does not match the log",
+        "ignored a part of the record of who changed keys, because it is unreadable or does not match the log",
       );
-    runs.cutAfter(revision);
-    return new Authors(file, runs, options);
+    return new Authors(file, runs, logger);
   }
 
-  private constructor(file: AuthorFile, runs: AuthorRuns, { space, logger }: AuthorsOptions) {
+  private constructor(file: AuthorFile, runs: AuthorRuns, logger: Logger) {
     this.#file = file;
     this.#runs = runs;
-    this.#space = space;
     this.#logger = logger;
   }
 
@@ -115,7 +113,7 @@ export class Authors {
   /** Entries without a revision count too, since the log must still confirm the file when it has released the older ones. */
   #isSaveDue({ appliedIndex }: Applied): boolean {
     const doneIndex = this.#wantsSync ? this.#syncedIndex : this.#savedIndex;
-    return appliedIndex !== doneIndex && this.#runs.count > 0 && !this.#space.isFull;
+    return appliedIndex !== doneIndex && this.#runs.count > 0;
   }
 
   /** Never rejects: the member works without the file. */

@@ -314,6 +314,8 @@ export class DataDir {
 
   /** Moves the store to `damaged`, replacing what an earlier call moved there. */
   setStoreAside(): void {
+    // A store that differs from those of its peers may have given the same entries other revisions.
+    rmSync(this.authorsPath, { recursive: true, force: true });
     moveAside(this.storePath(), join(this.member, "damaged"));
   }
 

@@ -20,6 +20,7 @@ import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
+import type { DiskSpace } from "./disk-space.ts";
 import { findKept, type Kept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
 const MARK_BYTES = 32;
@@ -30,9 +31,12 @@ const KEPT: KeptLimits = { recentMin: 86_400, recentMax: 256 * 1024, oldMax: 128
 const THINNED_EVERY_MARKS = 3_600;
 const GROWTH_MARKS = 1_024;
 
+type Space = Pick<DiskSpace, "fits">;
+
 export class LogTimes {
   readonly #path: string;
   readonly #logger: Logger;
+  readonly #space: Space;
   /** The marks as in the file, oldest first. */
   #bytes: Buffer;
   #count: number;
@@ -49,14 +53,15 @@ export class LogTimes {
   #resets = 0;
 
   /** A file that is missing, damaged or cannot be read costs only marks. */
-  static async open(path: string, logger: Logger): Promise<LogTimes> {
+  static async open(path: string, logger: Logger, space: Space): Promise<LogTimes> {
     const bytes = await readFile(path).catch(() => Buffer.alloc(0));
-    return new LogTimes(path, bytes, logger);
+    return new LogTimes(path, bytes, logger, space);
   }
 
-  private constructor(path: string, bytes: Buffer, logger: Logger) {
+  private constructor(path: string, bytes: Buffer, logger: Logger, space: Space) {
     this.#path = path;
     this.#logger = logger;
+    this.#space = space;
     this.#bytes = bytes;
     this.#count = validMarks(bytes);
     this.#saved = this.#count;
@@ -158,6 +163,8 @@ export class LogTimes {
     const bytes = this.#bytes.subarray(from * MARK_BYTES, count * MARK_BYTES);
     this.#isStale = false;
     try {
+      // A second copy could take the room that the store needs.
+      if (isWhole && !this.#space.fits(bytes.length)) throw new Error("the disk is nearly full");
       if (isWhole)
         await replaceFile(this.#path, (file) => file.writeFile(bytes), { isAdvisory: true });
       else await this.#appendToFile(bytes);

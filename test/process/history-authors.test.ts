@@ -3,11 +3,14 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { DataDir } from "../../node/storage/data-dir.ts";
+import { planRebuildRequest, writeRebuildRequest } from "../../node/storage/rebuild-request.ts";
 import { History } from "../../src/api/gen/methods.ts";
-import { Client } from "../../src/client/client.ts";
+import { Client, compare, op } from "../../src/client/client.ts";
 import { readHistory } from "../../src/reports/history.ts";
 import { PATIENT } from "../released/programs.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
+import { divert } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
 import { QUICK } from "./support.ts";
@@ -17,6 +20,7 @@ const key = Buffer.from("config");
 describe("the users of a key's versions", () => {
   let cluster: Cluster;
   let first: Member;
+  let second: Member;
   let root: Client;
   let ann: Client;
   const clients: Client[] = [];
@@ -40,7 +44,7 @@ describe("the users of a key's versions", () => {
 
   before(async () => {
     const smallLog = ["--snapshot-catchup-entries=1", "--wal-segment-bytes=4194304"];
-    const flags = [...QUICK, "--bcrypt-cost=4", ...smallLog];
+    const flags = [...QUICK, "--bcrypt-cost=4", "--corruption-repair", ...smallLog];
     cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     first = cluster.member(0);
     const { auth, kv } = connect(first);
@@ -100,7 +104,7 @@ describe("the users of a key's versions", () => {
   });
 
   it("come from another member for one that was filled from a snapshot, and so do the times", async () => {
-    const second = await cluster.prepareMember();
+    second = await cluster.prepareMember();
     await root.cluster.add([second.peerUrl]);
     cluster.join(second);
     await second.awaitHealthy();
@@ -115,6 +119,39 @@ describe("the users of a key's versions", () => {
     assert.deepEqual(await authors(client), ["root", "ann", "root", "ann"]);
     const [here, there] = await Promise.all([client, root].map((one) => readHistory(one, { key })));
     assert.equal(here?.versions[3]?.unixMs, there?.versions[3]?.unixMs);
+  });
+
+  it("are not those that a member has noted while its data differed", async () => {
+    const client = connect(second, "root");
+    const change = async (whileStopped: () => unknown): Promise<void> => {
+      await second.stop("SIGTERM");
+      await whileStopped();
+      cluster.join(second);
+      await cluster.awaitHealthy();
+    };
+    await client.kv.put("guard", "a");
+    await change(() => divert(second.dataDir, "guard"));
+    // Only the first member makes a revision of this, so the second one gives the next writes other revisions.
+    await root.kv
+      .txn()
+      .if(compare.value("guard", "=", "a"))
+      .do(op.put("filler", ""))
+      .commit();
+    await ann.kv.put("shifted", "");
+    const { revision } = await root.kv.put("filler", "");
+    assert.equal((await client.kv.put("filler", "")).revision, revision);
+    const request = planRebuildRequest(null, { reason: "its data differs", log: false, avoid: [] });
+    await change(() => writeRebuildRequest(new DataDir(second.dataDir, null), request));
+    const { versions } = await readHistory(client, { key: Buffer.from("shifted") });
+    assert.deepEqual(
+      versions.map(({ by }) => by),
+      ["ann"],
+    );
+  });
+
+  it("are unknown while the only member that knows them is down", async () => {
+    const client = connect(second, "root");
+    await client.kv.get(key);
     await first.stop("SIGKILL");
     const { versions, gaps } = await readHistory(client, { key });
     assert.equal(versions[3]?.by, "unknown");

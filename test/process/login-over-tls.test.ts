@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { listenOn } from "../../src/grpc/accept.ts";
-import { Cluster, commandOf } from "../support/cluster.ts";
+import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { Running, until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
@@ -31,17 +31,20 @@ describe("members that advertise a URL without TLS, one of them no other", () =>
     "--command-timeout=30s",
   ];
 
+  function start(member: Member): void {
+    member.start(cluster.initialCluster, "new", [
+      ...pki.flags.filter((flag) => !flag.startsWith("--peer")),
+      `--listen-client-urls=${secured(member.clientUrl)}`,
+      `--advertise-client-urls=${member === cluster.member(0) ? `${plain},${given}` : plain}`,
+      "--bcrypt-cost=4",
+    ]);
+  }
+
   before(async () => {
     plain = `http://127.0.0.1:${await listenOn(listener, { host: "127.0.0.1", port: 0 }, false)}`;
     cluster = await Cluster.prepare({ product: "quorate", members: 2 });
     given = secured(cluster.member(0).clientUrl);
-    for (const [at, member] of cluster.members.entries())
-      member.start(cluster.initialCluster, "new", [
-        ...pki.flags.filter((flag) => !flag.startsWith("--peer")),
-        `--listen-client-urls=${secured(member.clientUrl)}`,
-        `--advertise-client-urls=${at === 0 ? `${plain},${given}` : plain}`,
-        "--bcrypt-cost=4",
-      ]);
+    for (const member of cluster.members) start(member);
     await using client = new Client({
       endpoints: [given],
       tls,
@@ -68,6 +71,20 @@ describe("members that advertise a URL without TLS, one of them no other", () =>
     const { stdout } = await command(["ctl", ...flags(), "doctor", "-w=json"]);
     assert.equal(connections, 0);
     assert.match(stdout, /advertises no URL with TLS.*--endpoints/);
+  });
+
+  it("get none from history, which asks the other members about a change that one has no record of", async () => {
+    assert.equal((await command(["ctl", ...flags(), "put", "key", "value"])).code, 0);
+    const member = cluster.member(0);
+    await member.stop("SIGTERM");
+    rmSync(join(member.dataDir, "member", "authors"));
+    start(member);
+    await until("the member answers", 60_000, async () => {
+      return (await command(["ctl", ...flags(), "get", "key"])).code === 0;
+    });
+    const { stdout } = await command(["ctl", ...flags(), "history", "key"]);
+    assert.equal(connections, 0);
+    assert.match(stdout, /created, user unknown/);
   });
 
   it("get none from a command with --cluster, which fails instead of leaving a member out", async () => {

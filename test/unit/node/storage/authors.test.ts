@@ -57,7 +57,7 @@ describe("the record of who changed keys", () => {
       identity: { clusterId: 1n, incarnation: 2n },
       log: logOf(1, 2, 2, 2, 2, 3, 3),
       revision: Number.MAX_SAFE_INTEGER,
-      space: { isFull: false },
+      space: { fits: () => true },
       logger: { ...silentLogger, warn: (_, message) => warnings.push(message) },
       ...options,
     });
@@ -86,8 +86,11 @@ describe("the record of who changed keys", () => {
 
   it("counts only as far as the log confirms it", async () => {
     await write();
-    const known = async (options: Partial<AuthorsOptions>): Promise<string> =>
-      usersOf(await open(options), 2, 3, 4, 5);
+    const whole = readFileSync(path);
+    const known = async (options: Partial<AuthorsOptions>): Promise<string> => {
+      writeFileSync(path, whole);
+      return usersOf(await open(options), 2, 3, 4, 5);
+    };
     assert.equal(await known({ log: logOf(1, 2, 2, 2, 2, 4, 4) }), "ann ann - -", "other entries");
     assert.equal(await known({ log: logOf(90, 3, 4) }), WRITTEN, "released within the same term");
     assert.equal(await known({ log: logOf(90, 4, 4) }), "- - - -", "released, and of a later term");
@@ -95,6 +98,56 @@ describe("the record of who changed keys", () => {
     assert.equal(await known({ identity: { clusterId: 7n, incarnation: 2n } }), "- - - -");
     assert.equal(await known({ identity: { clusterId: 1n, incarnation: 7n } }), "- - - -");
     assert.equal(warnings.length, 4);
+  });
+
+  it("does not come back when the log of an older copy reaches the same term with other entries", async () => {
+    await write();
+    assert.equal(usersOf(await open({ log: logOf(1, 1, 1), revision: 1 }), 2), "-");
+    assert.equal(usersOf(await open(), 2, 3, 4, 5), "- - - -");
+  });
+
+  it("keeps its format", async () => {
+    const stored = [
+      "51415554484f5231 0000000000000001 0000000000000002",
+      "12219214 00000034 4008000000000000 4000000000000000 00000000 00000008",
+      "5b2231616e6e225d 4008000000000000 0002 0000",
+      "402d75f9 0000003f 4010000000000000 4008000000000000 00000000 00000007",
+      "5b2233c3a9225d 4008000000000000 0002 0000 4010000000000000 0001 0001",
+    ]
+      .join("")
+      .replaceAll(" ", "");
+    const revoker = { user: "é", cause: ChangeCause.leaseRevoked };
+    const authors = await open();
+    for (const revision of [2, 3]) authors.note(revision, by("ann"));
+    await authors.close({ appliedIndex: 3, appliedTerm: 2 });
+    authors.note(4, revoker);
+    await authors.close({ appliedIndex: 4, appliedTerm: 3 });
+    assert.equal(readFileSync(path, "hex"), stored);
+    const read = await open();
+    assert.deepEqual(
+      [2, 3, 4].map((at) => read.find(at)),
+      [by("ann"), by("ann"), revoker],
+    );
+  });
+
+  it("warns if the file cannot be read", async () => {
+    mkdirSync(path);
+    assert.equal(usersOf(await open(), 2), "-");
+    assert.equal(warnings.length, 1);
+  });
+
+  it("outlasts a restart and an election on a full disk", async () => {
+    await write();
+    const authors = await open({ space: { fits: () => false } });
+    await authors.close({ appliedIndex: 89, appliedTerm: 4 });
+    assert.equal(usersOf(await open({ log: logOf(90, 4, 4) }), 2, 3, 4, 5), WRITTEN);
+  });
+
+  it("is rewritten only if that leaves the store its room", async () => {
+    const authors = await open({ space: { fits: (bytes) => bytes < 10_000 } });
+    for (let at = 1; at <= 1_000; at++) authors.note(at, by(at % 2 === 0 ? "ann" : "bob"));
+    await authors.close({ appliedIndex: 2, appliedTerm: 2 });
+    assert.equal(existsSync(path), false);
   });
 
   it("names no other user, wherever the file is cut or a bit is flipped, and goes on after the damage", async () => {
@@ -149,32 +202,31 @@ describe("the record of who changed keys", () => {
 
   it("stays in memory while the disk is full or fails, and is saved later", async () => {
     path = join(folder, "missing", "authors");
-    const space = { isFull: false };
-    const authors = await open({ space });
+    let isFull = false;
+    const authors = await open({ space: { fits: () => !isFull } });
     for (const revision of [2, 3]) {
       authors.note(revision, by("ann"));
       await authors.close({ appliedIndex: revision, appliedTerm: 2 });
     }
     assert.deepEqual([warnings.length, usersOf(authors, 2, 3)], [1, "ann ann"]);
     mkdirSync(join(folder, "missing"));
-    space.isFull = true;
+    isFull = true;
     await authors.close({ appliedIndex: 3, appliedTerm: 2 });
     assert.equal(existsSync(path), false);
-    space.isFull = false;
+    isFull = false;
     await authors.close({ appliedIndex: 3, appliedTerm: 2 });
     assert.equal(usersOf(await open(), 2, 3), "ann ann");
   });
 
   it("is saved when the store is flushed, without waiting for the next tick", async () => {
-    const space = { isFull: false };
-    const authors = await open({ space });
+    const authors = await open();
     const applied = { appliedIndex: 2, appliedTerm: 2 };
     authors.note(2, by("ann"));
     authors.sync(applied);
-    // So that closing only waits, and saves nothing itself.
-    space.isFull = true;
+    // For the same entry, closing only waits, and saves nothing itself.
+    authors.note(3, by("bob"));
     await authors.close(applied);
-    assert.equal(usersOf(await open(), 2), "ann");
+    assert.equal(usersOf(await open(), 2, 3), "ann -");
   });
 
   it("drops what a compaction has removed, and keeps the author of an old version", async () => {

@@ -9,6 +9,7 @@ import { LogTimes } from "../../../../node/storage/log-times.ts";
 import { type Logger, silentLogger } from "../../../../src/base/ports.ts";
 
 const MARK_BYTES = 32;
+const ROOMY = { fits: () => true };
 
 function scratch(): { readonly path: string } & Disposable {
   const folder = mkdtempSync(join(tmpdir(), "quorate-times-"));
@@ -35,12 +36,12 @@ async function note(times: LogTimes, index: number, readers = 0): Promise<boolea
 describe("the times of the log", () => {
   it("say which marks are late, as the oldest one always is", async () => {
     using file = scratch();
-    const first = await LogTimes.open(file.path, silentLogger);
+    const first = await LogTimes.open(file.path, silentLogger, ROOMY);
     for (const index of [1, 2, 3]) {
       first.note({ ...mark(index), isLate: index === 3 }, 0);
       await first.close();
     }
-    const times = await LogTimes.open(file.path, silentLogger);
+    const times = await LogTimes.open(file.path, silentLogger, ROOMY);
     assert.deepEqual(
       [1, 2, 3].map((index) => times.from(index)?.isLate),
       [true, false, true],
@@ -50,7 +51,7 @@ describe("the times of the log", () => {
 
   it("enclose a revision, with the present in place of the next mark", async () => {
     using file = scratch();
-    const times = await LogTimes.open(file.path, silentLogger);
+    const times = await LogTimes.open(file.path, silentLogger, ROOMY);
     for (const index of [10, 20]) await note(times, index);
     const around = (revision: number, now = mark(25)): unknown => {
       const { previous, next } = times.around(revision, now);
@@ -66,11 +67,11 @@ describe("the times of the log", () => {
 
   it("are found by entry, before and after a restart", async () => {
     using file = scratch();
-    const first = await LogTimes.open(file.path, silentLogger);
+    const first = await LogTimes.open(file.path, silentLogger, ROOMY);
     assert.deepEqual([first.last, first.from(0)], [null, null]);
     for (const index of [10, 20, 30]) assert.equal(await note(first, index), true);
     assert.equal(await note(first, 30), false, "nothing was applied since");
-    for (const times of [first, await LogTimes.open(file.path, silentLogger)]) {
+    for (const times of [first, await LogTimes.open(file.path, silentLogger, ROOMY)]) {
       assert.deepEqual(times.last, mark(30));
       assert.deepEqual(
         [0, 10, 11, 30, 31].map((index) => times.from(index)?.index ?? null),
@@ -82,7 +83,7 @@ describe("the times of the log", () => {
 
   it("lose a damaged end, and continue after it", async () => {
     using file = scratch();
-    const first = await LogTimes.open(file.path, silentLogger);
+    const first = await LogTimes.open(file.path, silentLogger, ROOMY);
     for (const index of [10, 20, 30]) await note(first, index);
     const whole = readFileSync(file.path);
     const cases: readonly (readonly [what: string, bytes: Buffer, last: number])[] = [
@@ -94,11 +95,11 @@ describe("the times of the log", () => {
       writeFileSync(file.path, bytes);
       const warnings: string[] = [];
       const logger: Logger = { ...silentLogger, warn: (_, message) => warnings.push(message) };
-      const times = await LogTimes.open(file.path, logger);
+      const times = await LogTimes.open(file.path, logger, ROOMY);
       assert.equal(times.last?.index, last, what);
       assert.equal(warnings.length, 1, what);
       await note(times, 40);
-      const again = await LogTimes.open(file.path, logger);
+      const again = await LogTimes.open(file.path, logger, ROOMY);
       assert.deepEqual([again.from(last)?.index, again.from(last + 1)?.index], [last, 40], what);
       assert.equal(warnings.length, 1, what);
     }
@@ -106,7 +107,7 @@ describe("the times of the log", () => {
 
   it("keep those of a day, and older ones for as long as they tell the time of a version", async () => {
     using file = scratch();
-    const times = await LogTimes.open(file.path, silentLogger);
+    const times = await LogTimes.open(file.path, silentLogger, ROOMY);
     await note(times, 1);
     for (let index = 2; index <= 100_000; index++) times.note(mark(index), 0);
     await times.close();
@@ -124,7 +125,7 @@ describe("the times of the log", () => {
     await times.maybeThin(storeWith(200_000, 999, 1_002, 5_000));
     await note(times, 104_001);
     assert.equal(readFileSync(file.path).length, (5 + 1 + 86_400 + 1) * MARK_BYTES);
-    for (const each of [times, await LogTimes.open(file.path, silentLogger)]) {
+    for (const each of [times, await LogTimes.open(file.path, silentLogger, ROOMY)]) {
       const around = (revision: number): unknown => {
         const { previous, next } = each.around(revision, mark(104_001));
         return [previous?.index, next.index, next.isLate];
@@ -141,14 +142,28 @@ describe("the times of the log", () => {
 
   it("begin anew if the log is older than they are", async () => {
     using file = scratch();
-    const times = await LogTimes.open(file.path, silentLogger);
+    const times = await LogTimes.open(file.path, silentLogger, ROOMY);
     await note(times, 50, 3);
-    assert.equal((await LogTimes.open(file.path, silentLogger)).hadReaders, true);
+    assert.equal((await LogTimes.open(file.path, silentLogger, ROOMY)).hadReaders, true);
     await note(times, 20);
-    for (const each of [times, await LogTimes.open(file.path, silentLogger)]) {
+    for (const each of [times, await LogTimes.open(file.path, silentLogger, ROOMY)]) {
       assert.deepEqual([each.from(0)?.index, each.last?.index], [20, 20]);
       assert.equal(each.hadReaders, false);
     }
+  });
+
+  it("are rewritten only if that leaves the store its room", async () => {
+    using file = scratch();
+    writeFileSync(file.path, "damaged");
+    let freeBytes = MARK_BYTES - 1;
+    const times = await LogTimes.open(file.path, silentLogger, {
+      fits: (bytes) => bytes <= freeBytes,
+    });
+    await note(times, 1);
+    assert.equal(readFileSync(file.path, "latin1"), "damaged");
+    freeBytes = 2 * MARK_BYTES;
+    await note(times, 2);
+    assert.equal((await LogTimes.open(file.path, silentLogger, ROOMY)).from(1)?.index, 1);
   });
 
   it("stay in memory while the file cannot be written, and are all saved later", async () => {
@@ -156,13 +171,13 @@ describe("the times of the log", () => {
     const warnings: string[] = [];
     const logger: Logger = { ...silentLogger, warn: (_, message) => warnings.push(message) };
     const path = join(file.path, "times");
-    const times = await LogTimes.open(path, logger);
+    const times = await LogTimes.open(path, logger, ROOMY);
     await note(times, 1);
     await note(times, 2);
     assert.equal(warnings.length, 1, "one warning for all failures");
     assert.equal(times.from(1)?.index, 1);
     mkdirSync(file.path);
     await note(times, 3);
-    assert.equal((await LogTimes.open(path, logger)).from(1)?.index, 1);
+    assert.equal((await LogTimes.open(path, logger, ROOMY)).from(1)?.index, 1);
   });
 });
