@@ -218,6 +218,7 @@ async function startServing(
     tls,
     userOf: (caller) => nameOfCaller(member, caller),
     stuck: () => stalls.reason,
+    connectionsMax: clientLimits(config).connectionsMax,
   });
   requirePeerCertificates(tls.peer, config, member.identity.memberId, () => member.machine.members);
   await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer, config);

@@ -4,6 +4,7 @@
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { EventCauses } from "../../src/api/event-kinds.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
 import { FollowState, type StoredFollow } from "../../src/api/gen/command.ts";
@@ -31,6 +32,8 @@ const LOOK_EVERY_MS = 50;
 const CATCH_UP_MS_MAX = 4_000;
 /** A status waits at most this long for the newest data. */
 const STATUS_MS_MAX = 500;
+/** As for the alert. */
+const BEHIND_MS = 60_000;
 
 /** Only the leader's can answer. The responses have no header. */
 export class SourceReader {
@@ -62,7 +65,7 @@ export class SourceReader {
     const { logger } = this.#context;
     const source = clusterId.toString(16);
     if (state === FollowState.diverged)
-      logger.error({ source, reason }, "data no longer match the followed cluster");
+      logger.error({ source, reason }, "data no longer matches the followed cluster");
     else if (state === FollowState.off)
       logger.info({ source }, "stopped following; now accepting writes");
     this.update();
@@ -103,6 +106,18 @@ export class SourceReader {
   get sourceRevision(): number {
     const told = this.#connection?.source.revision ?? this.#sourceRevision;
     return told === 0 ? 0 : Math.max(told, this.#context.machine.store.revision);
+  }
+
+  /** What `status` reports as a problem, or a long lag. Null if there is neither, and on members that do not lead. */
+  get trouble(): EventCauses["following"] | null {
+    const { state } = this.#context.machine.following.record;
+    if (state === FollowState.off || !this.#context.isLeader()) return null;
+    if (state === FollowState.diverged) return "diverged";
+    if (this.#failure instanceof SourceGoneError) return "outrun";
+    if (this.#isSourceReplaced()) return "replaced";
+    if (this.#failure !== null) return "unreadable";
+    if (this.#comparison?.kind === "different") return "differs";
+    return (this.lagMs ?? Infinity) > BEHIND_MS ? "behind" : null;
   }
 
   async status(): Promise<FollowStatusResponse> {
@@ -255,10 +270,10 @@ export class SourceReader {
     this.#comparison = comparison;
     if (comparison.kind === "equal") {
       this.equal = { revision: comparison.revision, unixMs: Date.now() };
-      logger.info({ revision: comparison.revision }, "data match the followed cluster");
+      logger.info({ revision: comparison.revision }, "data matches the followed cluster");
     } else if (comparison.kind === "different") {
       this.equal = null;
-      logger.error({ reason: comparison.reason }, "data differ from the followed cluster");
+      logger.error({ reason: comparison.reason }, "data differs from the followed cluster");
     } else {
       logger.info(
         { reason: comparison.reason },

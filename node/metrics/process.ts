@@ -1,8 +1,8 @@
 /** Metrics `process_…` and `os_fd_…` of the operating system, with the names that all Prometheus client libraries use. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import type { Registry } from "prom-client";
 import { expose, prefixed } from "../../src/process/metrics.ts";
-import { fromProc, limitOf } from "../runtime/process-limits.ts";
+import { fromProc, limitOf, openFiles } from "../runtime/process-limits.ts";
 
 const MICROSECONDS = 1e6;
 
@@ -30,14 +30,10 @@ export function exposeProcess(registry: Registry): void {
     "Maximum amount of virtual memory available in bytes.",
     () => addressSpace,
   );
-  gauge("process_open_fds", "Number of open file descriptors.", countDescriptors);
+  gauge("process_open_fds", "Number of open file descriptors.", openFiles);
   gauge("process_max_fds", "Maximum number of open file descriptors.", () => limit);
-  gauge("os_fd_used", "The number of used file descriptors.", countDescriptors);
+  gauge("os_fd_used", "The number of used file descriptors.", openFiles);
   gauge("os_fd_limit", "The file descriptor limit.", () => limit);
-}
-
-function countDescriptors(): number {
-  return fromProc(() => readdirSync("/proc/self/fd").length);
 }
 
 function virtualBytes(): number {

@@ -8,10 +8,10 @@ import type { ConnectionTraffic } from "../../src/grpc/connection.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
 import type { CallStats } from "../stats/grpc-calls.ts";
-import type { SlowRequests } from "../stats/slow-requests.ts";
+import { isSurvey, type SlowRequests } from "../stats/slow-requests.ts";
 import type { MemberTls } from "../tls/open.ts";
 import type { RecorderContext } from "./context.ts";
-import { TEXT_LENGTH_MAX } from "./event-record.ts";
+import { type Episode, TEXT_LENGTH_MAX } from "./event-record.ts";
 import { percentOf } from "./process-events.ts";
 
 /** A caller is heavy with one of these rates, per second. */
@@ -60,6 +60,9 @@ export class CallEvents {
   readonly #failed = new Map<string, Counted>();
   readonly #slow = new Map<string, Counted>();
   #failedCalls = 0;
+  /** How many calls had ended at the last `flush`, and before each episode of slow calls. */
+  #endedCalls = 0;
+  readonly #endedBefore = new WeakMap<Episode, number>();
   readonly #rejected = { limit: 0, clientTls: 0, peerTls: 0 };
   #lookedMs = performance.now();
 
@@ -68,6 +71,7 @@ export class CallEvents {
     this.#listeners = listeners;
     listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) => {
       if (text === REDIRECTED) return; // The client repeats the call.
+      if (isSurvey(call.path) && status === Status.deadlineExceeded) return;
       const isUnary = kind === "unary";
       const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
       if (hasGivenUp && (!isUnary || WAITING.has(call.path))) return;
@@ -94,18 +98,25 @@ export class CallEvents {
 
   /** Records the calls that were counted so far. */
   flush(): void {
+    const endedBefore = this.#endedCalls;
+    this.#endedCalls = this.#listeners.calls.endedCount;
     this.#flush("failedCalls", this.#failed);
-    this.#flush("slowCalls", this.#slow);
+    for (const episode of this.#flush("slowCalls", this.#slow)) {
+      if (!this.#endedBefore.has(episode)) this.#endedBefore.set(episode, endedBefore);
+      episode.allCalls = this.#endedCalls - (this.#endedBefore.get(episode) ?? 0);
+    }
   }
 
-  #flush(kind: "failedCalls" | "slowCalls", byCause: Map<string, Counted>): void {
+  #flush(kind: "failedCalls" | "slowCalls", byCause: Map<string, Counted>): Episode[] {
     const { events } = this.#context;
-    for (const [cause, { first, firstMs, count, totalMs, worstMs }] of byCause) {
+    const episodes = [...byCause].map(([cause, { first, firstMs, count, totalMs, worstMs }]) => {
       const episode = events.episode({ kind, cause }, performance.now() - firstMs);
       if (episode.count === 0) Object.assign(episode, first);
       events.tally(episode, count, totalMs, worstMs);
-    }
+      return episode;
+    });
     byCause.clear();
+    return episodes;
   }
 
   vitals(): TrafficVitals {

@@ -2,6 +2,8 @@
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import type { Replica } from "../consensus/replica.ts";
+import type { SourceReader } from "../follow/source-reader.ts";
+import type { SuccessorWatch } from "../follow/successor-watch.ts";
 import type { Links } from "../peer/links.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import type { LogTimes } from "../storage/log-times.ts";
@@ -11,8 +13,12 @@ import type { EventRecord } from "./event-record.ts";
 export interface RecorderContext extends Replica {
   readonly events: EventRecord;
   readonly dataDir: DataDir;
+  readonly integrity: { readonly scrub: { readonly hasDamage: boolean } };
   readonly links: Links;
   readonly logTimes: LogTimes;
+  readonly responses: { readonly bytes: number };
+  readonly sourceReader: SourceReader;
+  readonly successor: SuccessorWatch;
   readonly space: StoreSpace;
   readonly wal: Wal;
   readonly watch: WatchStore;

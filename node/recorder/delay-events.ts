@@ -103,7 +103,10 @@ export class DelayEvents {
   vitals(): Omit<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
     const writes = this.#writes.sum + this.#second.writes;
     const writesMs = this.#writesMs.sum + this.#second.writesMs;
+    const { samples, medianMs } = this.#context.stats.slowLogWrites.usual.read();
     return {
+      writeMedianMicros: Math.round(1000 * medianMs),
+      medianWrites: samples,
       writes,
       writeMeanMicros: writes === 0 ? 0 : Math.round((1000 * writesMs) / writes),
       writeWorstMicros: Math.round(1000 * Math.max(this.#worstWrites.at(1), this.#second.worstMs)),

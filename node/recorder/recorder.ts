@@ -2,6 +2,7 @@
 import type { MemberVitals } from "../../src/api/gen/events.ts";
 import type { SoftState } from "../../src/raft/ready.ts";
 import { ControlGroup } from "../runtime/control-group.ts";
+import { limitOf, openFiles } from "../runtime/process-limits.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import { CallEvents, type Listeners } from "./call-events.ts";
 import type { RecorderContext } from "./context.ts";
@@ -11,6 +12,7 @@ import { PeerEvents } from "./peer-events.ts";
 import { endOf } from "./event-record.ts";
 import { ProcessEvents } from "./process-events.ts";
 import { SpaceEvents } from "./space-events.ts";
+import { StandingEvents } from "./standing-events.ts";
 
 export interface LastEnd {
   readonly wasShutDown: boolean;
@@ -22,6 +24,7 @@ export interface LastEnd {
 /** The parts that belong to the process instead of the member. */
 export interface Serving extends Listeners {
   readonly stuck: () => string | null;
+  readonly connectionsMax: number;
 }
 
 export class Recorder {
@@ -32,6 +35,7 @@ export class Recorder {
   readonly #peers: PeerEvents;
   readonly #process: ProcessEvents;
   readonly #space: SpaceEvents;
+  readonly #standing: StandingEvents;
   /** Both are null until `attach`. */
   #serving: Serving | null = null;
   #calls: CallEvents | null = null;
@@ -44,6 +48,7 @@ export class Recorder {
     this.#peers = new PeerEvents(context);
     this.#process = new ProcessEvents(context.events, group);
     this.#space = new SpaceEvents(context);
+    this.#standing = new StandingEvents(context);
   }
 
   attach(serving: Serving): void {
@@ -74,6 +79,7 @@ export class Recorder {
     this.#peers.tick();
     this.#process.tick();
     this.#space.tick();
+    this.#standing.tick(this.#serving?.tls ?? null);
     this.#calls?.tick();
     this.#context.events.tick();
   }
@@ -89,7 +95,7 @@ export class Recorder {
   }
 
   vitals(): MemberVitals {
-    const { config, loop } = this.#context;
+    const { config, loop, machine } = this.#context;
     const tls = this.#serving?.tls;
     const certificates = (tls === undefined ? [] : [tls.client, tls.peer])
       .flatMap(({ material }) => material.loaded)
@@ -109,6 +115,12 @@ export class Recorder {
       process: this.#process.vitals(),
       certificates,
       traffic: this.#calls?.vitals() ?? null,
+      limits: {
+        openFiles: openFiles(),
+        openFilesMax: Math.min(limitOf("Max open files"), Number.MAX_SAFE_INTEGER),
+        connectionsMax: this.#serving?.connectionsMax ?? 0,
+      },
+      hasOtherCluster: machine.following.isActive || config.follow.endpoints.length > 0,
     };
   }
 

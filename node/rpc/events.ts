@@ -39,6 +39,7 @@ const PUBLIC_FIELDS = [
   "lastSeenUnixMs",
   "isSummary",
   "version",
+  "allCalls",
 ] as const satisfies readonly (keyof MemberEvent)[];
 
 export function list(

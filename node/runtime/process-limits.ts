@@ -1,5 +1,5 @@
 /** Limits that the operating system sets for this process. */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 
@@ -20,6 +20,11 @@ export function limitOf(name: string): number {
     const [soft = "0"] = line.slice(name.length).trim().split(/\s+/);
     return soft === "unlimited" ? UNLIMITED : Number(soft);
   });
+}
+
+/** 0 on systems without /proc. */
+export function openFiles(): number {
+  return fromProc(() => readdirSync("/proc/self/fd").length);
 }
 
 /**

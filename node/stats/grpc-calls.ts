@@ -77,6 +77,8 @@ export class CallStats implements CallObserver {
   readonly extensive: boolean;
   /** Set by the record of events. */
   onFailed: NonNullable<CallObserver["onFailed"]> = () => {};
+  /** Calls of all methods that have ended. */
+  endedCount = 0;
   readonly #warnMs: number;
   readonly #onSlow: OnSlowCall;
   /** Transactions without writes. */
@@ -127,6 +129,7 @@ export class CallStats implements CallObserver {
   onEnd(method: Method, path: string, status: Status, elapsedMs: number, call?: ServerCall): void {
     const stats = this.byPath.get(path);
     if (stats === undefined) return;
+    this.endedCount++;
     stats.handled[status] = (stats.handled[status] ?? 0) + 1;
     stats.handling?.observe(elapsedMs / 1000);
     if (stats.requests !== null) this.#onRequest(stats.requests, status, elapsedMs / 1000, call);

@@ -11,6 +11,13 @@ import { isTrace, longestPhase, type Phase, type Phases } from "./request-trace.
 
 const LINES_A_SECOND = 10;
 const SECOND_MS = 1_000;
+const SURVEYS =
+  /^\/(?:etcdserverpb\.Maintenance\/Hash(?:KV)?$|quorate\.(?:Events|Follow\/Status|History|Holders|Usage))/;
+
+/** Whether the method examines the member. Its time grows with the store, and a diagnosis must not cause the warnings it finds. */
+export function isSurvey(path: string): boolean {
+  return SURVEYS.test(path);
+}
 
 export interface SlowRequestCount {
   readonly method: string;
@@ -47,6 +54,7 @@ export class SlowRequests {
 
   /** Called when a slow unary request has ended. */
   onSlow(path: string, status: Status, elapsedMs: number, call: ServerCall | null): void {
+    if (isSurvey(path)) return;
     const now = this.#options.now();
     const trace = isTrace(call?.trace) ? call.trace : null;
     const phases = trace?.phases(this.#options.timeline, now - elapsedMs, now) ?? {

@@ -1,3 +1,5 @@
+import { UsualWrite } from "./usual-write.ts";
+
 export interface TakenWrites {
   readonly worstMs: number;
   /** The longest write that the event loop did itself. */
@@ -13,6 +15,8 @@ export class SlowWrites {
   readonly slowMs: number;
   /** Duration of the last write. */
   lastMs = 0;
+  /** Only for the WAL, whose device knows the size of each write. */
+  readonly usual: UsualWrite = new UsualWrite();
   #sums = noWrites();
 
   constructor(slowMs: number) {

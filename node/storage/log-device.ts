@@ -306,6 +306,7 @@ export class FileLogDevice implements LogDevice {
       const tookMs = performance.now() - startedMs;
       this.#threadChoice.record(tookMs);
       this.#times?.observe(tookMs, true);
+      this.#times?.usual.observe(tookMs, bytes.length);
       return errno;
     });
   }
@@ -319,6 +320,7 @@ export class FileLogDevice implements LogDevice {
     const { errno, tookMs } = await thread.write(fd, offset, bytes);
     this.#threadChoice.record(tookMs);
     this.#times?.observe(tookMs);
+    this.#times?.usual.observe(tookMs, bytes.length);
     return errno;
   }
 

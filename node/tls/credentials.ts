@@ -195,6 +195,11 @@ export class Credentials {
     this.#onMaybeChanged();
   }
 
+  /** Whether the files have changed and cannot be loaded, so that the old certificates stay in use. */
+  get hasInvalidFiles(): boolean {
+    return this.#invalid?.logged === true;
+  }
+
   async #reload(): Promise<void> {
     const now = new Date();
     this.#expiry.check(this.#material.loaded, now);

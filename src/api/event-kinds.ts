@@ -44,6 +44,7 @@ export interface EventCauses {
   readonly failedCalls: string;
   /**
    * An episode of calls beyond --warning-unary-request-duration, like `failedCalls`. The cause is the phase that took longest.
+   * `allCalls` were made meanwhile.
    */
   readonly slowCalls: string;
   /**
@@ -64,6 +65,29 @@ export interface EventCauses {
   readonly clockJump: "forward" | "backward";
   /** The member's data was replaced by a peer's snapshot, because it was "behind" or "damaged". */
   readonly dataReplaced: "behind" | "damaged";
+  /** An episode in which the member serves although a scrub has found damage, because it cannot be rebuilt. */
+  readonly damageFound: "";
+  /** An episode in which the changed TLS files of this side cannot be loaded, and the old ones stay in use. */
+  readonly invalidTlsFiles: "client" | "peer";
+  /**
+   * An episode in which a memory budget held up to `bytes` of its `limitBytes`. Or up to `count` committed entries were
+   * "unapplied", applied ones were "unstored", or a "watcher" that did not catch up was so many revisions behind.
+   */
+  readonly backlog:
+    | "proposals"
+    | "storeBuffer"
+    | "responses"
+    | "unapplied"
+    | "unstored"
+    | "watcher";
+  /**
+   * An episode on the leader of a cluster that follows another one. That one is "unreadable", no longer has what this one needs
+   * ("outrun"), or was "replaced" by a third one. Or this one is a minute "behind", "differs" by its hash, or has "diverged" and
+   * follows no more.
+   */
+  readonly following: "unreadable" | "outrun" | "replaced" | "behind" | "differs" | "diverged";
+  /** An episode on the leader: the cluster at --follow-endpoints "writes" too, has "refused" to say, or is "unreachable". */
+  readonly secondWriter: "writes" | "refused" | "unreachable";
   /**
    * The cause is the reason. `leaseId`, `ttlSeconds`, `keys`, `revision`, `address`, `user`; `lastSeenUnixMs`: the last
    * renewal.

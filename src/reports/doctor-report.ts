@@ -22,6 +22,8 @@ export type FindingKind =
   | "noQuorum"
   | "behind"
   | "quota"
+  | "prefixLimit"
+  | "fragmented"
   | "diskFull"
   | "memory"
   | "clock"
@@ -29,11 +31,17 @@ export type FindingKind =
   | "damaged"
   | "differs"
   | "frozen"
+  | "following"
+  | "secondWriter"
   | "heavyCaller"
+  | "overloaded"
+  | "slowWatcher"
+  | "connections"
+  | "slowCalls"
   | "failedCalls"
   | "rejectedConnections"
   | "leasesEnded"
-  /** Only with the severity `ok`: `cause` says what was checked. */
+  /** Only with the severity `ok`: `cause` says what was checked, and what was not. */
   | "checked";
 
 export interface Finding {
@@ -51,10 +59,21 @@ export interface Finding {
   readonly remedy: string;
 }
 
+export interface Unchecked {
+  /** Such as "disk speed". */
+  readonly subject: string;
+  /** A clause, such as "m2 did not answer". A subject may have several. */
+  readonly reason: string;
+}
+
 export interface Diagnosis extends Report {
   readonly unixMs: number;
   /** Events before this time were left out. */
   readonly sinceUnixMs: number;
-  /** Problems, then warnings, then what is in order. Within each, what lasts comes first, and then the rest by time. */
+  /**
+   * What lasts, then what is over, then what is in order. Within each, problems come before warnings. What lasts has causes before
+   * their symptoms, and the rest is by time.
+   */
   readonly findings: readonly Finding[];
+  readonly notChecked: readonly Unchecked[];
 }

@@ -33,6 +33,18 @@ const OUR_FAILURES = new Set([
   "timeoutWaitApplied",
 ]);
 
+/** What a call does in each phase of node/stats/request-trace.ts. */
+const PHASES: Readonly<Record<string, string>> = {
+  queue: "waiting in the member's queue",
+  log: "waiting for the member's disk",
+  replicate: "waiting for a majority of the members",
+  readIndex: "waiting for the leader's confirmation",
+  apply: "applying writes to the store",
+  read: "reading from the store",
+  respond: "building the response",
+  handle: "doing the requested work",
+};
+
 const info = (): EventSeverity => "info";
 const warning = (): EventSeverity => "warning";
 
@@ -48,7 +60,7 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
       const seen =
         lastSeenUnixMs === 0
           ? ""
-          : `, ${span(unixMs - lastSeenUnixMs)} after its last sign of life`;
+          : `, ${span(unixMs - lastSeenUnixMs)} after it was last known to run`;
       const how = byCause<"start">(event, {
         first: "for the first time",
         clean: "after a shutdown",
@@ -100,10 +112,10 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
         busy: "it was busy",
         disk: "it waited for the disk",
         throttled: "the CPU limit throttled it",
-        starved: "other processes had the CPUs",
+        starved: "other processes were using the CPUs",
         paused: "the process was paused or blocked",
       });
-      return `The event loop stood still ${often} ${span(worstMs)}: ${why}`;
+      return `The event loop stalled ${often} ${span(worstMs)}: ${why}`;
     },
     severity: ({ worstMs }, electionMs) => byDelay(worstMs, electionMs),
   },
@@ -140,20 +152,18 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
   failedCalls: {
     text: (event) => {
       const { count, cause } = event;
-      const known = Object.entries(API_ERRORS).find(([name]) => name === cause)?.[1].text;
-      const first = callText(event);
-      const error = `"${known?.replace("etcdserver: ", "") ?? cause}"`;
+      const [first, error] = [callText(event), errorText(cause)];
       if (count === 1) return `${first} failed with ${error}`;
-      return `${count} calls failed with ${error}${within(event)}, first ${first}`;
+      return `${count} calls failed with ${error}${within(event)}. The first was ${first}`;
     },
     severity: ({ cause }) => (OUR_FAILURES.has(cause) ? "warning" : "info"),
   },
   slowCalls: {
     text: (event) => {
       const { count, cause, worstMs } = event;
-      if (count === 1)
-        return `${callText(event)} took ${span(worstMs)}, mostly in the phase ${cause}`;
-      return `${count} calls took up to ${span(worstMs)}${within(event)}, mostly in the phase ${cause}, first ${callText(event)}`;
+      const took = `${span(worstMs)}, mostly ${phaseText(cause)}`;
+      if (count === 1) return `${callText(event)} took ${took}`;
+      return `${count} slow calls${within(event)} took up to ${took}. The first was ${callText(event)}`;
     },
     severity: ({ worstMs }, electionMs) => (worstMs >= electionMs ? "warning" : "info"),
   },
@@ -196,6 +206,17 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
     text: ({ cause }) => `Replaced its data with a peer's snapshot, because it was ${cause}`,
     severity: ({ cause }) => (cause === "behind" ? "info" : "warning"),
   },
+  damageFound: { text: lasting, severity: () => "problem" },
+  invalidTlsFiles: { text: lasting, severity: warning },
+  backlog: { text: lasting, severity: warning },
+  following: {
+    text: lasting,
+    severity: ({ cause }) => (cause === "behind" ? "warning" : "problem"),
+  },
+  secondWriter: {
+    text: lasting,
+    severity: ({ cause }) => (cause === "writes" ? "problem" : "warning"),
+  },
   leaseEnded: {
     text: (event) => {
       const from = event.address === "" ? "" : ` of ${callerText(event)}`;
@@ -209,12 +230,69 @@ export function eventText(event: Facts): string {
   const { kind, cause, count } = event;
   const name = cause === "" ? kind : `${kind} (${cause})`;
   if (event.isSummary)
-    return `${count} more of ${name}${within(event)}, too many to keep one by one.`;
+    return `${count} more events of the kind ${name}${within(event)} were too many to record one by one.`;
   return `${readingOf(kind)?.text(event) ?? name}.`;
 }
 
 export function severityOf(event: Facts, electionMs: number): EventSeverity {
   return readingOf(event.kind)?.severity(event, electionMs) ?? "info";
+}
+
+/** Completes "… took 2 s, mostly". */
+export function phaseText(phase: string): string {
+  return (Object.hasOwn(PHASES, phase) ? PHASES[phase] : undefined) ?? `in the phase ${phase}`;
+}
+
+/** In quotes, as clients see it. */
+export function errorText(cause: string): string {
+  const known = Object.entries(API_ERRORS).find(([name]) => name === cause)?.[1].text;
+  return `"${known?.replace("etcdserver: ", "") ?? cause}"`;
+}
+
+/** For the kinds that are lasting states. It follows the name of the member, or "This cluster". */
+export function standingText(event: Facts, isOngoing: boolean): string {
+  const [is, has, cannot] = isOngoing ? ["is", "has", "cannot"] : ["was", "had", "could not"];
+  const count = event.count.toLocaleString("en-US");
+  const budget = (what: string): string =>
+    `${has} up to ${size(event.bytes)} of ${what}, and a budget of ${size(event.limitBytes)} for them`;
+  const unsure = `${cannot} check whether the cluster at --follow-endpoints also accepts writes`;
+  switch (event.kind) {
+    case "damageFound":
+      return `${has} damaged data, and ${is} still serving because it ${cannot} be rebuilt`;
+    case "invalidTlsFiles":
+      return `${cannot} load its changed TLS files for ${event.cause}s`;
+    case "backlog":
+      return byCause<"backlog">(event, {
+        proposals: budget("writes in progress"),
+        storeBuffer: budget("writes waiting for its store"),
+        responses: budget("responses in progress"),
+        unapplied: `${has} up to ${count} committed entries left to apply`,
+        unstored: `${has} up to ${count} entries left to save in its store`,
+        watcher: `${has} a watcher that ${is} up to ${count} revisions behind and not catching up`,
+      });
+    case "following":
+      return byCause<"following">(event, {
+        unreadable: `${is} copying nothing, because it ${cannot} read the cluster that it follows`,
+        outrun: `${is} copying nothing, because the cluster that it follows no longer has the next changes`,
+        replaced: `${is} following a cluster from which another one has taken over`,
+        behind: `${is} far behind the cluster that it follows`,
+        differs: `${has} different data than the cluster that it follows`,
+        diverged: `${has} stopped following the other cluster, because their data has diverged`,
+      });
+    case "secondWriter":
+      return byCause<"secondWriter">(event, {
+        writes: `${is} accepting writes, and so ${is} another cluster with the same history`,
+        refused: `${unsure}, because that cluster rejects the question`,
+        unreachable: `${unsure}, because that cluster does not answer`,
+      });
+    default:
+      return event.kind;
+  }
+}
+
+function lasting(event: Facts): string {
+  const subject = ["following", "secondWriter"].includes(event.kind) ? "cluster" : "member";
+  return `For ${span(event.durationMs)}${event.isOngoing ? " so far" : ""}, this ${subject} ${standingText(event, event.isOngoing)}`;
 }
 
 function readingOf(kind: string): Reading | undefined {
@@ -234,8 +312,8 @@ function lossText(event: Facts): string {
     transfer: `${former} transferred the leadership`,
     leaderGone: `the process of ${former} was gone`,
     leaderSilent: `${former} was silent`,
-    quorumLost: `${former} heard from no quorum, and stepped down`,
-    deposed: `the others had given up on ${former}`,
+    quorumLost: `${former} lost contact with the majority, and stepped down`,
+    deposed: `the other members had stopped hearing from ${former}`,
     impaired: `${former} was much slower than its peers, and transferred the leadership`,
     start: "this member had just started",
     unknown: `this member did not see why ${former} was replaced`,
@@ -247,7 +325,7 @@ function alarmText({ cause, peer }: Facts): string {
   return `The alarm ${cause.toUpperCase()}${peer === "" ? "" : ` of ${peer}`}`;
 }
 
-function callText(event: Facts): string {
+export function callText(event: Facts): string {
   return event.address === "" ? event.method : `${event.method} from ${callerText(event)}`;
 }
 

@@ -9,6 +9,8 @@ import { idText, printable, type Report } from "./report.ts";
 const STATUS_TIMEOUT_MS = 2_000;
 /** The `reason` of a member without client URLs. */
 export const NEVER_STARTED = "it has never started";
+/** The beginning of the `reason` of a member whose address has another one. */
+export const OTHER_ANSWERS = "another member answers at";
 const NO_TLS_URL =
   "it advertises no URL with TLS, which the login needs, so name it in --endpoints";
 
@@ -153,9 +155,7 @@ async function reasonOf(
   [first]: readonly Promise<Probe>[],
 ): Promise<string> {
   const probe = (await first) ?? (clientUrls.length === 0 ? NEVER_STARTED : NO_TLS_URL);
-  return typeof probe === "string"
-    ? probe
-    : `another member answers at ${printable(probe.endpoint)}`;
+  return typeof probe === "string" ? probe : `${OTHER_ANSWERS} ${printable(probe.endpoint)}`;
 }
 
 function remember<Value>(map: Map<string, Value>, key: string, value: Value): Value {

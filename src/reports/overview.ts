@@ -12,7 +12,7 @@ export interface MemberStatus {
   readonly lag: number;
   readonly storeBytes: number;
   readonly usedBytes: number;
-  /** 0 if the member does not tell. */
+  /** 0 if the member does not report it. */
   readonly quotaBytes: number;
   /** How long it took to answer. */
   readonly answerMs: number;

@@ -1,16 +1,18 @@
-/** `quorate ctl doctor` with one member, and with none. test/conformance/doctor.test.ts has the faults of a cluster. */
+/** `quorate ctl doctor` with one member, and with none. test/conformance/doctor-incidents.test.ts stages the incidents. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { DiskDiagnosis } from "../../src/reports/doctor/disk.ts";
+import { GROUPS, UNSTAGED_ALERTS } from "../conformance/support/incidents/table.ts";
+import { readRules } from "../conformance/support/monitoring.ts";
 import { refusingEndpoint } from "../support/cluster.ts";
-import { awaitFinding, doctor } from "../support/doctor.ts";
+import { assertUnchecked, awaitFinding, doctor } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { scratch } from "../unit/node/cli/offline/fixture.ts";
 import { mountSmall } from "./small-disk.ts";
-import { withMembers } from "./support.ts";
+import { putMany, withClient, withMembers } from "./support.ts";
 
 describe("quorate ctl doctor", () => {
   it("names the prefix at the quota, but not to a user who may not read it, nor in the report", () =>
@@ -45,6 +47,7 @@ describe("quorate ctl doctor", () => {
       const guest = await doctor([...anonymous, "--user=guest:other"]);
       assert.match(JSON.stringify(guest.findings), /NOSPACE/);
       assert.doesNotMatch(JSON.stringify(guest), /payroll/);
+      assertUnchecked(guest, ["growth"], /recent writes of m0 could not be read/);
       const nobody = await command(["ctl", "doctor", ...anonymous]);
       assert.deepEqual(
         [nobody.stdout, nobody.stderr],
@@ -52,16 +55,32 @@ describe("quorate ctl doctor", () => {
       );
     }));
 
-  it("says that a member has never started, and not that it hangs", () =>
-    withMembers(1, [], async (cluster) => {
-      using closed = await refusingEndpoint();
-      const endpoints = `--endpoints=${cluster.endpoints}`;
-      const peerUrls = `--peer-urls=http://${closed.endpoint}`;
-      await command(["ctl", "member", "add", "new", "--learner", peerUrls, endpoints]);
-      const { findings } = await doctor([endpoints]);
-      const found = findings.find(({ kind }) => kind === "down");
-      assert.match(found?.cause ?? "", /^\w+ was added, but has never started\.$/);
-    }));
+  it("has a staged incident for each alert about members, or a reason why not", () => {
+    const staged = Object.values(GROUPS)
+      .flat()
+      .flatMap(({ incidents }) => incidents)
+      .flatMap(({ alerts = [] }) => alerts);
+    const covered = [...new Set(staged), ...Object.keys(UNSTAGED_ALERTS)].map(
+      (name) => `Quorate${name}`,
+    );
+    const shipped = new Set(readRules().map(({ alert }) => alert));
+    assert.deepEqual(covered.toSorted(), [...shipped].toSorted());
+  });
+
+  it("causes no warnings with its own calls, however long they take", () =>
+    withMembers(
+      2,
+      ["--warning-unary-request-duration=1ms", "--election-timeout=5000"],
+      async (cluster) => {
+        const flags = [`--endpoints=${cluster.endpoints}`];
+        await withClient(cluster.member(0), (client) => putMany(client, "k", 64, 256 * 1024));
+        assert.match((await doctor(flags)).findings.at(-1)?.cause ?? "", /have the same data/);
+        const { stdout } = await command(["ctl", "events", ...flags]);
+        const logs = cluster.members.map(({ logFile }) => readFileSync(logFile, "utf8")).join("");
+        assert.match(stdout, /slow calls? .*KV\/Put/);
+        assert.doesNotMatch(stdout + logs, /HashKV|Events\/List|Usage\//);
+      },
+    ));
 
   it("finds a problem if no member answers, and says if it cannot write the report", async () => {
     using folder = scratch();

@@ -37,6 +37,8 @@ export interface ClusterOptions {
   readonly tls?: Pki;
   /** Serves HTTP on a separate port. */
   readonly httpApart?: boolean;
+  /** Where the cluster's folder is made, instead of the system's folder for temporary files. */
+  readonly parent?: string;
 }
 
 /** The exit code, or the signal that ended the process. Null if it never ran. */
@@ -203,7 +205,7 @@ export class Cluster implements AsyncDisposable {
 
   private constructor(options: ClusterOptions, ports: readonly number[]) {
     this.product = options.product;
-    this.folder = mkdtempSync(join(tmpdir(), `conformance-${options.product}-`));
+    this.folder = mkdtempSync(join(options.parent ?? tmpdir(), `conformance-${options.product}-`));
     this.#flagsOf = options.flagsOf ?? (() => []);
     this.tls = options.tls ?? null;
     this.#flags = [...(options.flags ?? []), ...(this.tls?.flags ?? [])];

@@ -20,18 +20,37 @@ export function named({ findings }: Pick<Diagnosis, "findings">): string[] {
     .map(({ severity, kind, member }) => `${severity} ${kind} ${member ?? "-"}`);
 }
 
+export function isAbout(finding: Finding, member: string | RegExp | null): boolean {
+  return member instanceof RegExp ? member.test(finding.member ?? "") : finding.member === member;
+}
+
+/** Each subject must be listed as not checked for this reason, and not as in order. */
+export function assertUnchecked(
+  { findings, notChecked }: Diagnosis,
+  subjects: readonly string[],
+  reason: RegExp,
+): void {
+  const summary = findings.at(-1)?.cause ?? "";
+  const fine = /Nothing found in: ([^.]*)/.exec(summary)?.[1]?.split(", ") ?? [];
+  for (const subject of subjects) {
+    const isListed = notChecked.some((one) => one.subject === subject && reason.test(one.reason));
+    assert.ok(isListed && !fine.includes(subject), `${subject}: ${summary}`);
+    assert.match(summary, new RegExp(`Not checked: [^(]*${subject}`));
+  }
+}
+
 /** Asks until there is such a finding, and `isComplete` accepts it: members take a few seconds to notice a fault. */
 export async function awaitFinding(
   args: readonly string[],
   kind: FindingKind,
-  member: string | null,
+  member: string | RegExp | null,
   isComplete: (finding: Finding) => boolean = () => true,
 ): Promise<Finding & { readonly verdict: Verdict }> {
   const endMs = performance.now() + 40_000;
   for (;;) {
     const verdict = await doctor(args);
     const found = verdict.findings.find(
-      (one) => one.kind === kind && one.member === member && isComplete(one),
+      (one) => one.kind === kind && isAbout(one, member) && isComplete(one),
     );
     if (found !== undefined) return { ...found, verdict };
     assert.ok(

@@ -16,6 +16,10 @@ const INDENT = " ".repeat("PROBLEM  ".length);
 const FLAGS = {
   since: momentFlag("since", "24h", "look back to this time"),
   quick: flag.boolean(false, "do not compare the members' data, for which each reads its store"),
+  full: flag.boolean(
+    false,
+    "also compare stores above 1 GiB, and scan an etcd that is nearly full",
+  ),
   report: flag.text(null, "also write the findings and their evidence, without keys or values", {
     placeholder: "FILE",
   }),
@@ -35,6 +39,7 @@ export const DOCTOR_COMMAND: CtlCommand = command({
   run: async (ctl) => {
     const { report: file, disk } = ctl.flags;
     if (file === "" || disk === "") throw badArgs(`--${file === "" ? "report" : "disk"} is empty`);
+    if (ctl.flags.quick && ctl.flags.full) throw badArgs("use either --quick or --full");
     const { diagnosis, shareable } = await (disk === null ? ofCluster(ctl) : ofDisk(ctl, disk));
     showReport(ctl, diagnosis, (width) => findingsText(diagnosis.findings, Date.now(), width));
     if (file !== null) await writeReport(file, shareable);
@@ -52,7 +57,7 @@ async function ofCluster(ctl: Context<typeof FLAGS>): Promise<Examined> {
   const { examine } = await import("../../../src/reports/doctor.ts");
   return await examine(await ctl.client(), {
     sinceUnixMs: ctl.flags.since,
-    readsAllData: !ctl.flags.quick,
+    depth: ctl.flags.quick ? "quick" : ctl.flags.full ? "full" : "usual",
     tls: tlsOf(ctl.flags, await ctl.endpoints()),
     signal: ctl.io.signal,
   });

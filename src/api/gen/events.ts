@@ -217,18 +217,23 @@ export interface MemberEvent {
   ttlSeconds: number;
   keys: number;
   revision: number;
+  /** All calls of clients during an episode of slow calls; 0 from earlier releases. */
+  allCalls: number;
   /** For the part of the member that has recorded the event. Events.List never sends it. */
   detail: Uint8Array;
 }
 
 export function memberEvent(init: Partial<MemberEvent> | null = null): MemberEvent {
-  const m: MemberEvent = { sequence: 0, unixMs: 0, kind: "", cause: "", durationMs: 0, isOngoing: false, count: 0, worstMs: 0, worstUnixMs: 0, totalMs: 0, peer: 0n, formerLeader: 0n, term: 0, bytes: 0, limitBytes: 0, percent: 0, method: "", lastSeenUnixMs: 0, isSummary: false, version: "", address: "", user: "", leaseId: 0n, ttlSeconds: 0, keys: 0, revision: 0, detail: EMPTY };
+  const m: MemberEvent = { sequence: 0, unixMs: 0, kind: "", cause: "", durationMs: 0, isOngoing: false, count: 0, worstMs: 0, worstUnixMs: 0, totalMs: 0, peer: 0n, formerLeader: 0n, term: 0, bytes: 0, limitBytes: 0, percent: 0, method: "", lastSeenUnixMs: 0, isSummary: false, version: "", address: "", user: "", leaseId: 0n, ttlSeconds: 0, keys: 0, revision: 0, allCalls: 0, detail: EMPTY };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberEvent(w: Writer, m: MemberEvent): void {
   if (m.detail.length > 0) {
     w.bytes(242, m.detail);
+  }
+  if (m.allCalls !== 0) {
+    w.int(216, m.allCalls);
   }
   if (m.revision !== 0) {
     w.int(208, m.revision);
@@ -316,7 +321,7 @@ export function encodeMemberEvent(m: MemberEvent): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberEvent: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 30]);
+const KNOWN_MemberEvent: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 30]);
 
 export function mergeMemberEvent(r: Reader, m: MemberEvent): MemberEvent {
   while (r.at < r.end) {
@@ -426,6 +431,10 @@ export function mergeMemberEvent(r: Reader, m: MemberEvent): MemberEvent {
         m.revision = r.int64();
         break;
       }
+      case 216: {
+        m.allCalls = r.int64();
+        break;
+      }
       case 242: {
         m.detail = r.bytes();
         break;
@@ -463,14 +472,29 @@ export interface MemberVitals {
   traffic: TrafficVitals | null;
   /** A name in src/api/impairments.ts while the member is impaired, else empty. */
   impairment: string;
+  /**
+   * Missing from earlier releases, which also record none of the events "following", "secondWriter", "backlog",
+   * "invalidTlsFiles", and "damageFound".
+   */
+  limits: LimitVitals | null;
+  /** The cluster follows another one, or asks whether the one at --follow-endpoints takes writes. */
+  hasOtherCluster: boolean;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "" };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.hasOtherCluster) {
+    w.bool(128, m.hasOtherCluster);
+  }
+  if (m.limits !== null) {
+    const before = w.size;
+    appendLimitVitals(w, m.limits);
+    w.wrap(122, before);
+  }
   if (m.impairment !== "") {
     w.string(114, m.impairment);
   }
@@ -531,7 +555,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -605,6 +629,16 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
         m.impairment = r.string();
         break;
       }
+      case 122: {
+        const outer = r.enter();
+        m.limits = mergeLimitVitals(r, (m.limits) ?? limitVitals());
+        r.leave(outer);
+        break;
+      }
+      case 128: {
+        m.hasOtherCluster = r.bool();
+        break;
+      }
       default:
         r.skip(tag, KNOWN_MemberVitals);
     }
@@ -614,6 +648,66 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
 
 export function decodeMemberVitals(buffer: Uint8Array, start = 0, end: number = buffer.length): MemberVitals {
   return mergeMemberVitals(openReader(buffer, start, end), memberVitals());
+}
+
+export interface LimitVitals {
+  /** File descriptors; both 0 if the system does not report them. */
+  openFiles: number;
+  openFilesMax: number;
+  /** Of clients. `TrafficVitals` has the number that are open. */
+  connectionsMax: number;
+}
+
+export function limitVitals(init: Partial<LimitVitals> | null = null): LimitVitals {
+  const m: LimitVitals = { openFiles: 0, openFilesMax: 0, connectionsMax: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendLimitVitals(w: Writer, m: LimitVitals): void {
+  if (m.connectionsMax !== 0) {
+    w.int(24, m.connectionsMax);
+  }
+  if (m.openFilesMax !== 0) {
+    w.int(16, m.openFilesMax);
+  }
+  if (m.openFiles !== 0) {
+    w.int(8, m.openFiles);
+  }
+}
+
+export function encodeLimitVitals(m: LimitVitals): Uint8Array {
+  const w = openWriter();
+  appendLimitVitals(w, m);
+  return w.finish();
+}
+
+const KNOWN_LimitVitals: ReadonlySet<number> = new Set([1, 2, 3]);
+
+export function mergeLimitVitals(r: Reader, m: LimitVitals): LimitVitals {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.openFiles = r.int64();
+        break;
+      }
+      case 16: {
+        m.openFilesMax = r.int64();
+        break;
+      }
+      case 24: {
+        m.connectionsMax = r.int64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_LimitVitals);
+    }
+  }
+  return m;
+}
+
+export function decodeLimitVitals(buffer: Uint8Array, start = 0, end: number = buffer.length): LimitVitals {
+  return mergeLimitVitals(openReader(buffer, start, end), limitVitals());
 }
 
 export interface PeerVitals {
@@ -717,21 +811,30 @@ export interface DiskVitals {
   writeWorstMicros: number;
   /** For how long a write of the WAL has been in progress; 0 for less than a heartbeat interval. */
   hangingMs: number;
-  /** Of the data directory's file system; both 0 if it does not tell. */
+  /** Of the data directory's file system; both 0 if it does not report them. */
   freeBytes: number;
   totalBytes: number;
   /** Writes are rejected for lack of disk space. */
   isFull: boolean;
   /** What counts toward the quota; 0 from earlier releases, where the size of the files does. */
   quotaUsedBytes: number;
+  /** The median of the last small writes of the WAL within ten minutes, and how many those are; 0 from earlier releases. */
+  writeMedianMicros: number;
+  medianWrites: number;
 }
 
 export function diskVitals(init: Partial<DiskVitals> | null = null): DiskVitals {
-  const m: DiskVitals = { writes: 0, writeMeanMicros: 0, writeWorstMicros: 0, hangingMs: 0, freeBytes: 0, totalBytes: 0, isFull: false, quotaUsedBytes: 0 };
+  const m: DiskVitals = { writes: 0, writeMeanMicros: 0, writeWorstMicros: 0, hangingMs: 0, freeBytes: 0, totalBytes: 0, isFull: false, quotaUsedBytes: 0, writeMedianMicros: 0, medianWrites: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendDiskVitals(w: Writer, m: DiskVitals): void {
+  if (m.medianWrites !== 0) {
+    w.int(80, m.medianWrites);
+  }
+  if (m.writeMedianMicros !== 0) {
+    w.int(72, m.writeMedianMicros);
+  }
   if (m.quotaUsedBytes !== 0) {
     w.int(64, m.quotaUsedBytes);
   }
@@ -764,7 +867,7 @@ export function encodeDiskVitals(m: DiskVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_DiskVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8]);
+const KNOWN_DiskVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
 
 export function mergeDiskVitals(r: Reader, m: DiskVitals): DiskVitals {
   while (r.at < r.end) {
@@ -800,6 +903,14 @@ export function mergeDiskVitals(r: Reader, m: DiskVitals): DiskVitals {
       }
       case 64: {
         m.quotaUsedBytes = r.int64();
+        break;
+      }
+      case 72: {
+        m.writeMedianMicros = r.int64();
+        break;
+      }
+      case 80: {
+        m.medianWrites = r.int64();
         break;
       }
       default:

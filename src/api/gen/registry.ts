@@ -1285,6 +1285,7 @@ export const MESSAGES: Readonly<Record<string, AnyMessage>> = {
     {"name":"bytes","property":"bytes","number":7,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"inner","property":"inner","number":8,"type":"bytes","typeName":null,"repeated":false,"id":false,"oneof":null},
     {"name":"lead","property":"lead","number":9,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
+    {"name":"rejected","property":"rejected","number":10,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},
   ]),
   UsageCount: defineMessage("quorate.UsageCount", usageCount, encodeUsageCount, decodeUsageCount, [
     {"name":"unix_ms","property":"unixMs","number":1,"type":"int64","typeName":null,"repeated":false,"id":false,"oneof":null},

@@ -1,12 +1,12 @@
 /** What each kind of fault does to clients, and what to do about it. A rule that knows more says so itself. */
 import type { FaultKind } from "./fault.ts";
 
-const WAITS = "Calls to it wait meanwhile, and all writes do if it leads.";
+const WAITS = "Calls to this member wait. If it is the leader, all writes wait.";
 
 export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy: string]>> = {
   down: [
     "The cluster tolerates one failure less.",
-    "Start it, or find out why it has stopped: its last log line says. If its disk is lost, replace the member (docs/recovery.md).",
+    "Read its last log line to see why it stopped, and start it. If its disk is lost, replace the member (docs/recovery.md).",
   ],
   unreachable: [
     "Clients may not reach it either.",
@@ -28,7 +28,7 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   stuck: [WAITS, "Restart it, and check its disk."],
   throttled: [WAITS, "Raise its CPU limit, or remove the limit and keep the request."],
   slowDisk: [
-    "Writes through it wait for that disk, and all writes do if a majority needs it.",
+    "Writes through this member wait for its disk. If the majority needs this member, all writes wait.",
     "Find what else uses the disk, or give the WAL a faster one (--wal-dir). `quorate ctl doctor --disk=DIR` measures a disk.",
   ],
   slowNetwork: [
@@ -53,7 +53,15 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   ],
   quota: [
     "At the quota, the cluster rejects puts and new leases.",
-    "Delete what is not needed, compact, defragment, and disarm the alarm, or raise --quota-backend-bytes (docs/disk-space.md).",
+    "Delete what is not needed, compact, and defragment, or raise --quota-backend-bytes (docs/disk-space.md).",
+  ],
+  prefixLimit: [
+    "At its limit, a prefix gets no new or clearly larger keys. Deletes and other prefixes still work.",
+    "Stop the client that fills it and delete its keys, or raise the limit in --prefix-limits (docs/disk-space.md).",
+  ],
+  fragmented: [
+    "The unused space counts toward its quota.",
+    "Run `quorate ctl defrag` for one member at a time. An etcd member serves nothing meanwhile.",
   ],
   diskFull: [
     "With a full disk, a member rejects puts and new leases.",
@@ -77,14 +85,38 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   ],
   differs: [
     "Clients get different answers from different members.",
-    "Replace or rebuild a member that differs from the majority; without a majority, restore a snapshot (docs/recovery.md).",
+    "Replace or rebuild the member that differs from the majority. If no majority agrees, restore a snapshot (docs/recovery.md).",
   ],
   frozen: [
     "It rejects writes.",
-    "Move its clients to the other cluster. Do not disarm the alarm: both clusters would take writes (docs/standby.md).",
+    "Move its clients to the other cluster, which this one can follow with `quorate ctl follow begin`. Do not disarm the alarm, or both clusters would accept writes (docs/standby.md).",
+  ],
+  following: [
+    "Its data is out of date. If it had to take over now, the latest writes would be lost.",
+    "Start the followed cluster, or correct --follow-endpoints, --follow-user, and the password and certificate files (docs/standby.md).",
+  ],
+  secondWriter: [
+    "Their data drifts apart, and one of them will lose its writes.",
+    "Stop one of the two clusters, and move its clients to the other (docs/standby.md).",
+  ],
+  overloaded: [
+    'Writes wait, and can fail with "too many requests".',
+    "Slow down the clients that write most.",
+  ],
+  slowWatcher: [
+    "Its client sees old data. The watch is canceled when its revision is compacted.",
+    "Restart that client, or make it read faster. `quorate ctl watchers` lists all watchers.",
+  ],
+  connections: [
+    "At the limit, it closes new connections.",
+    "Stop the client that leaks connections, which `ss -tn` shows on the member's machine. Or raise the limit on open files (LimitNOFILE, ulimit -n).",
+  ],
+  slowCalls: [
+    "Clients wait, and no fault of a member explains it.",
+    "Make those calls smaller or fewer. The member's log describes each slow request (docs/troubleshooting.md).",
   ],
   heavyCaller: [
-    "Other clients share the member with it.",
+    "Other clients of this member wait for it.",
     "Slow that client down, or have it read in pages and watch instead of polling.",
   ],
   failedCalls: [
@@ -93,7 +125,7 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   ],
   rejectedConnections: [
     "Those clients or peers are not served.",
-    "The member's log names their addresses and the reason.",
+    "The member's log names their addresses and the reason. Correct their certificates, or stop them.",
   ],
   leasesEnded: [
     "Their keys were deleted, and their holders lost locks and leaderships.",

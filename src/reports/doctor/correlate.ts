@@ -2,6 +2,7 @@
 import { API_ERRORS } from "../../api/api-errors.ts";
 import { isClusterFault } from "../../api/lease-ends.ts";
 import { span } from "../../base/time-text.ts";
+import { callText, errorText, phaseText } from "../event-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 import {
@@ -36,6 +37,7 @@ export interface Incident extends Fault {
 const SLACK_MS = 1_500;
 /** A call fails by its timeout, some seconds after the fault. */
 const TIMEOUT_MS = 8_000;
+const SLOW_CALLS = { count: 20, ms: 8_000, share: 0.1 };
 const LEADER_LOSSES: ReadonlySet<string> = new Set([
   "leaderGone",
   "leaderSilent",
@@ -63,7 +65,14 @@ const SERVER_ERRORS: ReadonlySet<string> = new Set([
 ]);
 
 const ABSENT: readonly FaultKind[] = ["down", "crashed", "restarted", "paused", "partition"];
-const SLOW: readonly FaultKind[] = ["stuck", "slowDisk", "throttled", "memory", "heavyCaller"];
+const SLOW: readonly FaultKind[] = [
+  "stuck",
+  "slowDisk",
+  "throttled",
+  "memory",
+  "heavyCaller",
+  "overloaded",
+];
 /** What can cost a leader its office or make calls wait, the most likely first. */
 const SUSPECTS: readonly FaultKind[] = [
   "noQuorum",
@@ -76,7 +85,7 @@ const SUSPECTS: readonly FaultKind[] = [
 ];
 /** Errors that only these faults cause. */
 const CAUSES_OF_ERRORS: ReadonlyMap<string, readonly FaultKind[]> = new Map([
-  ["noSpace", ["diskFull", "quota"]],
+  ["noSpace", ["diskFull", "prefixLimit", "quota"]],
   ["corrupt", ["frozen", "differs"]],
 ]);
 
@@ -107,9 +116,16 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
     const waited = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
     const found = suspectsNear(waited).find((one) => harms(one, event, waited));
     if (found !== undefined) found.harms.push(event);
-    else if (event.kind !== "slowCalls") add(byItself(event, period)).harms.push(event);
+    else if (event.kind !== "slowCalls" || isWidespread(event))
+      add(byItself(event, period)).harms.push(event);
   }
   return incidents;
+}
+
+/** On a busy machine, one stall makes all calls in progress slow. So they must be many, for a while, and a part of all calls. */
+export function isWidespread({ count, allCalls, durationMs }: ShownEvent): boolean {
+  const isLarge = count >= SLOW_CALLS.count && durationMs >= SLOW_CALLS.ms;
+  return isLarge && allCalls > 0 && count >= allCalls * SLOW_CALLS.share;
 }
 
 function incidentOf(fault: Fault): Incident {
@@ -202,7 +218,8 @@ function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
   const { kind, member, severity, elections } = incident;
   const only = event.kind === "failedCalls" ? CAUSES_OF_ERRORS.get(event.cause) : undefined;
   if (only !== undefined) {
-    const isThere = kind !== "diskFull" || (member === event.member && severity === "problem");
+    const isFull = severity === "problem" || kind === "prefixLimit";
+    const isThere = isFull && (kind !== "diskFull" || member === event.member);
     return only.includes(kind) && isThere && overlaps(incident, period, SLACK_MS);
   }
 
@@ -211,7 +228,13 @@ function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
     fromMs: period.fromMs - (event.kind === "failedCalls" ? TIMEOUT_MS : 0),
   };
   if (elections.some((election) => overlaps(election, waited, SLACK_MS))) return true;
+  // A standby that cannot reach its primary fails linearizable reads.
+  if (kind === "following")
+    return event.kind !== "leaseEnded" && overlaps(incident, waited, SLACK_MS);
   if (!SUSPECTS.includes(kind) || !overlaps(incident, waited, SLACK_MS)) return false;
+  // A restart or a short burst does not explain calls that stay slow long after it.
+  const isOutlasted = !incident.isOngoing && period.untilMs > incident.untilMs + TIMEOUT_MS;
+  if (severity === null && isOutlasted && isWidespread(event)) return false;
   if (kind === "heavyCaller" && event.kind === "slowCalls")
     // The other phases wait for disks and peers.
     return member === event.member && event.cause !== "log" && event.cause !== "replicate";
@@ -225,7 +248,7 @@ function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
 }
 
 function byItself(event: ShownEvent, period: Period): Fault {
-  const { member, cause: why, count, durationMs, method } = event;
+  const { member, cause: why, count, durationMs } = event;
   if (event.kind === "leaseEnded") {
     const slow = why === "serverSlow" ? "the cluster was too slow" : "their member was lost";
     const reason = why === "leaderLost" ? "there was no leader" : slow;
@@ -238,7 +261,12 @@ function byItself(event: ShownEvent, period: Period): Fault {
       cause,
     };
   }
-  const first = method && `, first ${method}`;
-  const cause = `${member} failed ${counted(count, "call")} in ${span(durationMs)} with the error ${why}${first}.`;
+  const calls = `${counted(count, "call")} to ${member}`;
+  const first = event.method && ` The first was ${callText(event)}.`;
+  if (event.kind === "slowCalls") {
+    const cause = `${calls} took up to ${span(event.worstMs)}, mostly ${phaseText(why)}.${first}`;
+    return { ...period, kind: "slowCalls", member, severity: "warning", cause, weight: count };
+  }
+  const cause = `${calls} failed with ${errorText(why)} in ${span(durationMs)}.${first}`;
   return { ...period, kind: "failedCalls", member, severity: null, cause, weight: count };
 }

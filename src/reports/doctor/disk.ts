@@ -8,6 +8,7 @@ import { codeOf, QuorateError } from "../../base/errors.ts";
 import { span } from "../../base/time-text.ts";
 import type { Finding } from "../doctor-report.ts";
 import { printable, type Report } from "../report.ts";
+import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
 import { inOrder } from "./judge.ts";
 import { counted } from "./words.ts";
 
@@ -16,9 +17,6 @@ const BLOCK_BYTES = 4096;
 /** Each of the two measurements ends at its bound or after its time, whichever comes first. */
 const LARGE = { writes: 32, ms: 2_000 };
 const SMALL = { writes: 2_000, ms: 5_000 };
-/** etcd recommends a 99th percentile below 10 ms. At 100 ms a write takes a whole heartbeat interval. */
-const WRITE_WARNING_MS = 10;
-const WRITE_PROBLEM_MS = 100;
 const BYTES_PER_SECOND_MIN = 10 * MIB;
 /** For the default quota: see docs/disk-space.md. */
 const FREE_BYTES_MIN = 5 * 1024 * MIB;

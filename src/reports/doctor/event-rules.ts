@@ -2,6 +2,7 @@
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
+import { ADVICE } from "./advice.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, overlaps, joined, type Period, periodOf, runsOf } from "./fault.ts";
 import { indexByTime, type Near } from "./time-index.ts";
@@ -14,6 +15,7 @@ const WAITS_MS = 3_000;
 const WAITS_SHARE = 0.4;
 /** Commits of the store run in the background. */
 const LONG_COMMIT_MS = 10_000;
+const REPEATED_PAUSES = 3;
 const THROTTLED_PERCENT = 50;
 const HEAVY_PERCENT = 50;
 const CLOCK_JUMP_MS = 5_000;
@@ -102,7 +104,7 @@ function start(event: ShownEvent, evidence: Indexed): Found {
     kind: "crashed",
     severity: "problem",
     cause: `${cause} It probably ran out of memory: it had ${size(full.bytes)} of its limit of ${size(full.limitBytes)}.`,
-    remedy: "Raise its memory limit, or delete keys and compact (docs/disk-space.md).",
+    remedy: ADVICE.memory[1],
   };
 }
 
@@ -142,17 +144,25 @@ function slowDisk(event: ShownEvent): Found {
 function stall(event: ShownEvent, evidence: Indexed): Found {
   const { member } = event;
   const base = { severity: severityOfWaits(event), weight: event.totalMs, worstMs: event.worstMs };
-  const still = `${member} stood still ${howLong(event)}`;
+  const still = `${member} stalled ${howLong(event)}`;
   switch (event.cause) {
     case "disk":
       return { ...base, kind: "slowDisk", cause: `${still}, waiting for its disk.` };
     case "throttled":
       return { ...base, kind: "throttled", cause: `${still}, throttled by its CPU limit.` };
     case "starved":
-      return { ...base, kind: "stalled", cause: `${still}: other processes had the CPUs.` };
+      // Any shared machine has a long wait now and then. It still counts if it explains an election.
+      if (event.totalMs < WAITS_MS) base.severity = null;
+      return {
+        ...base,
+        kind: "stalled",
+        cause: `${still}, because other processes were using the CPUs.`,
+      };
     case "paused": {
       const cause = `${member} was paused or blocked ${howLong(event)}.`;
-      return { ...base, kind: "paused", isOngoing: false, cause };
+      // It answers, so a single pause is over.
+      const isOngoing = event.count >= REPEATED_PAUSES && periodOf(event, evidence).isOngoing;
+      return { ...base, kind: "paused", isOngoing, cause };
     }
     default: {
       const callers = during(evidence, member, "heavyCaller", periodOf(event, evidence));
@@ -205,7 +215,7 @@ function callsOf(event: ShownEvent): string {
   const { member, address, user, method, count, bytes, durationMs, percent } = event;
   const who = `${address === "" ? "A client" : `The client at ${address}`}${user && ` (user ${user})`}`;
   const what = `${counted(count, "call")}${method && `, such as ${method},`} with ${size(bytes)}`;
-  return `${who} made ${what} in ${span(durationMs)}: up to ${percent}% of the load of ${member}.`;
+  return `${who} made ${what} in ${span(durationMs)}. That was up to ${percent}% of the load of ${member}.`;
 }
 
 function diskSpace(event: ShownEvent, evidence: Evidence): Found | null {
@@ -216,7 +226,7 @@ function diskSpace(event: ShownEvent, evidence: Evidence): Found | null {
     const cause = `The disk of ${member} is nearly full, with ${free}.`;
     return isOngoing ? { kind: "diskFull", severity: "warning", cause } : null;
   }
-  const cause = `The disk of ${member} ${isOngoing ? "has been" : "was"} full for ${span(durationMs)}.`;
+  const cause = `The disk of ${member} ${isOngoing ? "is full" : `was full for ${span(durationMs)}`}.`;
   return { kind: "diskFull", severity: "problem", cause, weight: 1 + durationMs };
 }
 
@@ -259,5 +269,6 @@ function rejectedConnections({ member, cause: why, count, durationMs }: ShownEve
       ? "too many were open"
       : `TLS failed on its port for ${why === "peerTls" ? "peers" : "clients"}`;
   const cause = `${member} rejected ${counted(count, "connection")} in ${span(durationMs)}: ${reason}.`;
-  return { kind: "rejectedConnections", severity: "warning", cause, weight: count };
+  const found = { kind: "rejectedConnections", severity: "warning", cause, weight: count } as const;
+  return why === "limit" ? { ...found, remedy: ADVICE.connections[1] } : found;
 }

@@ -4,13 +4,31 @@ import type { ShownEvent, ShownVitals } from "../events-report.ts";
 export interface Evidence {
   readonly unixMs: number;
   readonly sinceUnixMs: number;
-  /** If no member tells who the members are, these are the given endpoints. */
+  /** If no member returns the member list, these are the given endpoints. */
   readonly members: readonly MemberEvidence[];
   readonly alarms: readonly Alarm[];
   /** Of all members, oldest first. They begin a little before `sinceUnixMs`, since a cause precedes its effects. */
   readonly events: readonly ShownEvent[];
   /** Null if the members were not compared. */
   readonly hashes: Hashes | null;
+  /** Why the data of some or all voters was not compared; null if it was, or if there is only one. */
+  readonly uncompared: string | null;
+  /** Null if no member was asked, because none counts the writes. */
+  readonly growth: Growth | null;
+}
+
+export interface Growth {
+  /** Every member that counts the writes has answered. */
+  readonly isComplete: boolean;
+  /** Until a member reaches its quota; null if the store does not grow steadily. */
+  readonly fullInMs: number | null;
+  readonly limits: readonly LimitUse[];
+}
+
+/** Of a prefix with a size limit. */
+export interface LimitUse {
+  readonly usedBytes: number;
+  readonly limitBytes: number;
 }
 
 export interface MemberEvidence {
@@ -33,7 +51,7 @@ export interface Status {
   readonly appliedIndex: number;
   readonly storeBytes: number;
   readonly usedBytes: number;
-  /** 0 if there is none, or the member does not tell. */
+  /** 0 if there is none, or the member does not report it. */
   readonly quotaBytes: number;
 }
 
@@ -44,6 +62,8 @@ export interface Readings {
   readonly links: readonly Link[];
   readonly certificates: readonly { readonly use: string; readonly notAfterUnixMs: number }[];
   readonly isDiskFull: boolean;
+  /** The median of recent writes of the WAL. From metrics, a lower bound of it since the process started. */
+  readonly usualWrite: { readonly ms: number; readonly samples: number };
   /** Only from metrics, which count since the process started and do not tell when something happened. */
   readonly totals: Totals | null;
 }
@@ -53,8 +73,8 @@ export interface Link {
   readonly isConnected: boolean;
   /** For how long it has been connected, or not; null if that is not known. */
   readonly stateMs: number | null;
-  /** A round trip takes at least so long, even while both members are idle; 0 if that is not known. */
-  readonly roundTripMs: number;
+  /** A round trip takes at least so long, even while both members are idle; null if too few were measured. */
+  readonly roundTripMs: number | null;
 }
 
 export interface Totals {

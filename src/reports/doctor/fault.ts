@@ -20,12 +20,14 @@ export interface Fault extends Period {
   /** Instead of those of its kind. */
   readonly effect?: string;
   readonly remedy?: string;
-  /** Among repetitions, the heaviest is the one that is told. */
+  /** Among repetitions, the heaviest is the one that is described. */
   readonly weight?: number;
   /** Of an episode of waits: the longest one. */
   readonly worstMs?: number;
   /** It was seen just now, and may have begun long before `fromMs`. */
   readonly isUndated?: boolean;
+  /** Whether another fault probably causes it. Without this, its kind decides. */
+  readonly isSymptom?: boolean;
 }
 
 /** A member keeps an episode open for a while in case it goes on. */
@@ -35,6 +37,14 @@ const QUIET_MS = 5_000;
 export function now({ unixMs }: Evidence, forMs: number | null = null): Period & Partial<Fault> {
   const fromMs = unixMs - (forMs ?? 0);
   return { fromMs, untilMs: unixMs, isOngoing: true, isUndated: forMs === null };
+}
+
+/** The period of an alarm that is raised now. */
+export function sinceRaised(evidence: Evidence, type: string): ReturnType<typeof now> {
+  const raised = evidence.events.findLast(
+    ({ kind, cause }) => kind === "alarmRaised" && cause === type,
+  );
+  return now(evidence, raised === undefined ? null : evidence.unixMs - raised.unixMs);
 }
 
 export function periodOf(event: ShownEvent, { unixMs }: Evidence): Period {

@@ -8,15 +8,17 @@ import type { EventsReport, ShownEvent, ShownVitals } from "../events-report.ts"
 import { readEvents } from "../events.ts";
 import { type ReachedMember, type Survey, surveyMembers, whyUntold } from "../members.ts";
 import { idText, printable, type Report } from "../report.ts";
-import type { Alarm, Evidence, Hashes, MemberEvidence, Readings, Status } from "./evidence.ts";
+import type { WritersReport } from "../writers-report.ts";
+import { readWriters } from "../writers.ts";
+import { CLOSES_AT_ONCE, closesAtOnce } from "./closing.ts";
+import type { Alarm, Evidence, Growth, MemberEvidence, Readings, Status } from "./evidence.ts";
+import { compareHashes } from "./hashes.ts";
 import { memberIdOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics.ts";
-import { list } from "./words.ts";
 
 /** A cause may end this long before its last effect does. */
 const CAUSES_BEFORE_MS = 60_000;
 /** A younger link has had only a few round trips, and those while a member was starting. */
 const YOUNG_LINK_MS = 10_000;
-const HASH_TIMEOUT_MS = 30_000;
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)|alarm:\s*(CORRUPT)/;
 
 export interface GatherOptions {
@@ -24,12 +26,17 @@ export interface GatherOptions {
   readonly signal?: AbortSignal | undefined;
   /** Those of the client. They are needed to read the metrics of etcd and of older releases. */
   readonly tls?: TlsOptions | undefined;
-  /** Allows what reads a whole store: comparing the members' hashes, and counting the keys of an etcd that is nearly full. */
-  readonly readsAllData?: boolean | undefined;
+  /**
+   * What may read a whole store. "quick", the default, is nothing. "usual" compares the hashes of stores that are not large. "full"
+   * compares any, and also counts the keys of an etcd that is nearly full.
+   */
+  readonly depth?: "quick" | "usual" | "full" | undefined;
 }
 
 export interface Gathered extends Report {
   readonly evidence: Evidence;
+  /** It has prefixes, which the evidence must not. Null if no member counts the writes. */
+  readonly writers: WritersReport | null;
 }
 
 /** Rejects if the members reject the user. */
@@ -41,7 +48,12 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   } catch (thrown) {
     const { code } = toClientError(thrown);
     if (code !== "unavailable" && code !== "deadlineExceeded") throw thrown;
-    return await gatherWithoutLogin(client, options, whyUntold(thrown));
+    const isClosing = (await Promise.all(client.endpoints.map(closesAtOnce))).every(Boolean);
+    return await gatherWithoutLogin(
+      client,
+      options,
+      isClosing ? CLOSES_AT_ONCE : whyUntold(thrown),
+    );
   }
   signal?.throwIfAborted();
   const names = new Map(
@@ -63,19 +75,41 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
       return { ...known, status, readings: readingsOf(scraped, names) };
     }
     const why = typeof scraped === "string" ? scraped : "another member answers at its address";
-    gaps.push(`${name} does not tell its metrics: ${why}.`);
+    gaps.push(`Could not get metrics from ${name}: ${why}.`);
     return { ...known, readings: null };
   });
-  const members = [
-    ...(await Promise.all(reached)),
-    ...survey.unreached.map(({ label, isLearner, reason }) => silent(label, reason, isLearner)),
-  ];
+  const unreached = survey.unreached.map(async ({ label, isLearner, reason, clientUrls }) => {
+    const isClosing = await closesAtOnce(client.usableUrls(clientUrls)[0]);
+    return silent(label, isClosing ? CLOSES_AT_ONCE : reason, isLearner);
+  });
+  const members = [...(await Promise.all(reached)), ...(await Promise.all(unreached))];
   const unixMs = Date.now();
-  const hashes = options.readsAllData ? await readHashes(client, survey, signal, gaps) : null;
+  const writers = await readCounted(client, survey, record.vitals);
+  const compared = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
   const events = byCallersClock(record.events, record.vitals);
   const alarms = alarmsOf(survey, names);
-  return { evidence: { unixMs, sinceUnixMs, members, alarms, events, hashes }, gaps };
+  const growth = writers && growthOf(writers);
+  const evidence = { unixMs, sinceUnixMs, members, alarms, events, growth, ...compared };
+  return { evidence, writers, gaps: [...gaps, ...(writers?.gaps ?? [])] };
+}
+
+/** Asks only the members that count the writes. The others have their gap already. */
+async function readCounted(
+  client: Client,
+  survey: Survey,
+  vitals: readonly ShownVitals[],
+): Promise<WritersReport | null> {
+  const reached = survey.reached.filter(({ id }) =>
+    vitals.some(({ memberId, limits }) => memberId === idText(id) && limits !== null),
+  );
+  if (reached.length === 0) return null;
+  return await readWriters(client, { survey: { reached, unreached: [] } });
+}
+
+function growthOf({ fullInMs, limits, gaps }: WritersReport): Growth {
+  const uses = limits.map(({ usedBytes, limitBytes }) => ({ usedBytes, limitBytes }));
+  return { isComplete: gaps.length === 0, fullInMs, limits: uses };
 }
 
 /** A password is checked by a quorum, and every call needs a user then. `/metrics` needs none. */
@@ -101,11 +135,19 @@ async function gatherWithoutLogin(
     return { name, isLearner: false, silence: null, status, readings, vitals: null };
   });
   const gap =
-    `The members do not tell their names, alarms, and events: ${why}. Only the metrics of the given endpoints were read. ` +
+    `Could not get the names, alarms, and events of the members: ${why}. Only the metrics of the given endpoints were read. ` +
     "Logging in with a password needs a quorum; a client certificate or --auth-jwt-token does not.";
   const { sinceUnixMs } = options;
+  const unseen = {
+    alarms: [],
+    events: [],
+    hashes: null,
+    uncompared: "the login failed",
+    growth: null,
+  };
   return {
-    evidence: { unixMs: Date.now(), sinceUnixMs, members, alarms: [], events: [], hashes: null },
+    evidence: { unixMs: Date.now(), sinceUnixMs, members, ...unseen },
+    writers: null,
     gaps: names.size === 0 ? [] : [gap],
   };
 }
@@ -144,11 +186,17 @@ function statusFrom({ id, status }: ReachedMember): Status {
 
 function readingsFrom(vitals: ShownVitals): Readings {
   const links = vitals.peers.map(({ name, isConnected, stateMs, roundTripLeastMicros }) => {
-    const roundTripMs = stateMs < YOUNG_LINK_MS ? 0 : roundTripLeastMicros / 1000;
+    const roundTripMs = stateMs < YOUNG_LINK_MS ? null : roundTripLeastMicros / 1000;
     return { peer: name, isConnected, stateMs, roundTripMs };
   });
   const { certificates, disk } = vitals;
-  return { clock: clockOf(vitals), links, certificates, isDiskFull: disk.isFull, totals: null };
+  // An earlier release has only the mean of the last seconds.
+  const usualWrite =
+    vitals.limits === null
+      ? { ms: disk.writeMeanMicros / 1000, samples: disk.writes }
+      : { ms: disk.writeMedianMicros / 1000, samples: disk.medianWrites };
+  const isDiskFull = disk.isFull;
+  return { clock: clockOf(vitals), links, certificates, isDiskFull, usualWrite, totals: null };
 }
 
 function clockOf(vitals: ShownVitals): NonNullable<Readings["clock"]> {
@@ -196,34 +244,4 @@ function alarmsOf({ reached }: Survey, names: ReadonlyMap<string, string>): Alar
     if (type === "NOSPACE") return [{ member, type: "nospace" }];
     return [isFreezeId(id) ? { member: null, type: "freeze" } : { member, type: "corrupt" }];
   });
-}
-
-/** At the newest revision that all of them have. */
-async function readHashes(
-  client: Client,
-  { reached }: Survey,
-  signal: AbortSignal | undefined,
-  gaps: string[],
-): Promise<Hashes | null> {
-  const asked = reached.filter(({ isLearner, status }) => !isLearner && status.leader !== 0n);
-  if (asked.length < 2) return null;
-  const revision = Math.min(...asked.map(({ status }) => status.header?.revision ?? 0));
-  const answers = await Promise.all(
-    asked.map(async ({ label: name, endpoint }) => {
-      const options = { endpoint, revision, signal, timeoutMs: HASH_TIMEOUT_MS };
-      try {
-        return [{ name, ...(await client.maintenance.hashKv(options)) }];
-      } catch (thrown) {
-        gaps.push(`${name} does not tell the hash of its data: ${whyUntold(thrown)}.`);
-        return [];
-      }
-    }),
-  );
-  const groups = Map.groupBy(answers.flat(), ({ compactRevision }) => compactRevision);
-  const [alike = [], ...others] = [...groups.values()].toSorted((a, b) => b.length - a.length);
-  const apart = others.flat().map(({ name }) => name);
-  if (apart.length > 0)
-    gaps.push(`The data of ${list(apart)} was not compared: a compaction came between.`);
-  if (alike.length < 2) return null;
-  return { revision, members: alike.map(({ name, hash }) => ({ name, hash })) };
 }

@@ -3,14 +3,18 @@ import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
 import type { Diagnosis, Finding } from "../doctor-report.ts";
 import { ADVICE } from "./advice.ts";
-import { correlate, type Election, type Incident } from "./correlate.ts";
+import { CLOSES_AT_ONCE } from "./closing.ts";
+import { correlate, type Election, type Incident, isWidespread } from "./correlate.ts";
+import { coverageOf } from "./coverage.ts";
 import { eventFaults } from "./event-rules.ts";
 import type { Evidence } from "./evidence.ts";
 import { type FaultKind, joined, runsOf, sum } from "./fault.ts";
 import { withImpairments } from "./impairment-rules.ts";
 import { linkFaults } from "./link-rules.ts";
+import { spaceFaults } from "./space-rules.ts";
+import { standingFaults } from "./standing-rules.ts";
 import { stateFaults } from "./state-rules.ts";
-import { counted, list } from "./words.ts";
+import { counted } from "./words.ts";
 
 /** Repetitions of a fault with shorter pauses between them are one finding. */
 const REPETITION_MS = 600_000;
@@ -23,32 +27,68 @@ const SLOW_CALLS = 20;
 const SLOW_CALLS_SHARE = 0.1;
 const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 
-/** `fill` is a sentence about what fills the store. */
-export function judge(evidence: Evidence, fill = ""): Diagnosis {
+/** Among what lasts, these are usually caused by something else. The most general come last. */
+const SYMPTOMS: readonly FaultKind[] = [
+  "stalled",
+  "slowNetwork",
+  "overloaded",
+  "behind",
+  "unreachable",
+  "election",
+  "leasesEnded",
+  "slowCalls",
+  "failedCalls",
+];
+/** These come before the other causes: each explains some of them, such as members that are down or disks that seem slow. */
+const ROOTS: readonly FaultKind[] = ["noQuorum", "differs", "throttled", "memory", "paused"];
+
+interface Ranked {
+  readonly finding: Finding;
+  /** Causes have a lower one than their symptoms. */
+  readonly depth: number;
+}
+
+export function judge(evidence: Evidence): Diagnosis {
   const { unixMs, sinceUnixMs } = evidence;
-  const own = [...stateFaults(evidence, fill), ...eventFaults(evidence)];
+  const own = [stateFaults, spaceFaults, eventFaults, standingFaults].flatMap((rules) =>
+    rules(evidence),
+  );
   const faults = withImpairments(evidence, [...own, ...linkFaults(evidence, own)]);
   const incidents = correlate(evidence, faults)
     .map((incident) => ({ ...incident, severity: severityOf(incident) }))
     .filter((one) => one.severity !== null && (one.isOngoing || lastMs(one) >= sinceUnixMs));
-  const findings: Finding[] = [];
+  const ranked: Ranked[] = [];
   const gaps: string[] = [];
   for (const alike of Map.groupBy(incidents, ({ kind, member }) => `${kind} ${member}`).values()) {
-    const merged = runsOf(alike, REPETITION_MS).map(findingOf).toReversed().toSorted(byGravity);
-    findings.push(...merged.slice(0, FINDINGS_MAX));
-    const [left] = merged.slice(FINDINGS_MAX);
+    const merged = runsOf(alike, REPETITION_MS).map(rankedOf).toReversed().toSorted(byUrgency);
+    ranked.push(...merged.slice(0, FINDINGS_MAX));
+    const left = merged[FINDINGS_MAX]?.finding;
     if (left !== undefined)
       gaps.push(
-        `${counted(merged.length - FINDINGS_MAX, "more finding")} of the kind ${left.kind} about ${left.member ?? "the cluster"}.`,
+        `Left out: ${counted(merged.length - FINDINGS_MAX, "more finding")} of the kind ${left.kind} about ${left.member ?? "the cluster"}.`,
       );
   }
-  const ordered = findings.toSorted((a, b) => byGravity(a, b) || (a.unixMs ?? 0) - (b.unixMs ?? 0));
-  const all = isAnyAnswering(evidence) ? [...ordered, ...checked(evidence, findings)] : null;
-  return { unixMs, sinceUnixMs, findings: all ?? [nobodyAnswers(evidence)], gaps };
+  const findings = ranked
+    .toSorted((a, b) => byUrgency(a, b) || (a.finding.unixMs ?? 0) - (b.finding.unixMs ?? 0))
+    .map(({ finding }) => finding);
+  const { summary, notChecked } = coverageOf(evidence, findings);
+  const all = isAnyAnswering(evidence)
+    ? [...findings, inOrder(summary)]
+    : [nobodyAnswers(evidence)];
+  return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
 }
 
-function byGravity(a: Finding, b: Finding): number {
-  return GRAVITY[b.severity] - GRAVITY[a.severity] || Number(b.isOngoing) - Number(a.isOngoing);
+function byUrgency(a: Ranked, b: Ranked): number {
+  return (
+    Number(b.finding.isOngoing) - Number(a.finding.isOngoing) ||
+    GRAVITY[b.finding.severity] - GRAVITY[a.finding.severity] ||
+    a.depth - b.depth
+  );
+}
+
+function depthOf({ kind, isSymptom = SYMPTOMS.includes(kind) }: Incident): number {
+  if (isSymptom) return 1 + Math.max(0, SYMPTOMS.indexOf(kind));
+  return ROOTS.includes(kind) ? ROOTS.indexOf(kind) - ROOTS.length : 0;
 }
 
 function lastMs(incident: Incident): number {
@@ -69,19 +109,26 @@ function severityOf(incident: Incident): Incident["severity"] {
   if (elections.length > 0 && (kind !== "election" || hasFailed)) return "problem";
   if (hasFailed) return severity === null ? "warning" : "problem";
   const slowCalls = kind === "heavyCaller" ? countOf(incident, "slowCalls") : 0;
-  const hasSlowed = slowCalls >= Math.max(SLOW_CALLS, SLOW_CALLS_SHARE * weight);
+  const hasSlowed =
+    slowCalls >= Math.max(SLOW_CALLS, SLOW_CALLS_SHARE * weight) ||
+    incident.harms.some((event) => event.kind === "slowCalls" && isWidespread(event));
   return severity ?? (hasSlowed ? "warning" : null);
 }
 
-function findingOf(run: readonly Incident[]): Finding {
+/** A run is described by its gravest incident. While it lasts, that is one of those that do. */
+function rankedOf(run: readonly Incident[]): Ranked {
   const gravityOf = ({ severity }: Incident): number => GRAVITY[severity ?? "ok"];
   const [gravest] = run.toSorted(
     (a, b) =>
-      gravityOf(b) - gravityOf(a) ||
       Number(b.isOngoing) - Number(a.isOngoing) ||
+      gravityOf(b) - gravityOf(a) ||
       (b.weight ?? 0) - (a.weight ?? 0),
   );
   const told = assertDefined(gravest, "a run is not empty");
+  return { finding: findingOf(run, told), depth: told.isOngoing ? depthOf(told) : 0 };
+}
+
+function findingOf(run: readonly Incident[], told: Incident): Finding {
   const { kind, member } = told;
   const dated = run.filter(({ isUndated }) => isUndated !== true);
   const occasions = dated.length === 0 ? [] : runsOf(dated, 1_000);
@@ -89,7 +136,7 @@ function findingOf(run: readonly Incident[]): Finding {
   const again = `There were ${occasions.length} such episodes in ${span(untilMs - fromMs)}.`;
   const [effect, remedy] = ADVICE[kind];
   return {
-    severity: told.severity ?? "warning",
+    severity: run.some(({ severity }) => severity === "problem") ? "problem" : "warning",
     kind,
     member,
     unixMs: dated.length === 0 ? null : Math.round(joined(dated).fromMs),
@@ -103,10 +150,11 @@ function findingOf(run: readonly Incident[]): Finding {
 /** What was observed. What such a fault usually does is only said while it lasts, or if nothing was observed. */
 function effectOf(run: readonly Incident[], usual: string, isOngoing: boolean): string {
   const all = { harms: run.flatMap(({ harms }) => harms) };
-  const isOwn = run.some(({ kind }) => kind === "failedCalls");
+  // The cause of a finding about calls has their number already.
+  const others = (calls: FaultKind): number => (run[0]?.kind === calls ? 0 : countOf(all, calls));
   const counts = [
-    [isOwn ? 0 : countOf(all, "failedCalls"), "call", "failed"],
-    [countOf(all, "slowCalls"), "call", "took long"],
+    [others("failedCalls"), "call", "failed"],
+    [others("slowCalls"), "call", "took long"],
     [countOf(all, "leaseEnded"), "lease", "ended"],
   ] as const;
   const suffered = counts
@@ -145,41 +193,10 @@ function nobodyAnswers(evidence: Evidence): Finding {
     isOngoing: true,
     cause: `No member answers: ${[...reasons].join("; ")}.`,
     effect: "Clients with these endpoints and certificates are not served.",
-    remedy: "Check --endpoints and the certificates, or start the members.",
+    remedy: reasons.has(CLOSES_AT_ONCE)
+      ? `A member does that while it has too many connections, and a proxy while the members are down. ${ADVICE.connections[1]}`
+      : "Start the members, or check --endpoints and the certificates.",
   };
-}
-
-/** Names only what was both seen and found in order. */
-function checked({ members, hashes }: Evidence, findings: readonly Finding[]): Finding[] {
-  const answering = members.filter(({ status }) => status !== null);
-  const leader = answering.find(({ status }) => status?.isLeader)?.name;
-  const isRead = answering.every(({ readings }) => readings !== null);
-  const hasVitals = answering.every(({ vitals }) => vitals !== null);
-  const hasTls = answering.some(({ readings }) => readings?.certificates.length);
-  const hasClocks = answering.every(({ readings }) => readings?.clock);
-  const subjects: readonly (readonly [string, boolean, ...FaultKind[]])[] = [
-    ["disks", isRead, "slowDisk", "diskFull", "damaged"],
-    ["network", isRead && members.length > 1, "slowNetwork", "partition"],
-    ["CPU", hasVitals, "throttled", "stalled", "paused"],
-    ["memory", hasVitals, "memory"],
-    ["quota", isRead || answering.every(({ status }) => status?.quotaBytes), "quota"],
-    ["clocks", hasClocks, "clock"],
-    ["certificates", hasTls, "certificate"],
-  ];
-  const isFound = (kinds: readonly string[]): boolean =>
-    findings.some(({ kind }) => kinds.includes(kind));
-  const fine = subjects.filter(([, isSeen, ...kinds]) => isSeen && !isFound(kinds));
-  const compared = list(hashes?.members.map(({ name }) => name) ?? []);
-  const sentences = [
-    leader &&
-      `${leader} leads, and ${answering.length} of ${counted(members.length, "member")} answered.`,
-    hashes &&
-      !isFound(["differs"]) &&
-      `${compared} have the same data at revision ${hashes.revision}.`,
-    fine.length > 0 && `Nothing found in: ${fine.map(([subject]) => subject).join(", ")}.`,
-  ].filter(Boolean);
-  if (sentences.length === 0) return [];
-  return [inOrder(sentences.join(" "))];
 }
 
 export function inOrder(cause: string): Finding {

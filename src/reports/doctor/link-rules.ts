@@ -11,6 +11,7 @@ import { list } from "./words.ts";
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;
 const CUT_MS = 2_000;
+const TLS_FAILURES = 3;
 /** For the fastest of the recent round trips. Load does not raise that one. */
 const SLOW_TRIP_MS = 20;
 /** For the mean of an episode, which load does raise. */
@@ -72,7 +73,10 @@ function explainsCut(fault: Fault, spell: Spell): boolean {
 
 function explainsDelay(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
-  if (!BUSY.has(fault.kind) || fault.severity === null) return false;
+  // Short stalls raise the mean of an episode, but not the fastest round trip.
+  const isEnough =
+    fault.severity !== null || (fault.kind === "stalled" && spell.isUndated !== true);
+  if (!BUSY.has(fault.kind) || !isEnough) return false;
   const sharedMs = Math.min(fault.untilMs, spell.untilMs) - Math.max(fault.fromMs, spell.fromMs);
   return sharedMs + CUT_MS >= (spell.untilMs - spell.fromMs) / 2;
 }
@@ -98,17 +102,30 @@ function cutSpells(evidence: Evidence): Spell[] {
 }
 
 function slowSpells(evidence: Evidence): Spell[] {
+  // A round trip includes the event loops of both members, which on a loaded machine are always late.
+  const loopMs = (member: string): number =>
+    evidence.members.find(({ name }) => name === member)?.vitals?.loopDelayMs ?? 0;
   const present = evidence.members.flatMap(({ name: observer, readings }) =>
     (readings?.links ?? [])
-      .filter(({ isConnected, roundTripMs }) => isConnected && roundTripMs >= SLOW_TRIP_MS)
+      .filter(({ isConnected, peer, roundTripMs }) => {
+        const slowMs = Math.max(SLOW_TRIP_MS, loopMs(observer), loopMs(peer));
+        return isConnected && (roundTripMs ?? 0) >= slowMs;
+      })
       .map(({ peer, roundTripMs }) => {
-        return { ...now(evidence), observer, peer, cause: "", tripMs: roundTripMs };
+        return { ...now(evidence), observer, peer, cause: "", tripMs: roundTripMs ?? 0 };
       }),
   );
   const episodes = recorded(evidence, "slowPeer").filter(
     ({ count, tripMs }) => count >= SLOW_EPISODE.trips && tripMs >= SLOW_EPISODE.meanMs,
   );
-  return [...episodes, ...present];
+  // On a busy machine, far shorter round trips keep an episode open, while its mean is still that of the fault.
+  const isStillSlow = ({ observer, peer }: Spell): boolean => {
+    const { vitals } = evidence.members.find(({ name }) => name === observer) ?? {};
+    const medianMicros = vitals?.peers.find(({ name }) => name === peer)?.roundTripMicros ?? 0;
+    return medianMicros / 1000 >= SLOW_EPISODE.meanMs / 2;
+  };
+  const dated = episodes.map((one) => ({ ...one, isOngoing: one.isOngoing && isStillSlow(one) }));
+  return [...dated, ...present];
 }
 
 /** The members that every link of the run ends at: one, the two of a single link, or none. */
@@ -140,9 +157,19 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
     const remedy = "Their logs say why, such as another cluster ID or a disk that is an old copy.";
     return { ...fault, severity, cause, remedy };
   }
+  if (hasTlsFailed(period, evidence)) {
+    const unlinked =
+      member === null
+        ? `The link between ${list([...common, ...others])} ${was} down`
+        : `${member} ${was} cut off from ${list(others)}`;
+    const cause = `${unlinked}${lasted}, because TLS failed.`;
+    const remedy =
+      "Their logs say which certificate is rejected, and why. Replace it, or correct --peer-trusted-ca-file (docs/tls.md).";
+    return { ...fault, severity, cause, remedy };
+  }
   const peer = unrecordedPeer(run, evidence);
   if (peer !== null && !period.isOngoing) {
-    const cause = `${list(run.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It does not tell why.`;
+    const cause = `${list(run.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It has no record of why.`;
     const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
     return { ...fault, ...advice, kind: "down", member: peer, severity, cause };
   }
@@ -161,7 +188,8 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
       spells.map((spell) => spell.observer),
       spells.map((spell) => spell.peer),
     ];
-    const cause = `${list(observers)} could not reach ${list(peers)}${lasted}: ${what}.`;
+    const whom = list(observers) === list(peers) ? "each other" : list(peers);
+    const cause = `${list(observers)} could not reach ${whom}${lasted}: ${what}.`;
     return { ...fault, severity, cause, remedy };
   }
   if (member === null) {
@@ -170,6 +198,16 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
   }
   const cause = `${member} ${was} cut off from ${list(others)}${lasted}, while its process was running.`;
   return { ...fault, severity, cause };
+}
+
+/** Peers try again and again, unlike a port scanner. */
+function hasTlsFailed(period: Period, evidence: Evidence): boolean {
+  return evidence.events.some((event) => {
+    if (event.kind !== "rejectedConnections" || event.cause !== "peerTls") return false;
+    const { fromMs, untilMs } = periodOf(event, evidence);
+    const sharedMs = Math.min(untilMs, period.untilMs) - Math.max(fromMs, period.fromMs);
+    return event.count >= TLS_FAILURES && sharedMs >= (period.untilMs - period.fromMs) / 2;
+  });
 }
 
 /** The one peer of the run, if it has no record that would tell a restart from a cut. */
@@ -181,8 +219,11 @@ function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | 
 }
 
 function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
-  const { common, others } = endsOf(run);
-  const tripMs = Math.max(...run.map((spell) => spell.tripMs));
+  // Links that have recovered say nothing about whose fault the others are.
+  const lasting = run.filter(({ isOngoing }) => isOngoing);
+  const spells = lasting.length > 0 ? lasting : run;
+  const { common, others } = endsOf(spells);
+  const tripMs = Math.max(...spells.map((spell) => spell.tripMs));
   const period = datedPeriod(run);
   const fault = { ...period, kind: "slowNetwork", weight: tripMs } as const;
   const takes = `${period.isOngoing ? "takes" : "took"} ${span(tripMs)}`;
@@ -193,6 +234,6 @@ function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
     const cause = `A round trip between ${list([...common, ...others])} ${takes}.`;
     return { ...fault, member: null, severity, cause };
   }
-  const cause = `A round trip between ${member} and its peers ${takes}, while theirs among each other are fast: the network or the processor of ${member} is slow.`;
+  const cause = `A round trip between ${member} and its peers ${takes}, while the peers reach each other quickly. The network or the CPU of ${member} is slow.`;
   return { ...fault, member, severity: "warning", cause };
 }

@@ -11,8 +11,8 @@ import type { Link, Readings, Status } from "./evidence.ts";
 const TIMEOUT_MS = 3_000;
 /** With `--metrics=extensive`, etcd's are below 1 MiB. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
-/** With fewer, a quantile would be one of the slow ones at the start. */
-const WRITES_MIN = 200;
+/** Minimum sample sizes. Below them, the slow samples during startup dominate the quantile. */
+const TAIL_WRITES_MIN = 200;
 const TRIPS_MIN = 30;
 
 export interface Scrape {
@@ -134,20 +134,21 @@ export function readingsOf(scraped: Scrape, names: ReadonlyMap<string, string>):
     links,
     certificates: notAfterUnixMs === null ? [] : [{ use: "cert-file", notAfterUnixMs }],
     isDiskFull: valueOf(text, "quorate_log_full") === 1,
+    usualWrite: { ms: quantileMs(writes, 0.5, 1) ?? 0, samples: writes.at(-1)?.value ?? 0 },
     totals: {
       startedUnixMs: Math.round(1000 * valueOf(text, "process_start_time_seconds")),
       // The first leader counts too.
       leaderChanges: Math.max(0, valueOf(text, "etcd_server_leader_changes_seen_total") - 1),
-      walWriteMs: quantileMs(writes, 0.99, WRITES_MIN),
+      walWriteMs: quantileMs(writes, 0.99, TAIL_WRITES_MIN) ?? 0,
     },
   };
 }
 
-/** The lower bound of the bucket that contains the quantile; 0 with fewer than `countMin` observations. */
-function quantileMs(buckets: readonly Sample[], quantile: number, countMin: number): number {
+/** The lower bound of the bucket that contains the quantile; null with fewer than `countMin` observations. */
+function quantileMs(buckets: readonly Sample[], quantile: number, countMin: number): number | null {
   const count = buckets.at(-1)?.value ?? 0;
   const below = buckets.findLast(({ value }) => value < quantile * count);
-  return count < countMin ? 0 : 1000 * (Number(below?.labels["le"]) || 0);
+  return count < countMin ? null : 1000 * (Number(below?.labels["le"]) || 0);
 }
 
 /** 0 if the metric is missing. */

@@ -1,34 +1,36 @@
 /** Faults that the members' present state shows. */
-import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
-import { NEVER_STARTED } from "../members.ts";
-import { countedTowardQuota } from "../quota.ts";
+import { NEVER_STARTED, OTHER_ANSWERS } from "../members.ts";
+import { CLOSES_AT_ONCE } from "./closing.ts";
+import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
-import { type Fault, now, quorumOf } from "./fault.ts";
+import { type Fault, now, quorumOf, sinceRaised } from "./fault.ts";
 import { LOOKUP_FAULTS } from "./link-rules.ts";
 import { counted, list } from "./words.ts";
 
-const QUOTA_SHARE = 0.8;
 const CLOCK_MS = 1_000;
 /** As for the alert. Certificates that live only a day are common, so it is a problem only in the last hour. */
 const CERTIFICATE_WARNING_MS = 7 * 86_400_000;
 const CERTIFICATE_PROBLEM_MS = 3_600_000;
 /** More than a busy cluster commits between the answers of two members. */
 const BEHIND_ENTRIES = 20_000;
-const SLOW_WRITE_MS = 100;
+/** As for the alert. The leader counts them at one moment. */
+const UNACKNOWLEDGED_ENTRIES = 5_000;
+/** Minimum sample size for the usual time of a write. A start makes a few, which may be slow on any disk. */
+export const WRITES_MIN = 12;
+/** Of the limits on connections and open files, as for the alert. */
+const CROWDED_SHARE = 0.8;
 const HANGING_WRITE_MS = 5_000;
 /** etcd counts leader changes without their times. So many in a day are not those of a rollout. */
 const LEADER_CHANGES_PER_DAY = 4;
 
 type Rule = (member: MemberEvidence, evidence: Evidence) => Fault[];
 
-/** `fill` is a sentence about what fills the store, or empty. */
-export function stateFaults(evidence: Evidence, fill: string): Fault[] {
-  const rules: readonly Rule[] = [absence, disk, certificates, stuck, behind, sidelined];
+export function stateFaults(evidence: Evidence): Fault[] {
+  const rules: readonly Rule[] = [absence, disk, certificates, stuck, behind, sidelined, crowded];
   return [
     ...quorum(evidence),
     ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
-    ...quota(evidence, fill),
     ...differences(evidence),
     ...clocks(evidence),
     ...leaderChanges(evidence),
@@ -41,6 +43,10 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
     ({ readings }) => readings?.links.filter(({ peer }) => peer === name) ?? [],
   );
   if (links.some(({ isConnected }) => isConnected)) {
+    if (silence === CLOSES_AT_ONCE) {
+      const cause = `${name} runs, but closes new connections of clients at once. It probably has too many.`;
+      return [{ ...now(evidence), kind: "connections", member: name, severity: "problem", cause }];
+    }
     const cause = `${name} does not answer this command, although its peers are connected to it: ${silence}.`;
     return [{ ...now(evidence), kind: "unreachable", member: name, severity: "warning", cause }];
   }
@@ -56,10 +62,15 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
     : ({ severity: "problem" } as const);
   if (silence === NEVER_STARTED) {
     const cause = `${name} was added, but has never started.`;
-    const remedy = "Start it with the settings that `member add` has printed, or remove it.";
+    const remedy = "Start it with the settings that `member add` printed, or remove it.";
     return [{ ...fault, ...grade, cause, remedy }];
   }
-  if (seen?.cause === "gone" || (seen === undefined && silence.includes("ECONNREFUSED")))
+  if (silence.startsWith(OTHER_ANSWERS)) {
+    const cause = `${name} is missing: ${silence}. That one probably belongs to another cluster.`;
+    const remedy = `Check the --data-dir and the --initial-cluster flags of that process. If the disk of ${name} is lost, replace the member (docs/recovery.md).`;
+    return [{ ...fault, ...grade, cause, remedy }];
+  }
+  if (seen?.cause === "gone" || silence.includes("ECONNREFUSED"))
     return [
       {
         ...fault,
@@ -73,8 +84,8 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
       { ...fault, ...grade, cause: `${name} could not be reached${since}: ${what}.`, remedy },
     ];
   }
-  const whom = links.length === 0 ? "this command" : `its peers${since}, nor this command`;
-  const cause = `${name} has not answered ${whom}: ${silence}. Its process is paused or hangs, or its machine is off or cut off.`;
+  const peers = links.length === 0 ? "" : ` It has not answered its peers${since} either.`;
+  const cause = `${name} does not answer this command: ${silence}.${peers} Its process is paused or hangs, or its machine is off or cut off.`;
   const remedy = "Check its machine and its network, and restart it if it hangs.";
   return [{ ...fault, ...grade, cause, remedy }];
 }
@@ -88,12 +99,16 @@ function quorum(evidence: Evidence): Fault[] {
   const known = answering.flatMap(({ vitals }) => vitals?.leaderlessMs ?? []);
   const forMs = known.length === 0 ? null : Math.max(...known);
   const since = forMs === null ? "" : ` for ${span(forMs)}`;
-  const why =
-    voters.length - missing.length < needed
-      ? `: it needs ${needed} of ${counted(voters.length, "voter")}, and ${list(missing)} cannot be reached`
-      : "";
-  const cause = `The cluster has had no leader${since}${why}.`;
-  return [{ ...now(evidence, forMs), kind: "noQuorum", member: null, severity: "problem", cause }];
+  const fault = { ...now(evidence, forMs), kind: "noQuorum", member: null } as const;
+  if (voters.length - missing.length >= needed) {
+    const cause = `The cluster has had no leader${since}, although enough voters are running.`;
+    const remedy = "Repair what keeps them from voting, such as their network, and delete no data.";
+    return [{ ...fault, severity: "problem", cause, remedy, isSymptom: true }];
+  }
+  const why = `it needs ${needed} of ${counted(voters.length, "voter")}, and ${list(missing)} cannot be reached`;
+  return [
+    { ...fault, severity: "problem", cause: `The cluster has had no leader${since}: ${why}.` },
+  ];
 }
 
 function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): Fault[] {
@@ -110,7 +125,13 @@ function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): F
     faults.push({ ...fault, kind: "slowDisk", severity: "problem" });
   }
   const writeMs = readings?.totals?.walWriteMs ?? 0;
-  if (writeMs >= SLOW_WRITE_MS) {
+  const { ms = 0, samples = 0 } = readings?.usualWrite ?? {};
+  if (samples >= WRITES_MIN && ms > WRITE_WARNING_MS) {
+    const takes = vitals === null ? `over ${span(ms)}` : span(ms);
+    const cause = `A write to the disk of ${name} usually takes ${takes}. It should take at most ${WRITE_WARNING_MS} ms.`;
+    const severity = ms > WRITE_PROBLEM_MS ? "problem" : "warning";
+    faults.push({ ...present, kind: "slowDisk", severity, cause });
+  } else if (writeMs >= WRITE_PROBLEM_MS) {
     const cause = `Since ${name} started, more than 1% of the writes to its WAL have taken over ${span(writeMs)}.`;
     faults.push({ ...present, kind: "slowDisk", severity: "warning", cause });
   }
@@ -142,8 +163,14 @@ function behind({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   const serving = evidence.members.filter((member) => member.status?.sidelined === undefined);
   const newest = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
   // A member without a leader is behind for that reason.
-  if (status?.hasLeader !== true || newest - status.appliedIndex < BEHIND_ENTRIES) return [];
-  const entries = (newest - status.appliedIndex).toLocaleString("en-US");
+  if (status?.hasLeader !== true) return [];
+  const seen = serving.flatMap(
+    ({ vitals }) => vitals?.peers.filter((peer) => peer.name === name) ?? [],
+  );
+  const unacknowledged = Math.max(0, ...seen.map(({ lagEntries }) => lagEntries));
+  const unapplied = newest - status.appliedIndex;
+  if (unapplied < BEHIND_ENTRIES && unacknowledged < UNACKNOWLEDGED_ENTRIES) return [];
+  const entries = Math.max(unapplied, unacknowledged).toLocaleString("en-US");
   const cause = `${name} is ${entries} entries behind the others.`;
   return [{ ...now(evidence), kind: "behind", member: name, severity: "warning", cause }];
 }
@@ -156,7 +183,7 @@ function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[
     const cause = `The vote of ${name} is suspended, because its disk is empty or an older copy.`;
     const remedy =
       "Check that it has the right disk. It catches up by itself once every voter is running (docs/recovery.md).";
-    return [{ ...fault, kind: "behind", cause, remedy }];
+    return [{ ...fault, kind: "behind", cause, remedy, isSymptom: false }];
   }
   const cause = `${name} is kept out, because it has another history than the majority.`;
   const remedy =
@@ -164,49 +191,22 @@ function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[
   return [{ ...fault, kind: "differs", cause, remedy }];
 }
 
-function quotaUsedBy({ status, vitals }: MemberEvidence): number {
-  return countedTowardQuota(vitals?.disk.quotaUsedBytes, status?.storeBytes ?? 0);
-}
-
-/** The members that have raised the alarm NOSPACE, or are about to. The fullest comes first. */
-export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[] {
-  const shareOf = (member: MemberEvidence): number =>
-    member.status?.quotaBytes ? quotaUsedBy(member) / member.status.quotaBytes : 0;
-  const hasAlarm = ({ name }: MemberEvidence): boolean =>
-    alarms.some(({ type, member }) => type === "nospace" && member === name);
-  return members
-    .filter((member) => hasAlarm(member) || shareOf(member) >= QUOTA_SHARE)
-    .toSorted((a, b) => Number(hasAlarm(b)) - Number(hasAlarm(a)) || shareOf(b) - shareOf(a));
-}
-
-/** All members have the same data, so this is one finding. */
-function quota(evidence: Evidence, fill: string): Fault[] {
-  const alarm = evidence.alarms.find(({ type }) => type === "nospace");
-  const [fullest] = membersNearQuota(evidence);
-  if (alarm === undefined && fullest === undefined) return [];
-  const takenBytes = fullest === undefined ? 0 : quotaUsedBy(fullest);
-  const { storeBytes = 0, usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
-  const member = fullest?.name ?? alarm?.member ?? null;
-  const isFragmented = usedBytes < storeBytes / 2;
-  const sentences = [
-    alarm === undefined ? "" : "The alarm NOSPACE is raised.",
-    quotaBytes === 0
-      ? ""
-      : `The store of ${member} takes ${size(takenBytes)} of its quota of ${size(quotaBytes)}.`,
-    isFragmented ? `Defragmenting would free ${size(storeBytes - usedBytes)} on disk.` : "",
-    fill,
-  ];
-  const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;
-  if (alarm === undefined) return [{ ...now(evidence), ...fault, severity: "warning" }];
-  const effect = "The cluster rejects puts and new leases until the alarm is disarmed.";
-  return [{ ...sinceRaised(evidence, "nospace"), ...fault, severity: "problem", effect }];
-}
-
-function sinceRaised(evidence: Evidence, type: string): ReturnType<typeof now> {
-  const raised = evidence.events.findLast(
-    ({ kind, cause }) => kind === "alarmRaised" && cause === type,
-  );
-  return now(evidence, raised === undefined ? null : evidence.unixMs - raised.unixMs);
+function crowded({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
+  if (!vitals?.limits) return [];
+  const { openFiles, openFilesMax, connectionsMax } = vitals.limits;
+  const sentences = (
+    [
+      [vitals.traffic.connections, connectionsMax, "client connection"],
+      [openFiles, openFilesMax, "open file"],
+    ] as const
+  )
+    .filter(([count, most]) => most > 0 && count > most * CROWDED_SHARE)
+    .map(([count, most, noun]) => {
+      return `${name} has ${counted(count, noun)}, and its limit is ${most.toLocaleString("en-US")}.`;
+    });
+  if (sentences.length === 0) return [];
+  const cause = sentences.join(" ");
+  return [{ ...now(evidence), kind: "connections", member: name, severity: "warning", cause }];
 }
 
 function differences(evidence: Evidence): Fault[] {
@@ -219,7 +219,8 @@ function differences(evidence: Evidence): Fault[] {
     }
     const cause = `The alarm CORRUPT says that the data of ${member ?? "some members"} differs from that of the others.`;
     const effect = "The cluster rejects writes until the alarm is disarmed.";
-    return [{ ...fault, kind: "differs", cause, effect, weight: 1 }];
+    const remedy = `${member === null ? "Restore a snapshot" : "Replace or rebuild that member, and then disarm the alarm"} (docs/recovery.md).`;
+    return [{ ...fault, kind: "differs", cause, effect, remedy, weight: 1 }];
   });
   const { revision, members = [] } = evidence.hashes ?? {};
   const groups = [...Map.groupBy(members, ({ hash }) => hash).values()];
@@ -267,7 +268,7 @@ function clocks(evidence: Evidence): Fault[] {
     });
 }
 
-/** Only if no member keeps a record of events, which would tell when and why. */
+/** Only if no member keeps a record of events, which would say when and why. */
 function leaderChanges(evidence: Evidence): Fault[] {
   if (evidence.members.some(({ vitals }) => vitals !== null)) return [];
   const frequent = evidence.members.flatMap(({ name, readings }) => {

@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { findingsText } from "../../../../node/cli/ctl/doctor.ts";
 import {
   diskVitals,
+  limitVitals,
   memberEvent,
   memberVitals,
   processVitals,
@@ -20,7 +21,7 @@ import { byCallersClock } from "../../../../src/reports/doctor/gather.ts";
 import { judge } from "../../../../src/reports/doctor/judge.ts";
 import { readingsOf } from "../../../../src/reports/doctor/metrics.ts";
 import type { ShownEvent, ShownVitals } from "../../../../src/reports/events-report.ts";
-import { named } from "../../../support/doctor.ts";
+import { assertUnchecked, named } from "../../../support/doctor.ts";
 
 const HOUR_MS = 3_600_000;
 const NOW = 1_800_000_000_000;
@@ -31,7 +32,7 @@ const NAMES = ["a", "b", "c"];
 function vitalsOf(member: string): ShownVitals {
   const parts = { disk: diskVitals({}), process: processVitals({}), traffic: trafficVitals({}) };
   const times = { askedUnixMs: NOW, answeredUnixMs: NOW, oldestUnixMs: 0 };
-  const own = memberVitals({ unixMs: NOW, electionMs: 1_000 });
+  const own = memberVitals({ unixMs: NOW, electionMs: 1_000, limits: limitVitals({}) });
   return { ...own, ...parts, ...times, member, memberId: member, peers: [] };
 }
 
@@ -46,14 +47,16 @@ function healthy(name: string, readings: Partial<Readings> = {}): MemberEvidence
   };
   const clock = { aheadMs: 0, errorMs: 1 };
   const usual = { clock, links: [], certificates: [], isDiskFull: false, totals: null };
-  const parts = { status, readings: { ...usual, ...readings }, vitals: vitalsOf(name) };
+  const usualWrite = { ms: 1, samples: 32 };
+  const parts = { status, readings: { ...usual, usualWrite, ...readings }, vitals: vitalsOf(name) };
   return { name, isLearner: false, silence: null, ...parts };
 }
 
 function evidence(events: readonly ShownEvent[], more: Partial<Evidence> = {}): Evidence {
   const members = NAMES.map((name) => healthy(name));
   const times = { unixMs: NOW, sinceUnixMs: NOW - 24 * HOUR_MS };
-  return { ...times, members, alarms: [], hashes: null, events, ...more };
+  const growth = { isComplete: true, fullInMs: null, limits: [] };
+  return { ...times, members, alarms: [], hashes: null, uncompared: null, growth, events, ...more };
 }
 
 /** `what` is the kind and the cause. `second` counts from `THEN`. */
@@ -153,7 +156,7 @@ describe("an election", () => {
         "ok",
       ],
     );
-    assert.doesNotMatch(ok?.cause ?? "disks", /disks/);
+    assert.match(ok?.cause ?? "", /Nothing found in: disk space, /);
   });
 
   it("is not blamed on a follower, on another time, or on a wait that is too short", () => {
@@ -238,6 +241,19 @@ describe("the network", () => {
     assert.deepEqual(found([throttled, ...seen]), ["warning throttled b"]);
   });
 
+  it("is not to blame for the late event loops of a loaded machine", () => {
+    const slow = { count: 30, totalMs: 9_000, durationMs: 30_000 };
+    const seen = ["a", "c"].map((peer) => event("b", 0, "slowPeer", { peer, ...slow }));
+    const stalls = event("b", 0, "stall starved", { ...slow, worstMs: 1_200, totalMs: 2_500 });
+    assert.deepEqual(found([stalls, ...seen]), []);
+    const { members = [] } = withTrips((pair) => (pair.includes("b") ? 38 : 1));
+    const late = members.map((one) => ({
+      ...one,
+      vitals: { ...vitalsOf(one.name), loopDelayMs: 90 },
+    }));
+    assert.deepEqual(found([], { members: late }), []);
+  });
+
   it("is not to blame for a member that was down for hours", () => {
     const pieces = Array.from({ length: 30 }, (_, at) => cut("b", "c", at * 600, 600, "gone"));
     const start = event("c", 18_000, "start unclean", { lastSeenUnixMs: THEN - 60_000 });
@@ -301,6 +317,99 @@ describe("load", () => {
   });
 });
 
+describe("slow calls without a fault", () => {
+  const slow = (count: number, allCalls: number, durationMs: number): ShownEvent =>
+    event("a", 0, "slowCalls read", { count, allCalls, durationMs });
+
+  it("are a finding only if they last, and are a tenth of all calls", () => {
+    assert.deepEqual(found([slow(100, 900, 20_000)]), ["warning slowCalls a"]);
+    assert.deepEqual(found([slow(100, 9_000, 20_000)]), []);
+    assert.deepEqual(found([slow(100, 100, 1_000)]), []);
+  });
+
+  it("are not excused by the restart at their beginning", () => {
+    const restart = event("a", 0, "start clean", { lastSeenUnixMs: THEN - 1_000 });
+    assert.deepEqual(found([restart, slow(100, 100, 60_000)]), ["warning slowCalls a"]);
+  });
+});
+
+describe("a state that lasts", () => {
+  /** It holds now, and has for so long. */
+  const lasting = (what: string, seconds: number, fields: Partial<ShownEvent> = {}): ShownEvent => {
+    const durationMs = seconds * 1000;
+    return event("b", 0, what, {
+      unixMs: NOW - durationMs,
+      durationMs,
+      isOngoing: true,
+      ...fields,
+    });
+  };
+
+  it("is a finding after some seconds, and afterward only if it was long", () => {
+    const over = (seconds: number) => lasting("backlog unapplied", seconds, { isOngoing: false });
+    assert.deepEqual(found([lasting("backlog unapplied", 4)]), []);
+    assert.deepEqual(found([lasting("backlog unapplied", 10)]), ["warning overloaded b"]);
+    assert.deepEqual([found([over(10)]), found([over(100)])], [[], ["warning overloaded b"]]);
+  });
+
+  it("says how much a restart would have to apply again", () => {
+    const [first] = judge(evidence([lasting("backlog unstored", 60, { count: 250_000 })])).findings;
+    assert.match(`${first?.cause} ${first?.effect}`, /^b has up to 250,000 entries .* restart/);
+  });
+
+  it("is no finding if this release does not know its cause", () => {
+    assert.deepEqual(
+      found([lasting("following constructor", 60), lasting("toString name", 60)]),
+      [],
+    );
+  });
+
+  it("comes before a problem that is over, and after its cause", () => {
+    const events = [event("c", 0, "dataReplaced damaged"), lasting("backlog storeBuffer", 60)];
+    const members = [
+      healthy("a"),
+      healthy("b", { usualWrite: { ms: 40, samples: 32 } }),
+      healthy("c"),
+    ];
+    assert.deepEqual(found(events, { members }), [
+      "warning slowDisk b",
+      "warning overloaded b",
+      "problem damaged c",
+    ]);
+  });
+
+  it("is over for a slow link once its round trips are short again, although its episode is open", () => {
+    const slow = lasting("slowPeer", 30, { peer: "a", count: 30, totalMs: 9_000 });
+    assert.equal(judge(evidence([slow])).findings[0]?.isOngoing, false);
+  });
+});
+
+it("growth is a problem minutes before the quota, a warning within an hour, and else a remark", () => {
+  const at = (minutes: number) =>
+    judge(evidence([], { growth: { isComplete: true, fullInMs: minutes * 60_000, limits: [] } }));
+  assert.deepEqual([2, 50, 180].map(at).map(named), [["problem quota -"], ["warning quota -"], []]);
+  assert.match(at(180).findings[0]?.cause ?? "", /the quota is reached in 3 h/);
+});
+
+describe("what could not be checked", () => {
+  const withB = (b: MemberEvidence) =>
+    judge(evidence([], { members: [healthy("a"), b, healthy("c")] }));
+
+  it("includes what an older release does not record", () => {
+    const older = { ...healthy("b"), vitals: { ...vitalsOf("b"), limits: null } };
+    const subjects = ["growth", "load", "replication between clusters"];
+    assertUnchecked(withB(older), subjects, /the release of b is too old/);
+  });
+
+  it("includes what has too few samples, however slow they are", () => {
+    const links = [{ peer: "a", isConnected: true, stateMs: 1_000, roundTripMs: null }];
+    const diagnosis = withB(healthy("b", { usualWrite: { ms: 500, samples: 3 }, links }));
+    assert.deepEqual(named(diagnosis), []);
+    assertUnchecked(diagnosis, ["disk speed"], /b wrote too little/);
+    assertUnchecked(diagnosis, ["network"], /too few round trips of b/);
+  });
+});
+
 describe("clocks", () => {
   const ahead = (...offsets: number[]): Partial<Evidence> => ({
     members: NAMES.map((name, at) =>
@@ -340,7 +449,7 @@ describe("findings", () => {
     const many = judge(evidence(pauses(8, 3_600)));
     assert.deepEqual(
       [named(many).length, many.gaps],
-      [5, ["3 more findings of the kind paused about c."]],
+      [5, ["Left out: 3 more findings of the kind paused about c."]],
     );
     assert.deepEqual(found(pauses(1, 0), { sinceUnixMs: THEN + 3_000 }), []);
   });

@@ -1,0 +1,75 @@
+/** Records states that need an administrator if they last: trouble with following, backlogs, invalid certificates, and damage. */
+import type { EventCauses } from "../../src/api/event-kinds.ts";
+import type { MemberTls } from "../tls/open.ts";
+import { Condition } from "./condition.ts";
+import type { RecorderContext } from "./context.ts";
+import type { NewEvent } from "./event-record.ts";
+
+/** A shorter state is no news: a burst fills a budget, and a restart of the followed cluster breaks the connection. */
+const SECONDS_MIN = 3;
+/** These three are the thresholds of the alerts. */
+const BUDGET_SHARE = 0.9;
+const UNAPPLIED_ENTRIES = 4_000;
+const UNSTORED_ENTRIES = 200_000;
+/** A watcher may be further behind while it catches up. */
+const WATCHER_REVISIONS = 1_000;
+
+export class StandingEvents {
+  readonly #context: RecorderContext;
+  /** By the name of the state, while it holds. */
+  readonly #held = new Map<string, { readonly condition: Condition; seconds: number }>();
+  #watcherRevisions = 0;
+
+  constructor(context: RecorderContext) {
+    this.#context = context;
+  }
+
+  /** Called once a second. */
+  tick(tls: MemberTls | null): void {
+    const { integrity, sourceReader, successor } = this.#context;
+    const { trouble } = sourceReader;
+    const { doubt } = successor;
+    this.#note("following", trouble && { kind: "following", cause: trouble });
+    this.#note("secondWriter", doubt && { kind: "secondWriter", cause: doubt.kind });
+    this.#note("damage", integrity.scrub.hasDamage ? { kind: "damageFound", cause: "" } : null);
+    for (const cause of ["client", "peer"] as const)
+      this.#note(cause, tls?.[cause].hasInvalidFiles ? { kind: "invalidTlsFiles", cause } : null);
+    this.#noteBacklogs();
+  }
+
+  #noteBacklogs(): void {
+    const { config, loop, machine, responses, watch } = this.#context;
+    const { buffer } = machine;
+    const budget = (cause: EventCauses["backlog"], bytes: number, limitBytes: number): void => {
+      const isFull = bytes > limitBytes * BUDGET_SHARE;
+      this.#note(cause, isFull ? { kind: "backlog", cause, bytes, limitBytes } : null);
+    };
+    budget("proposals", loop.proposals.bytes, config.proposalBudgetBytes);
+    budget("storeBuffer", buffer.pendingBytes, config.storeBufferBytes);
+    budget("responses", responses.bytes, config.responseBudgetBytes);
+
+    const queue = (cause: EventCauses["backlog"], count: number, most: number): void =>
+      this.#note(cause, count > most ? { kind: "backlog", cause, count } : null);
+    queue("unapplied", loop.applyBacklog, UNAPPLIED_ENTRIES);
+    queue("unstored", buffer.appliedIndex - buffer.durableIndex, UNSTORED_ENTRIES);
+    const before = this.#watcherRevisions;
+    this.#watcherRevisions = watch.slowWatcherCount === 0 ? 0 : watch.backlog().revisions;
+    queue("watcher", this.#watcherRevisions, Math.max(WATCHER_REVISIONS, before - 1));
+  }
+
+  /** `state` is null if it does not hold. Its episode keeps the highest figures. */
+  #note(name: string, state: NewEvent | null): void {
+    let held = this.#held.get(name);
+    if (state === null) {
+      held?.condition.end();
+      this.#held.delete(name);
+      return;
+    }
+    held ??= { condition: new Condition(this.#context.events), seconds: 0 };
+    this.#held.set(name, held);
+    if (++held.seconds <= SECONDS_MIN) return;
+    const episode = held.condition.holds(state, SECONDS_MIN * 1000);
+    episode.bytes = Math.max(episode.bytes, state.bytes ?? 0);
+    episode.count = Math.max(episode.count, state.count ?? 0);
+  }
+}

@@ -1,0 +1,143 @@
+/** What was checked and found in order, and what could not be checked. A subject counts as checked only on all members. */
+import { span } from "../../base/time-text.ts";
+import type { Finding, Unchecked } from "../doctor-report.ts";
+import type { Evidence, MemberEvidence } from "./evidence.ts";
+import type { FaultKind } from "./fault.ts";
+import { WRITES_MIN } from "./state-rules.ts";
+import { counted, list } from "./words.ts";
+
+const REASONS = {
+  silent: (names: string) => `${names} did not answer`,
+  noEvents: (names: string) =>
+    `the events of ${names} could not be read, as with etcd and older releases`,
+  noMetrics: (names: string) => `the metrics of ${names} could not be read`,
+  older: (names: string) => `the release of ${names} is too old`,
+  fewWrites: (names: string) => `${names} wrote too little lately`,
+  fewTrips: (names: string) => `too few round trips of ${names} were measured`,
+  noQuota: (names: string) => `${names} reported no quota`,
+  noClock: (names: string) => `${names} reported no time`,
+  noWriters: (names: string) => `the recent writes of ${names} could not be read`,
+} as const;
+
+type Reason = keyof typeof REASONS;
+
+interface Subject {
+  readonly name: string;
+  /** A finding of such a kind says that it is not in order. */
+  readonly kinds: readonly FaultKind[];
+  /** What keeps it from being checked on a member that has answered; null if nothing does. */
+  readonly obstacle: (member: MemberEvidence, evidence: Evidence) => Reason | null;
+  readonly applies?: (members: readonly MemberEvidence[]) => boolean;
+}
+
+const needsEvents: Subject["obstacle"] = ({ vitals }) => (vitals === null ? "noEvents" : null);
+const needsThisRelease: Subject["obstacle"] = (member, evidence) =>
+  needsEvents(member, evidence) ?? (member.vitals?.limits === null ? "older" : null);
+
+const SUBJECTS: readonly Subject[] = [
+  {
+    name: "disk speed",
+    kinds: ["slowDisk", "stuck"],
+    obstacle: ({ readings }) => {
+      if (readings === null) return "noMetrics";
+      return readings.usualWrite.samples < WRITES_MIN ? "fewWrites" : null;
+    },
+  },
+  { name: "disk space", kinds: ["diskFull"], obstacle: needsEvents },
+  {
+    name: "network",
+    kinds: ["slowNetwork", "partition", "unreachable"],
+    obstacle: ({ readings }) => {
+      if (readings === null) return "noMetrics";
+      return readings.links.some((link) => link.isConnected && link.roundTripMs === null)
+        ? "fewTrips"
+        : null;
+    },
+    applies: ({ length }) => length > 1,
+  },
+  { name: "CPU", kinds: ["throttled", "stalled", "paused"], obstacle: needsEvents },
+  { name: "memory", kinds: ["memory"], obstacle: needsEvents },
+  {
+    name: "quota",
+    kinds: ["quota", "fragmented"],
+    // Without metrics, an older etcd reports no quota although it has one.
+    obstacle: ({ status, readings }) => (readings || status?.quotaBytes ? null : "noQuota"),
+  },
+  {
+    name: "growth",
+    kinds: ["quota", "prefixLimit"],
+    obstacle: (member, evidence) =>
+      needsThisRelease(member, evidence) ?? (evidence.growth?.isComplete ? null : "noWriters"),
+  },
+  {
+    name: "load",
+    kinds: ["overloaded", "heavyCaller", "slowWatcher", "slowCalls", "connections"],
+    obstacle: needsThisRelease,
+  },
+  {
+    name: "clocks",
+    kinds: ["clock"],
+    obstacle: ({ readings }) => (readings?.clock ? null : "noClock"),
+  },
+  {
+    name: "certificates",
+    kinds: ["certificate", "rejectedConnections"],
+    obstacle: needsThisRelease,
+    applies: (members) => members.some(({ readings }) => readings?.certificates.length),
+  },
+  {
+    name: "replication between clusters",
+    kinds: ["following", "secondWriter", "frozen"],
+    obstacle: needsThisRelease,
+    applies: (members) =>
+      members.some(({ vitals }) => vitals?.hasOtherCluster === true || vitals?.limits === null),
+  },
+];
+
+export interface Coverage {
+  /** Sentences; empty if there is nothing to say. */
+  readonly summary: string;
+  readonly notChecked: readonly Unchecked[];
+}
+
+export function coverageOf(evidence: Evidence, findings: readonly Finding[]): Coverage {
+  const { members, hashes, growth } = evidence;
+  const isFound = (kinds: readonly string[]): boolean =>
+    findings.some(({ kind }) => kinds.includes(kind));
+  const subjects = SUBJECTS.filter(({ applies }) => applies?.(members) ?? true);
+  const notChecked = [
+    ...subjects.flatMap((subject) => uncheckedOf(subject, evidence)),
+    ...(evidence.uncompared === null ? [] : [{ subject: "data", reason: evidence.uncompared }]),
+  ];
+  const fine = subjects
+    .filter(({ name, kinds }) => !isFound(kinds) && notChecked.every((one) => one.subject !== name))
+    .map(({ name }) => name);
+  const answering = members.filter(({ status }) => status !== null);
+  const leader = answering.find(({ status }) => status?.isLeader)?.name;
+  const sentences = [
+    leader &&
+      `${leader} leads, and ${answering.length} of ${counted(members.length, "member")} answered.`,
+    hashes &&
+      !isFound(["differs"]) &&
+      `${list(hashes.members.map(({ name }) => name))} have the same data at revision ${hashes.revision}.`,
+    growth?.fullInMs &&
+      !isFound(["quota"]) &&
+      `At the present growth, the quota is reached in ${span(growth.fullInMs)}.`,
+    fine.length > 0 && `Nothing found in: ${fine.join(", ")}.`,
+    ...[...Map.groupBy(notChecked, ({ reason }) => reason)].map(
+      ([reason, all]) =>
+        `Not checked: ${all.map(({ subject }) => subject).join(", ")} (${reason}).`,
+    ),
+  ];
+  return { summary: sentences.filter(Boolean).join(" "), notChecked };
+}
+
+function uncheckedOf({ name, obstacle }: Subject, evidence: Evidence): Unchecked[] {
+  const byReason = Map.groupBy(evidence.members, (member) =>
+    member.status === null ? "silent" : obstacle(member, evidence),
+  );
+  return [...byReason].flatMap(([reason, members]) => {
+    if (reason === null) return [];
+    return { subject: name, reason: REASONS[reason](list(members.map((one) => one.name))) };
+  });
+}

@@ -1,0 +1,61 @@
+/** Compares the members' data. Each reads its whole store for that, so a large store or a member in trouble is left alone. */
+import { size } from "../../base/columns.ts";
+import type { Client } from "../../client/client.ts";
+import { type Survey, whyUntold } from "../members.ts";
+import type { Evidence, MemberEvidence } from "./evidence.ts";
+import type { GatherOptions } from "./gather.ts";
+import { list } from "./words.ts";
+
+const HASHED_BYTES_MAX = 1024 ** 3;
+const TIMEOUT_MS = { usual: 30_000, full: 600_000 };
+
+/** At the newest revision that all of them have. */
+export async function compareHashes(
+  client: Client,
+  { reached }: Survey,
+  members: readonly MemberEvidence[],
+  { depth = "quick", signal }: GatherOptions,
+): Promise<Pick<Evidence, "hashes" | "uncompared">> {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  if (voters.length < 2) return { hashes: null, uncompared: null };
+  if (depth === "quick")
+    return { hashes: null, uncompared: "only `quorate ctl doctor` without --quick compares it" };
+  const largest = Math.max(...voters.map(({ status }) => status?.usedBytes ?? 0));
+  if (depth === "usual" && largest > HASHED_BYTES_MAX)
+    return { hashes: null, uncompared: `reading ${size(largest)} on each member needs --full` };
+
+  const left = new Map(voters.map((member) => [member.name, obstacleOf(member)]));
+  const fit = reached.filter(({ label }) => left.get(label) === null);
+  const asked = fit.length < 2 ? [] : fit;
+  const revision = Math.min(...asked.map(({ status }) => status.header?.revision ?? 0));
+  const answers = await Promise.all(
+    asked.map(async ({ label: name, endpoint }) => {
+      const options = { endpoint, revision, signal, timeoutMs: TIMEOUT_MS[depth] };
+      try {
+        return [{ name, ...(await client.maintenance.hashKv(options)) }];
+      } catch (thrown) {
+        left.set(name, `returned no hash: ${whyUntold(thrown)}`);
+        return [];
+      }
+    }),
+  );
+  const groups = Map.groupBy(answers.flat(), ({ compactRevision }) => compactRevision);
+  const [alike = [], ...others] = [...groups.values()].toSorted((a, b) => b.length - a.length);
+  for (const { name } of others.flat()) left.set(name, "compacted during the comparison");
+  const reasons = [...Map.groupBy(left, ([, why]) => why)].flatMap(([why, all]) =>
+    why === null ? [] : `${list(all.map(([name]) => name))} ${why}`,
+  );
+  const compared = alike.map(({ name, hash }) => ({ name, hash }));
+  return {
+    hashes: compared.length < 2 ? null : { revision, members: compared },
+    uncompared: reasons.length === 0 ? null : reasons.join("; "),
+  };
+}
+
+/** Completes a sentence that begins with the member's name; null if it can be asked. */
+function obstacleOf({ status, vitals }: MemberEvidence): string | null {
+  if (status === null) return "did not answer";
+  if (status.sidelined !== undefined) return "served no data";
+  if (!status.hasLeader) return "had no leader";
+  return vitals?.impairment || vitals?.stuck ? "would have been slowed down further" : null;
+}

@@ -1,0 +1,133 @@
+/**
+ * Adds to current findings what may contain keys: the prefix, the client that writes there, the watcher. These stay out of the
+ * evidence, which people share, and most are read only if a finding needs them.
+ */
+import { Follow } from "../../api/gen/methods.ts";
+import { size } from "../../base/columns.ts";
+import type { Client } from "../../client/client.ts";
+import type { Diagnosis, FindingKind } from "../doctor-report.ts";
+import { whyUntold } from "../members.ts";
+import { printable } from "../report.ts";
+import { readUsage } from "../usage.ts";
+import { readWatchers } from "../watchers.ts";
+import type { Writer, WritersReport } from "../writers-report.ts";
+import type { Evidence } from "./evidence.ts";
+import type { GatherOptions } from "./gather.ts";
+import { isNearLimit, membersNearQuota } from "./space-rules.ts";
+import { counted } from "./words.ts";
+
+const TIMEOUT_MS = 20_000;
+/** Counting takes a member half a second for a million keys, and the console asks again and again. */
+const USAGE_AGE_MS = 60_000;
+
+export interface Sources {
+  readonly client: Client;
+  readonly evidence: Evidence;
+  /** Null if the members were not asked. */
+  readonly writers: WritersReport | null;
+  readonly options: GatherOptions;
+}
+
+interface Reader {
+  /** Completes "Could not find out …". */
+  readonly what: string;
+  /** Resolves with sentences. */
+  readonly read: (sources: Sources, signal: AbortSignal) => Promise<string[]> | string[];
+}
+
+const WRITER: Reader = {
+  what: "which client writes most",
+  read: ({ writers }) => writerText(writers?.writers[0]),
+};
+const OTHER_CLUSTER: Reader = { what: "more about the other cluster", read: followProblem };
+
+const READERS: Partial<Readonly<Record<FindingKind, readonly Reader[]>>> = {
+  quota: [{ what: "what fills the store", read: largestPart }, WRITER],
+  prefixLimit: [{ what: "which prefix is at its limit", read: limitedPrefixes }],
+  overloaded: [WRITER],
+  slowWatcher: [{ what: "which watcher is behind", read: slowestWatcher }],
+  following: [OTHER_CLUSTER],
+  secondWriter: [OTHER_CLUSTER],
+};
+
+export async function withParticulars(diagnosis: Diagnosis, sources: Sources): Promise<Diagnosis> {
+  const gaps = [...diagnosis.gaps];
+  const { signal } = sources.options;
+  const attempt = async ({ what, read }: Reader): Promise<string[]> => {
+    const timeout = AbortSignal.timeout(TIMEOUT_MS);
+    try {
+      return await read(sources, AbortSignal.any(signal ? [timeout, signal] : [timeout]));
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      const why = timeout.aborted ? "it takes too long" : whyUntold(thrown);
+      gaps.push(`Could not find out ${what}: ${why}.`);
+      return [];
+    }
+  };
+  const current = diagnosis.findings.filter(({ isOngoing }) => isOngoing);
+  const findings = diagnosis.findings.map(async (finding) => {
+    const isFirst = current.find(({ kind }) => kind === finding.kind) === finding;
+    const sentences = await Promise.all(
+      (isFirst ? (READERS[finding.kind] ?? []) : []).map(attempt),
+    );
+    return { ...finding, cause: [finding.cause, ...sentences.flat()].join(" ") };
+  });
+  return { ...diagnosis, findings: await Promise.all(findings), gaps };
+}
+
+async function largestPart(
+  { client, evidence, options }: Sources,
+  signal: AbortSignal,
+): Promise<string[]> {
+  // In a store that is still far from full, the largest part need not be the one that grows.
+  if (membersNearQuota(evidence).length === 0) return [];
+  const mustScan = evidence.members.some(
+    ({ status, vitals }) => status !== null && vitals === null,
+  );
+  if (mustScan && options.depth !== "full")
+    throw new Error("that reads all values, so run `quorate ctl usage`, or add --full");
+  const { rows } = await readUsage(client, { limit: 1, maxAgeMs: USAGE_AGE_MS, signal });
+  return rows.slice(0, 1).map(({ name, liveBytes, historyBytes }) => {
+    const history = historyBytes ? ` and ${size(historyBytes)} of history` : "";
+    return `The largest part is ${name}, with ${size(liveBytes)} of current data${history}.`;
+  });
+}
+
+function writerText(writer: Writer | undefined): string[] {
+  if (writer === undefined) return [];
+  const { client, prefix, bytesPerSecond, writesPerSecond } = writer;
+  const where = prefix.text === "" ? "" : ` under ${prefix.text}`;
+  const writes = counted(Math.ceil(writesPerSecond), "write");
+  const rate = `${size(Math.round(bytesPerSecond))} in ${writes} a second`;
+  return [`The busiest writer${where} is ${client}, with ${rate}.`];
+}
+
+function limitedPrefixes({ writers }: Sources): string[] {
+  return (writers?.limits ?? [])
+    .filter(isNearLimit)
+    .flatMap(({ prefix, usedBytes, limitBytes }) => {
+      // Writes are counted by the first segments of their keys, which may be more or less than the limited prefix.
+      const writer = writers?.writers.find(
+        ({ prefix: { text } }) =>
+          text !== "" && (text.startsWith(prefix.text) || prefix.text.startsWith(text)),
+      );
+      const share = `${prefix.text} has ${size(usedBytes)} of its limit of ${size(limitBytes)}.`;
+      return [share, ...writerText(writer)];
+    });
+}
+
+async function slowestWatcher({ client }: Sources): Promise<string[]> {
+  const { watchers } = await readWatchers(client, { limit: 1 });
+  return watchers
+    .filter(({ lagRevisions }) => lagRevisions > 0)
+    .map(({ client: { address, user }, rangeText }) => {
+      const whose = address === null ? "" : ` for the client at ${address}`;
+      return `The slowest one watches ${rangeText}${whose}${user === null ? "" : ` (user ${user})`}.`;
+    });
+}
+
+async function followProblem({ client }: Sources, signal: AbortSignal): Promise<string[]> {
+  const { problem, warning } = await client.call(Follow.status, {}, "read", { signal });
+  const text = problem || warning;
+  return text === "" ? [] : [`The leader reports: ${printable(text)}.`];
+}

@@ -1,0 +1,92 @@
+/** Faults of the quota, the size limits of prefixes, and unused space. */
+import { size } from "../../base/columns.ts";
+import { span } from "../../base/time-text.ts";
+import { countedTowardQuota } from "../quota.ts";
+import type { Evidence, LimitUse, MemberEvidence } from "./evidence.ts";
+import { type Fault, now, sinceRaised } from "./fault.ts";
+
+const QUOTA_SHARE = 0.8;
+/** The forecast rests on the last minutes, so a later time says little. */
+const FULL_WARNING_MS = 3_600_000;
+const FULL_PROBLEM_MS = 900_000;
+/** These two are the thresholds of the alerts. */
+const LIMIT_SHARE = 0.9;
+const FRAGMENTED_BYTES_MIN = 100 * 1024 * 1024;
+
+export function spaceFaults(evidence: Evidence): Fault[] {
+  return [...quota(evidence), ...prefixLimits(evidence), ...fragmented(evidence)];
+}
+
+function quotaUsedBy({ status, vitals }: MemberEvidence): number {
+  return countedTowardQuota(vitals?.disk.quotaUsedBytes, status?.storeBytes ?? 0);
+}
+
+function shareOf(member: MemberEvidence): number {
+  return member.status?.quotaBytes ? quotaUsedBy(member) / member.status.quotaBytes : 0;
+}
+
+/** The members that have raised the alarm NOSPACE, or are about to. The fullest comes first. */
+export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[] {
+  const hasAlarm = ({ name }: MemberEvidence): boolean =>
+    alarms.some(({ type, member }) => type === "nospace" && member === name);
+  return members
+    .filter((member) => hasAlarm(member) || shareOf(member) >= QUOTA_SHARE)
+    .toSorted((a, b) => Number(hasAlarm(b)) - Number(hasAlarm(a)) || shareOf(b) - shareOf(a));
+}
+
+/** All members have the same data, so this is one finding. */
+function quota(evidence: Evidence): Fault[] {
+  const alarm = evidence.alarms.find(({ type }) => type === "nospace");
+  const fullInMs = (alarm === undefined ? evidence.growth?.fullInMs : null) ?? Infinity;
+  const isGrowing = fullInMs <= FULL_WARNING_MS;
+  const [near] = membersNearQuota(evidence);
+  if (alarm === undefined && near === undefined && !isGrowing) return [];
+  const fullest = near ?? evidence.members.toSorted((a, b) => shareOf(b) - shareOf(a))[0];
+  const { storeBytes = 0, usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
+  const sentences = [
+    alarm !== undefined && "The alarm NOSPACE is raised.",
+    fullInMs < Infinity && `At the present growth, the quota is reached in ${span(fullInMs)}.`,
+    fullest !== undefined &&
+      quotaBytes > 0 &&
+      `The store of ${fullest.name} takes ${size(quotaUsedBy(fullest))} of its quota of ${size(quotaBytes)}.`,
+    usedBytes < storeBytes / 2 &&
+      `Defragmenting would free ${size(storeBytes - usedBytes)} on disk.`,
+  ];
+  const member = near?.name ?? alarm?.member ?? null;
+  const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;
+  if (alarm !== undefined) {
+    const effect = "The cluster rejects puts and new leases until the alarm is disarmed.";
+    const remedy =
+      "Stop the client that fills it, and delete what is not needed. Then compact, defragment, and disarm the alarm. Or raise --quota-backend-bytes (docs/disk-space.md).";
+    return [{ ...sinceRaised(evidence, "nospace"), ...fault, severity: "problem", effect, remedy }];
+  }
+  if (!isGrowing) return [{ ...now(evidence), ...fault, severity: "warning" }];
+  const severity = fullInMs <= FULL_PROBLEM_MS ? "problem" : "warning";
+  const remedy =
+    "Stop the client that writes so much, or limit its prefix with --prefix-limits. If its writes are wanted, compact more often, or raise --quota-backend-bytes (docs/disk-space.md).";
+  return [{ ...now(evidence), ...fault, severity, remedy }];
+}
+
+export function isNearLimit({ usedBytes, limitBytes }: LimitUse): boolean {
+  return usedBytes >= limitBytes * LIMIT_SHARE;
+}
+
+function prefixLimits(evidence: Evidence): Fault[] {
+  const near = evidence.growth?.limits.filter(isNearLimit) ?? [];
+  if (near.length === 0) return [];
+  const isReached = near.some(({ usedBytes, limitBytes }) => usedBytes >= limitBytes);
+  const cause = `A prefix ${isReached ? "has reached" : "is near"} its size limit.`;
+  const severity = isReached ? "problem" : "warning";
+  return [{ ...now(evidence), kind: "prefixLimit", member: null, severity, cause }];
+}
+
+/** Only where unused space counts toward the quota. The other members also release it by themselves. */
+function fragmented(evidence: Evidence): Fault[] {
+  return evidence.members.flatMap(({ name, status, vitals }): Fault[] => {
+    if (status === null || vitals?.disk.quotaUsedBytes) return [];
+    const { storeBytes, usedBytes } = status;
+    if (usedBytes <= FRAGMENTED_BYTES_MIN || usedBytes >= storeBytes / 2) return [];
+    const cause = `The files of ${name} take ${size(storeBytes)}, of which only ${size(usedBytes)} is in use.`;
+    return [{ ...now(evidence), kind: "fragmented", member: name, severity: "warning", cause }];
+  });
+}

@@ -1,0 +1,119 @@
+/** Faults for the states that a member records while they last: following, backlogs, invalid TLS files, and damage. */
+import type { EventCauses } from "../../api/event-kinds.ts";
+import { span } from "../../base/time-text.ts";
+import { standingText } from "../event-text.ts";
+import type { ShownEvent } from "../events-report.ts";
+import type { Evidence } from "./evidence.ts";
+import { type Fault, periodOf } from "./fault.ts";
+
+/** A busy cluster has shorter backlogs, and a standby reconnects within this time. */
+const LASTING_MS = 8_000;
+/** One that has ended by itself or was repaired is worth a mention only if it was long. */
+const MEMORABLE_MS = 60_000;
+
+type Verdict = Pick<Fault, "kind" | "severity" | "effect" | "remedy">;
+
+const RECREATE = "recreate this cluster from a new snapshot of it (docs/standby.md)";
+const CHECK_AND_RECREATE = `If the followed cluster has lost data, promote this one or save its snapshot. Otherwise, ${RECREATE}.`;
+const UNCONFIRMED: Verdict = {
+  kind: "secondWriter",
+  severity: "warning",
+  effect: "If both accept writes, neither notices.",
+  remedy:
+    "Start or repair the other cluster, or correct the --follow flags. If it is permanently gone, remove --follow-endpoints (docs/standby.md).",
+};
+const SLOW_STORE: Verdict = {
+  kind: "overloaded",
+  severity: "warning",
+  remedy: "Check the disk of its --data-dir, or slow down the clients that write most.",
+};
+
+type Standing = "following" | "secondWriter" | "backlog" | "invalidTlsFiles" | "damageFound";
+
+const INVALID_FILES: Verdict = {
+  kind: "certificate",
+  severity: "warning",
+  effect: "The old certificates stay in use, but the member would not start with these files.",
+  remedy: "Correct the file that its log names. The member loads it without a restart.",
+};
+
+const VERDICTS: { readonly [Kind in Standing]: Readonly<Record<EventCauses[Kind], Verdict>> } = {
+  following: {
+    unreadable: { kind: "following", severity: "problem" },
+    behind: {
+      kind: "following",
+      severity: "warning",
+      remedy: "Check the network between the clusters, and the disks and CPUs of this one.",
+    },
+    outrun: {
+      kind: "following",
+      severity: "problem",
+      remedy: `Check that the followed cluster is healthy, and ${RECREATE}.`,
+    },
+    replaced: {
+      kind: "following",
+      severity: "problem",
+      remedy: `Find the cluster that accepts writes now, and ${RECREATE}.`,
+    },
+    differs: { kind: "following", severity: "problem", remedy: CHECK_AND_RECREATE },
+    diverged: { kind: "following", severity: "problem", remedy: CHECK_AND_RECREATE },
+  },
+  secondWriter: {
+    writes: { kind: "secondWriter", severity: "problem" },
+    refused: UNCONFIRMED,
+    unreachable: UNCONFIRMED,
+  },
+  backlog: {
+    proposals: {
+      kind: "overloaded",
+      severity: "warning",
+      remedy: "Slow down the clients that write most, or raise --proposal-budget-bytes.",
+    },
+    responses: {
+      kind: "overloaded",
+      severity: "warning",
+      effect: "Large ranges wait.",
+      remedy: "Have clients read large ranges in pages, or raise --response-budget-bytes.",
+    },
+    unapplied: {
+      kind: "overloaded",
+      severity: "warning",
+      remedy: "Avoid very large deletes and transactions, and give it more CPU time.",
+    },
+    storeBuffer: SLOW_STORE,
+    unstored: { ...SLOW_STORE, effect: "A restart would take long." },
+    watcher: { kind: "slowWatcher", severity: "warning" },
+  },
+  invalidTlsFiles: { client: INVALID_FILES, peer: INVALID_FILES },
+  damageFound: {
+    "": {
+      kind: "damaged",
+      severity: "problem",
+      effect: "It may not start again.",
+      remedy:
+        "Save a snapshot before you stop it. Then replace the member, or restore that snapshot if it has no peers (docs/recovery.md).",
+    },
+  },
+};
+
+export function standingFaults(evidence: Evidence): Fault[] {
+  const table: Readonly<Record<string, Readonly<Record<string, Verdict>>>> = VERDICTS;
+  return evidence.events.flatMap((event): Fault[] => {
+    const causes = Object.hasOwn(table, event.kind) ? table[event.kind] : undefined;
+    const verdict = Object.hasOwn(causes ?? {}, event.cause) ? causes?.[event.cause] : undefined;
+    if (verdict === undefined || event.isSummary) return [];
+    const period = periodOf(event, evidence);
+    const isReported = event.durationMs >= (period.isOngoing ? LASTING_MS : MEMORABLE_MS);
+    const severity = isReported ? verdict.severity : null;
+    return [{ ...period, ...verdict, ...subjectOf(event, period.isOngoing), severity }];
+  });
+}
+
+/** Only the leader records how the cluster stands to another one, but it is not the one at fault. */
+function subjectOf(event: ShownEvent, isOngoing: boolean): Pick<Fault, "member" | "cause"> {
+  const isOfCluster = event.kind === "following" || event.kind === "secondWriter";
+  const lasted = `${isOngoing ? "has lasted" : "lasted"} ${span(event.durationMs)}`;
+  const subject = isOfCluster ? "This cluster" : event.member;
+  const cause = `${subject} ${standingText(event, isOngoing)}. That ${lasted}.`;
+  return { member: isOfCluster ? null : event.member, cause };
+}

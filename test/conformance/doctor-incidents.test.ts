@@ -1,0 +1,133 @@
+// @needs root
+// @parts 3
+/**
+ * Scores `quorate ctl doctor` on incidents that are staged on real members. Its first finding must name the cause, and its remedy
+ * must end the incident. The incidents are in support/incidents.
+ */
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Finding } from "../../src/reports/doctor-report.ts";
+import { mountSmall } from "../process/small-disk.ts";
+import { assertUnchecked, doctor, isAbout, type Verdict } from "../support/doctor.ts";
+import { partOf } from "../support/parts.ts";
+import { until } from "../support/tools.ts";
+import { plain, type Scene, type Staged, WAIT_MS } from "./support/incidents/scene.ts";
+import { GROUPS } from "./support/incidents/table.ts";
+
+// The members get a network, a resolver, and disks that only this process sees.
+if (process.env["HAS_OWN_NETWORK"] === undefined) {
+  const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  const words = ["env", "HAS_OWN_NETWORK=1", "unshare", "--net", "--mount", ...again];
+  process.execve?.("/usr/bin/env", words, process.env);
+}
+assert.ok(process.env["HAS_OWN_NETWORK"]);
+const memory = mountSmall(4_096);
+if (typeof memory === "string") throw new Error(memory);
+const parent = memory.path;
+writeFileSync(join(parent, "resolv.conf"), "nameserver 127.0.0.1\noptions timeout:1 attempts:1\n");
+execFileSync("mount", ["--bind", join(parent, "resolv.conf"), "/etc/resolv.conf"]);
+execFileSync("ip", ["link", "set", "lo", "up"]);
+after(() => memory[Symbol.dispose]());
+
+/** Members take a few seconds to notice a fault and its end, and a busy machine adds findings of its own for a while. */
+async function awaitVerdict(
+  args: readonly string[],
+  isExpected: (verdict: Verdict) => boolean,
+): Promise<Verdict> {
+  const endMs = performance.now() + WAIT_MS;
+  for (;;) {
+    const verdict = await doctor(args);
+    if (isExpected(verdict)) return verdict;
+    assert.ok(performance.now() < endMs, JSON.stringify(verdict, null, 1));
+    await sleep(1_500);
+  }
+}
+
+function names(finding: Finding | undefined, staged: Staged): boolean {
+  return (
+    finding?.kind === staged.kind &&
+    finding.isOngoing === (staged.follow !== null) &&
+    isAbout(finding, staged.member) &&
+    staged.cause.test(finding.cause) &&
+    (staged.effect?.test(finding.effect) ?? true) &&
+    staged.remedy.test(finding.remedy)
+  );
+}
+
+/** Other tests can really make the members or the proxy between them late. */
+function isOver({ findings }: Verdict, staged: Staged): boolean {
+  const excused = ["checked", "stalled", "slowNetwork"].filter((kind) => kind !== staged.kind);
+  return findings.every(({ kind, isOngoing }) => !isOngoing || excused.includes(kind));
+}
+
+async function check(scene: Scene, stage: () => Promise<Staged>): Promise<void> {
+  await using _cleanup = (scene.cleanup = new AsyncDisposableStack());
+  const args = [...scene.args, `--since=${new Date().toISOString()}`];
+  const staged = await stage();
+  const { findings, code } = await awaitVerdict(args, (one) => names(one.findings[0], staged));
+  assert.equal(code, findings.some(({ severity }) => severity === "problem") ? 1 : 0);
+
+  await staged.follow?.();
+  await until("clients are served", WAIT_MS, staged.isServing ?? (() => scene.isServing()), 500);
+  await awaitVerdict(args, (one) => isOver(one, staged));
+}
+
+/** Every answer counts here, so a finding cannot hide between two that are in order. */
+async function assertHealthy(scene: Scene): Promise<Verdict> {
+  const verdict = await doctor(scene.args);
+  const said = [verdict.findings.map(({ severity }) => severity), verdict.gaps, verdict.code];
+  assert.deepEqual(said, [["ok"], [], 0], JSON.stringify(verdict, null, 1));
+  return verdict;
+}
+
+async function checkHealthy(scene: Scene): Promise<void> {
+  await using _cleanup = scene.cleanup;
+  assertUnchecked(await assertHealthy(scene), ["disk speed"], /wrote too little/);
+
+  for (let count = 0; count < availableParallelism(); count++) {
+    const neighbor = spawn("sh", ["-c", "while :; do :; done"]);
+    scene.cleanup.defer(() => void neighbor.kill("SIGKILL"));
+  }
+  const client = scene.clientOf(...scene.cluster.members);
+  let calls = 0;
+  scene.repeat(16, async (count) => {
+    await (count % 4 === 0
+      ? client.kv.put(`load/${count % 100}`, randomBytes(256))
+      : client.kv.get("load/0"));
+    // Clients' own mistakes are not the cluster's.
+    if (++calls % 50 === 0) await client.leases.revoke(1n);
+  });
+  // A forecast takes 15 seconds, and no rule needs longer.
+  const endMs = performance.now() + 20_000;
+  let verdict = await assertHealthy(scene);
+  const isEnough = async (): Promise<boolean> => {
+    verdict = await assertHealthy(scene);
+    return calls >= 3_000 && performance.now() >= endMs && verdict.notChecked.length === 0;
+  };
+  await until("all was checked under load", WAIT_MS, isEnough, 2_000);
+  assert.match(verdict.findings[0]?.cause ?? "", /m0, m1, and m2 have the same data/);
+}
+
+/** Other tests may take the CPUs for so long that a default timeout would cause a real election. */
+const HEALTHY = plain({ flags: ["--election-timeout=5000"] });
+
+for (const [group, all] of partOf(Object.entries(GROUPS)))
+  describe(`doctor names incidents of ${group}`, { concurrency: 3 }, () => {
+    for (const { name, play } of all)
+      it(name, (t) =>
+        play(parent, (title, scene, stage) =>
+          t.test(title, { timeout: 5 * WAIT_MS }, () => check(scene, stage)),
+        ),
+      );
+  });
+
+// In the first job only.
+for (const setting of partOf([HEALTHY]))
+  it("doctor says nothing of a healthy cluster that is idle, or busy on a loaded machine", () =>
+    setting(parent, checkHealthy));
