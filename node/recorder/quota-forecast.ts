@@ -8,8 +8,8 @@ import type { Config } from "../config/config.ts";
 const SLICE_SECONDS = [5, 60];
 const SLICES = 3;
 const SAMPLES_MAX = SLICES * Math.max(...SLICE_SECONDS) + 1;
-/** A forecast reaches at most this multiple of the time that it is based on. */
-const REACH = 1_000;
+/** A forecast reaches at most this multiple of the time that it is based on. Otherwise a large rollout would cause a warning. */
+const REACH = 60;
 /** The interval of kube-apiserver's compactions, and of automatic ones by revision. */
 const USUAL_INTERVAL_MS = 300_000;
 const AUTOMATIC_INTERVAL_MS_MAX = 3_600_000;
@@ -84,7 +84,7 @@ export class QuotaForecast {
     return fullInMs <= REACH * growthMs ? { fullInMs, growthMs } : null;
   }
 
-  /** The time within which a compaction can be relied on; infinite if none is expected. */
+  /** The time within which a compaction can be relied on. */
   #reliefInMs(atMs: number): number {
     const automatic = this.#automatic;
     const beganMs = this.#beganMs ?? atMs;
@@ -97,8 +97,9 @@ export class QuotaForecast {
         : Math.max(USUAL_INTERVAL_MS, lastMs - beganMs);
     const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedMs;
     const dueInMs = lastMs + intervalMs - atMs;
-    // One compaction may be left out, as after a change of the leader, or the start of kube-apiserver.
-    if (dueInMs < -1.5 * intervalMs) return Infinity;
+    // One compaction may be left out, as after a change of the leader, or the start of kube-apiserver. After that, the next
+    // one is taken to be as far away as the last, since the interval may be wrong.
+    if (dueInMs < -1.5 * intervalMs) return atMs - lastMs;
     return Math.max(0, dueInMs) + intervalMs / 2;
   }
 }

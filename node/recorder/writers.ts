@@ -1,6 +1,6 @@
 /**
- * Counts what this member's clients write, by client and prefix. A client is a user at a host, so more connections do not split
- * it. Whatever is dropped from a summary goes to its rest: a client's total survives any number of prefixes.
+ * Counts what this member's clients write, by client and prefix. A client is a user's program at a host, so more connections do
+ * not split it. Whatever is dropped from a summary goes to its rest: a client's total survives any number of prefixes.
  */
 import type { RequestOp } from "../../src/api/gen/kv.ts";
 import type { WriterCount } from "../../src/api/gen/usage.ts";
@@ -18,7 +18,7 @@ const PERIOD_MS = 30_000;
 const CLIENTS_KEPT = 32;
 const PREFIXES_KEPT = 16;
 const CALLERS_MAX = 2_048;
-const PROGRAM = /^\S{0,64}/;
+const PROGRAM_LENGTH_MAX = 64;
 
 interface Caller {
   /** Tells clients apart. */
@@ -58,13 +58,12 @@ class ClientWrites {
   readonly prefixes = new Heaviest(
     PREFIXES_KEPT,
     () => new WriteLoad(),
-    ({ writes, bytes }) => this.rest.add(writes, bytes, "", 0),
+    ({ writes, bytes, rejected }) => this.rest.add({ writes, bytes, rejected, inner: "", lead: 0 }),
   );
 
   absorb({ rest, prefixes }: ClientWrites): void {
-    this.rest.add(rest.writes, rest.bytes, "", 0);
-    for (const [prefix, { writes, bytes, inner, lead, weight }] of prefixes)
-      this.prefixes.add(prefix, weight).add(writes, bytes, inner, lead);
+    this.rest.add(rest);
+    for (const [prefix, load] of prefixes) this.prefixes.add(prefix, load.weight).add(load);
   }
 }
 
@@ -85,7 +84,7 @@ class Period {
 export class Writers {
   readonly #sizeOf: (key: Key) => number | null;
   readonly #places = new Places();
-  /** By the address of the connection. */
+  /** The last one at each address. A proxy or a Unix socket has many. */
   readonly #callers = new Map<string, Caller>();
   #current: Period;
   #before: Period;
@@ -107,22 +106,21 @@ export class Writers {
     if (nowMs - this.#current.beganMs < PERIOD_MS) return;
     this.#before = this.#current;
     this.#current = new Period(nowMs);
-    // Another program may get the address of a closed connection.
-    this.#callers.clear();
   }
 
-  /** Pass the result to `onApplied` if the write succeeds. */
+  /** Pass the result to `onApplied` or `onNoSpace`. */
   intentOf(
     call: Pick<ServerCall, "header" | "remoteAddress">,
     user: string,
     write: Write,
   ): Intent | null {
+    const word = programOf(call.header("user-agent") ?? "");
     let caller = this.#callers.get(call.remoteAddress);
-    if (caller?.user !== user) {
+    if (caller?.user !== user || caller.program !== word) {
       const host = withoutPort(call.remoteAddress);
-      const program = PROGRAM.exec(call.header("user-agent") ?? "")?.[0] ?? "";
       // A slice of a string would keep the whole header in memory.
-      caller = { id: `${host} ${user}`, host, user, program: Buffer.from(program).toString() };
+      const program = Buffer.from(word).toString();
+      caller = { id: `${host} ${program} ${user}`, host, user, program };
       if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
       this.#callers.set(call.remoteAddress, caller);
     }
@@ -138,13 +136,19 @@ export class Writers {
     }
   }
 
+  /** Counts the puts of a rejected write, since a flood that goes on must stay visible after it has used up its space. */
+  onNoSpace(intent: Intent): void {
+    if (intent.bytes > 0) this.#count(intent, 1, 1);
+    for (let op = intent.success ?? intent.failure; op !== null; op = op.next) this.onNoSpace(op);
+  }
+
   /** A client and a prefix may have several counts. */
   counts(): WriterCount[] {
     return [this.#before, this.#current].flatMap((period) =>
       [...period.clients, ["", period.rest] as const].flatMap(([, { caller, prefixes, rest }]) =>
         [...prefixes, ["", rest] as const]
           .filter(([, { writes }]) => writes > 0)
-          .map(([prefix, { writes, bytes, inner, lead }]) => ({
+          .map(([prefix, { writes, bytes, rejected, inner, lead }]) => ({
             host: caller.host,
             user: caller.user,
             program: caller.program,
@@ -152,6 +156,7 @@ export class Writers {
             prefix: fromKey(prefix as Key),
             writes,
             bytes,
+            rejected,
             inner: fromKey(inner as Key),
             lead,
           })),
@@ -195,11 +200,17 @@ export class Writers {
     return first;
   }
 
-  #count({ caller, place, bytes }: Intent, writes: number): void {
+  #count({ caller, place, bytes }: Intent, writes: number, rejected: number = 0): void {
     if (place === null || writes === 0) return;
     const weight = weightOf(writes, bytes);
     const client = this.#current.clients.add(caller.id, weight);
     client.caller = caller;
-    client.prefixes.add(place.prefix, weight).add(writes, bytes, place.inner, weight);
+    const load = client.prefixes.add(place.prefix, weight);
+    load.add({ writes, bytes, rejected, inner: place.inner, lead: weight });
   }
+}
+
+function programOf(userAgent: string): string {
+  const space = userAgent.indexOf(" ");
+  return userAgent.slice(0, Math.min(space < 0 ? Infinity : space, PROGRAM_LENGTH_MAX));
 }

@@ -1,5 +1,5 @@
 /** The KV service. */
-import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -61,9 +61,7 @@ export const range: Unary = (context, call, message, principal) => {
 
 export const put: Unary = (context, call, message, principal) => {
   const request = decodePutRequest(message);
-  const error =
-    checkPut(request) ??
-    context.spaceError(PUT_OVERHEAD_BYTES + request.key.length + request.value.length);
+  const error = checkPut(request);
   if (error !== null) fail(call, error);
   else proposeWrite(context, call, { kind: "put", value: request }, message, principal);
 };
@@ -86,10 +84,7 @@ export const txn: Unary = (context, call, message, principal) => {
     readOnlyTxn(context, call, decodeTxnRequest(copyBytes(message)), principal);
     return;
   }
-  const bytes = writtenBytes(request);
-  const error = bytes > 0 ? context.spaceError(bytes) : null;
-  if (error !== null) fail(call, error);
-  else proposeWrite(context, call, { kind: "txn", value: request }, message, principal);
+  proposeWrite(context, call, { kind: "txn", value: request }, message, principal);
 };
 
 export const compact: Unary = (context, call, message, principal) => {
@@ -114,6 +109,12 @@ function proposeWrite(
   const { kind } = write;
   const answer = kind === "put" ? answerPut : answerOp;
   call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
+  const bytes = writtenBytes(write);
+  const error = bytes > 0 ? context.spaceError(bytes) : null;
+  if (error !== null) {
+    failForSpace(context, call, error);
+    return;
+  }
   const mayExceedLimit = context.prefixLimits.mayReject(write);
   if (!mayExceedLimit && isPortable(context.machine, write, principal)) {
     proposeCall(context, call, CommandField[kind], message, answer, principal);
@@ -129,13 +130,18 @@ function proposeWrite(
         return;
       }
       if (context.prefixLimits.rejects(found.write)) {
-        fail(call, API_ERRORS.noSpace);
+        failForSpace(context, call, API_ERRORS.noSpace);
         return;
       }
       const body = found.write.kind === "txn" ? encodeForLog(found.write.value) : kept;
       proposeCall(context, call, CommandField[kind], body, answer, found.origin);
     })
-    .catch((error: unknown) => failWith(call, error));
+    .catch((thrown: unknown) => failWith(call, thrown));
+}
+
+function failForSpace({ writers }: KvContext, call: UnaryCall, error: ApiError): void {
+  if (call.context instanceof Intent) writers.onNoSpace(call.context);
+  fail(call, error);
 }
 
 /** An entry adds a level of nesting. One that is too deep to decode would end every member. */
@@ -194,19 +200,16 @@ function isRange(op: RequestOp): boolean {
   return op.request?.kind === "requestRange";
 }
 
-/** Bytes that the larger branch would write; 0 if neither contains a put. */
-function writtenBytes(request: TxnRequest): number {
-  return Math.max(branchBytes(request.success), branchBytes(request.failure));
+/** Bytes that a put, or the larger branch of a transaction, would write; 0 if there is no put. */
+function writtenBytes(op: Write | RequestOp["request"]): number {
+  if (op?.kind === "put" || op?.kind === "requestPut")
+    return PUT_OVERHEAD_BYTES + op.value.key.length + op.value.value.length;
+  if (op?.kind !== "txn" && op?.kind !== "requestTxn") return 0;
+  return Math.max(branchBytes(op.value.success), branchBytes(op.value.failure));
 }
 
 function branchBytes(ops: readonly RequestOp[]): number {
   let bytes = 0;
-  for (const { request } of ops) {
-    if (request?.kind === "requestPut") {
-      bytes += PUT_OVERHEAD_BYTES + request.value.key.length + request.value.value.length;
-    } else if (request?.kind === "requestTxn") {
-      bytes += writtenBytes(request.value);
-    }
-  }
+  for (const { request } of ops) bytes += writtenBytes(request);
   return bytes;
 }

@@ -7,18 +7,23 @@ export function weightOf(writes: number, bytes: number): number {
   return writes * WRITE_WEIGHT + bytes;
 }
 
+type Figures = Pick<WriteLoad, "writes" | "bytes" | "rejected" | "inner" | "lead">;
+
 /** The writes of a client under a prefix. A majority vote finds the next segment that has most of them, in constant memory. */
 export class WriteLoad {
   writes = 0;
   bytes = 0;
+  /** Those of the writes that were rejected for lack of space. */
+  rejected = 0;
   /** The prefix with its next segment; empty for keys that have none. */
   inner = "";
   /** At least this much weight is under `inner`. */
   lead = 0;
 
-  add(writes: number, bytes: number, inner: string, lead: number): void {
+  add({ writes, bytes, rejected, inner, lead }: Figures): void {
     this.writes += writes;
     this.bytes += bytes;
+    this.rejected += rejected;
     if (inner === this.inner) this.lead += lead;
     else {
       if (lead > this.lead) this.inner = inner;

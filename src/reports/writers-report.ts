@@ -18,6 +18,8 @@ export interface Writer {
   readonly writesPerSecond: number;
   /** Keys and values of the puts. */
   readonly bytesPerSecond: number;
+  /** The puts that were rejected for lack of space. They are part of the two rates above. */
+  readonly rejectedPerSecond: number;
   /** The names of the members to which it has sent them. */
   readonly members: readonly string[];
 }
@@ -44,6 +46,12 @@ export interface WritersReport extends Report {
 export function busiestWriters(writers: readonly Writer[]): Writer[] {
   const weigh = (one: Writer): number => weightOf(one.writesPerSecond, one.bytesPerSecond);
   return writers.toSorted((a, b) => weigh(b) - weigh(a)).slice(0, SHOWN_MAX);
+}
+
+/** The share of the writes that lacked space, such as "80%"; "-" if none did. */
+export function rejectedText({ rejectedPerSecond, writesPerSecond }: Writer): string {
+  if (rejectedPerSecond === 0) return "-";
+  return `${Math.max(1, Math.round((100 * rejectedPerSecond) / writesPerSecond))}%`;
 }
 
 /** Such as "/registry/pods/ (mostly prod/)". */

@@ -72,7 +72,7 @@ export async function readWriters(
 /** Those with the most bytes first. Each count is in exactly one row. */
 export function mergeWriters(counts: readonly MemberCount[]): Writer[] {
   const named = counts.filter(({ isOthers }) => !isOthers);
-  const clients = heaviestFirst(named, ({ host, user }) => `${host} ${user}`);
+  const clients = heaviestFirst(named, ({ host, program, user }) => `${host} ${program} ${user}`);
   const others = [...clients.slice(CLIENTS_MAX).flat(), ...counts.filter((one) => one.isOthers)];
   return [
     ...clients.slice(0, CLIENTS_MAX).flatMap((own) => rowsOf(clientText(own), own)),
@@ -110,13 +110,14 @@ function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
   return [...kept, rest].flatMap((group) => {
     const [first] = group;
     if (first === undefined) return [];
-    const { writes, bytes, dominant } = loadOf(group);
+    const { writes, bytes, rejected, dominant } = loadOf(group);
     return {
       client,
       prefix: shownKey(first.prefix),
       mostlyUnder: dominant === "" ? null : shownKey(fromKey(dominant as Key)),
       writesPerSecond: writes,
       bytesPerSecond: bytes,
+      rejectedPerSecond: rejected,
       members: [...new Set(group.map(({ member }) => member))].toSorted(byNumber),
     };
   });
@@ -135,9 +136,15 @@ function heaviestFirst(
 /** Per second. */
 function loadOf(counts: readonly MemberCount[]): WriteLoad {
   const load = new WriteLoad();
-  for (const { writes, bytes, inner, lead, windowMs } of counts) {
+  for (const { writes, bytes, rejected, inner, lead, windowMs } of counts) {
     const seconds = Math.max(WINDOW_MS_MIN, windowMs) / 1000;
-    load.add(writes / seconds, bytes / seconds, toKey(inner), lead / seconds);
+    load.add({
+      writes: writes / seconds,
+      bytes: bytes / seconds,
+      rejected: rejected / seconds,
+      inner: toKey(inner),
+      lead: lead / seconds,
+    });
   }
   return load;
 }

@@ -6,8 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { Cluster } from "../support/cluster.ts";
-import { Pki } from "../support/tls.ts";
+import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
+import { command } from "../unit/node/cli/command-io.ts";
 import { PatientClient } from "./support/deployments.ts";
 import { ControlPlane } from "./support/kubernetes.ts";
 
@@ -59,7 +60,22 @@ async function flood(client: PatientClient): Promise<number> {
   return created;
 }
 
-async function contain(context: TestContext, plane: ControlPlane): Promise<void> {
+/** The flood is the first row of the writers, although most of it was rejected. */
+async function checkUsage(context: TestContext, flags: readonly string[]): Promise<void> {
+  const { code, stdout, stderr } = await command(["ctl", "usage", "--limit=3", ...flags]);
+  assert.equal(code, 0, stderr);
+  context.diagnostic(stdout);
+  assert.match(stdout, /^RESOURCE .*\nwidgets\.example\.com .* 4\.0 MiB \(reached\)$/m);
+  const [, writer = ""] = /^CLIENT .* REJECTED .*\n(.*)$/m.exec(stdout) ?? [];
+  assert.match(writer, /^kube-apiserver-etcd-client at 127\.0\.0\.1 \(grpc-go\/\S+\) /);
+  assert.match(writer, / \/registry\/example\.com\/widgets\/ \(mostly default\/\) .* [1-9]\d+% /);
+}
+
+async function contain(
+  context: TestContext,
+  plane: ControlPlane,
+  ctlFlags: readonly string[],
+): Promise<void> {
   const client = new PatientClient(plane);
   const definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
   await client.do([201], "POST", definitions, DEFINITION);
@@ -71,6 +87,7 @@ async function contain(context: TestContext, plane: ControlPlane): Promise<void>
   const fitting = LIMIT_BYTES / WIDGET_BYTES;
   context.diagnostic(`${created} of ${ATTEMPTS} objects were created, and ${fitting} fit`);
   assert.ok(created >= fitting - 2 * WORKERS && created <= fitting + 2 * WORKERS, `${created}`);
+  await checkUsage(context, ctlFlags);
 
   await client.do([201], "POST", LEASES, { metadata: { name: "node" }, spec: {} });
   await client.do([200], "PATCH", `${LEASES}/node`, { spec: { holderIdentity: "a" } }, MERGE);
@@ -124,6 +141,9 @@ async function endPod(client: PatientClient, plane: ControlPlane): Promise<void>
 it("a flood of one custom resource stops at its limit, and ends when it is deleted", async (context) => {
   const pki = new Pki(mkdtempSync(join(tmpdir(), "quorate-flood-")));
   context.after(() => rmSync(pki.folder, { recursive: true }));
+  // The name that kubeadm gives it.
+  const commonName = "kube-apiserver-etcd-client";
+  pki.write("apiserver", issue(pki.authority, { commonName, uses: ["client"] }));
   const flags = [
     "--election-timeout=5000",
     `--quota-backend-bytes=${QUOTA_BYTES}`,
@@ -136,11 +156,12 @@ it("a flood of one custom resource stops at its limit, and ends when it is delet
       controllers: false,
       flags: [
         `--etcd-cafile=${pki.path("ca.pem")}`,
-        `--etcd-certfile=${pki.path("client.pem")}`,
-        `--etcd-keyfile=${pki.path("client.key")}`,
+        `--etcd-certfile=${pki.path("apiserver.pem")}`,
+        `--etcd-keyfile=${pki.path("apiserver.key")}`,
         "--disable-admission-plugins=ServiceAccount",
       ],
     });
-    await contain(context, plane).finally(() => plane.stop());
+    const ctlFlags = [`--endpoints=${urls.join()}`, ...pki.clientFlags];
+    await contain(context, plane, ctlFlags).finally(() => plane.stop());
   });
 });

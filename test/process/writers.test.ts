@@ -35,6 +35,7 @@ describe("writers", { concurrency: true }, () => {
       members: 3,
       tls: pki,
       flags: STABLE,
+      flagsOf: (at) => (at === 1 ? ["--network-threads=2"] : []),
     });
     await cluster.use(async () => {
       const pair = issue(pki.authority, { commonName: "apiserver", uses: ["client"] });
@@ -77,35 +78,43 @@ describe("writers", { concurrency: true }, () => {
     });
   });
 
-  it("count what was written: not a branch that was not taken, a rejected put, or a delete of nothing", async () => {
-    await withMembers(1, ["--prefix-limits=/full/=1KiB"], async (cluster) => {
-      await using client = new Client({ endpoints: [(await awaitLeader(cluster)).endpoint] });
-      const { kv } = client;
-      await kv.put("/full/1", Buffer.alloc(2_000));
-      await assert.rejects(kv.put("/full/2", "v"), /space exceeded/);
-      await assert.rejects(kv.put("/rejected/1", "v", { lease: 77n }), /lease not found/);
-      await kv.delete("/absent/1");
-      await kv
-        .txn()
-        .if(compare.version("/absent/1", ">", 0))
-        .do(op.put("/skipped/1", "v"))
-        .else(op.get("/full/1"), op.put("/taken/1", "12"), op.put("/taken/2", "34"))
-        .commit();
-      await kv.delete({ prefix: "/taken/" });
-      await kv.put("/full/1", "", { keepValue: true });
-      const { writers } = await client.call(Usage.listWriters, {}, "local");
-      const byPrefix = [...Map.groupBy(writers, ({ prefix }) => toKey(prefix))];
-      const sums = byPrefix.map(([prefix, counts]) => [
-        prefix,
-        counts.reduce((sum, { writes }) => sum + writes, 0),
-        counts.reduce((sum, { bytes }) => sum + bytes, 0),
-      ]);
-      const copied = (await readUsage(client, { prefix: Buffer.from("/full/") })).total.liveBytes;
-      assert.deepEqual(sums, [
-        ["/full/", 2, 2_007 + copied],
-        ["/taken/", 4, 20],
-      ]);
-    });
+  it("count what was written or lacked space: not a branch that was not taken, an invalid put, or a delete of nothing", async () => {
+    await withMembers(
+      1,
+      ["--prefix-limits=/full/=1KiB", "--quota-backend-bytes=100000"],
+      async (cluster) => {
+        await using client = new Client({ endpoints: [(await awaitLeader(cluster)).endpoint] });
+        const { kv } = client;
+        await kv.put("/full/1", Buffer.alloc(2_000));
+        await assert.rejects(kv.put("/full/2", "v"), /space exceeded/);
+        await assert.rejects(kv.put("/rejected/1", "v", { lease: 77n }), /lease not found/);
+        await kv.delete("/absent/1");
+        await kv
+          .txn()
+          .if(compare.version("/absent/1", ">", 0))
+          .do(op.put("/skipped/1", "v"))
+          .else(op.get("/full/1"), op.put("/taken/1", "12"), op.put("/taken/2", "34"))
+          .commit();
+        await kv.delete({ prefix: "/taken/" });
+        await kv.put("/full/1", "", { keepValue: true });
+        const large = kv.txn().do(op.put("/large/1", Buffer.alloc(200_000)), op.delete("/full/1"));
+        await assert.rejects(large.commit(), /space exceeded/);
+        const { writers } = await client.call(Usage.listWriters, {}, "local");
+        const byPrefix = [...Map.groupBy(writers, ({ prefix }) => toKey(prefix))];
+        const sums = byPrefix.map(([prefix, counts]) => [
+          prefix,
+          counts.reduce((sum, { writes }) => sum + writes, 0),
+          counts.reduce((sum, { bytes }) => sum + bytes, 0),
+          counts.reduce((sum, { rejected }) => sum + rejected, 0),
+        ]);
+        const copied = (await readUsage(client, { prefix: Buffer.from("/full/") })).total.liveBytes;
+        assert.deepEqual(sums, [
+          ["/full/", 3, 2_015 + copied, 1],
+          ["/taken/", 4, 20, 0],
+          ["/large/", 1, 200_008, 1],
+        ]);
+      },
+    );
   });
 
   it("and limits are shown to a user only as far as it may read, and other users' clients only to root", async () => {

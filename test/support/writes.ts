@@ -10,8 +10,11 @@ const revision = 2 as Revision;
 export const PUT_REPLY: OpReply = { kind: "put", revision, previous: null };
 export const RANGE_OP: RequestOp = { request: { kind: "requestRange", value: rangeRequest() } };
 
-export function callFrom(remoteAddress: string): Pick<ServerCall, "header" | "remoteAddress"> {
-  return { remoteAddress, header: () => "grpc-go/1.71.0 (linux)" };
+export function callFrom(
+  remoteAddress: string,
+  userAgent: string = "grpc-go/1.71.0 (linux)",
+): Pick<ServerCall, "header" | "remoteAddress"> {
+  return { remoteAddress, header: () => userAgent };
 }
 
 export function putOf(key: string, valueBytes: number): Write & { kind: "put" } {

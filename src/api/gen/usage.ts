@@ -467,14 +467,19 @@ export interface WriterCount {
   /** The state of a majority vote on the next segment: see src/reports/writers-load.ts. */
   inner: Uint8Array;
   lead: number;
+  /** The puts that were rejected for lack of space. They are part of `writes` and `bytes`. */
+  rejected: number;
 }
 
 export function writerCount(init: Partial<WriterCount> | null = null): WriterCount {
-  const m: WriterCount = { host: "", user: "", program: "", isOthers: false, prefix: EMPTY, writes: 0, bytes: 0, inner: EMPTY, lead: 0 };
+  const m: WriterCount = { host: "", user: "", program: "", isOthers: false, prefix: EMPTY, writes: 0, bytes: 0, inner: EMPTY, lead: 0, rejected: 0 };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendWriterCount(w: Writer, m: WriterCount): void {
+  if (m.rejected !== 0) {
+    w.int(80, m.rejected);
+  }
   if (m.lead !== 0) {
     w.int(72, m.lead);
   }
@@ -510,7 +515,7 @@ export function encodeWriterCount(m: WriterCount): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_WriterCount: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+const KNOWN_WriterCount: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
 
 export function mergeWriterCount(r: Reader, m: WriterCount): WriterCount {
   while (r.at < r.end) {
@@ -550,6 +555,10 @@ export function mergeWriterCount(r: Reader, m: WriterCount): WriterCount {
       }
       case 72: {
         m.lead = r.int64();
+        break;
+      }
+      case 80: {
+        m.rejected = r.int64();
         break;
       }
       default:

@@ -5,6 +5,7 @@ import { NEAR_FULL_MS } from "../../../../src/reports/usage-report.ts";
 import {
   busiestWriters,
   placeOf,
+  rejectedText,
   type Writer,
   type WritersReport,
 } from "../../../../src/reports/writers-report.ts";
@@ -66,5 +67,6 @@ const COLUMNS: readonly Column<Writer>[] = [
   },
   numberColumn("Writes/s", ({ writesPerSecond }) => writesPerSecond, rough),
   numberColumn("Bytes/s", ({ bytesPerSecond }) => bytesPerSecond, bytes),
+  { title: "Rejected", cell: rejectedText },
   { title: "Members", cell: ({ members }) => members.join(", ") },
 ];

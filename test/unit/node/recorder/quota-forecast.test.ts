@@ -14,12 +14,20 @@ interface Load {
   /** Like kube-apiserver's, each compaction removes the history from before the previous one. */
   readonly compactsEvery?: number;
   readonly compactsUntil?: number;
+  /** The seconds of further compactions. */
+  readonly compactsAt?: readonly number[];
 }
 
 /** A store with a quota of 2,000 MB. Returns the seconds that are forecast at each second. */
 function forecasts(
   seconds: number,
-  { creates = () => 0, churns = () => 0, compactsEvery, compactsUntil = Infinity }: Load,
+  {
+    creates = () => 0,
+    churns = () => 0,
+    compactsEvery,
+    compactsUntil = Infinity,
+    compactsAt,
+  }: Load,
   automatic: Config["autoCompaction"] = { mode: "off" },
 ): (number | null)[] {
   const forecast = new QuotaForecast(automatic);
@@ -28,8 +36,9 @@ function forecasts(
   return Array.from({ length: seconds }, (_, second) => {
     created += creates(second);
     newer += churns(second);
-    if (second > 0 && second < compactsUntil && second % (compactsEvery ?? Infinity) === 0)
-      [older, newer, compactRevision] = [newer, 0, second];
+    const isDue =
+      second > 0 && second < compactsUntil && second % (compactsEvery ?? Infinity) === 0;
+    if (isDue || compactsAt?.includes(second)) [older, newer, compactRevision] = [newer, 0, second];
     const usedBytes = 100 * MB + created + older + newer;
     const keys = created / KEY_BYTES;
     const counts = { keys, createdKeys: keys, createdBytes: created };
@@ -55,6 +64,16 @@ describe("the forecast from the latest growth", () => {
     assert.deepEqual(told(forecasts(600, { creates: during(300, 305, 300 * MB) })), []);
   });
 
+  it("ignores a rollout of 5,000 pods, which ends long before it could fill the store", () => {
+    const rollout = { creates: during(400, 450, 0.8 * MB), churns: during(400, 480, 2 * MB) };
+    assert.deepEqual(told(forecasts(900, { ...rollout, compactsEvery: 300 })), []);
+  });
+
+  it("still expects a compaction after two in a row, as a member applies them when it catches up", () => {
+    const load = { churns: () => MB, compactsAt: [1, 2], compactsEvery: 300 };
+    assert.deepEqual(told(forecasts(1_000, load)), []);
+  });
+
   it("sees a client that writes in batches", () => {
     const creates = (second: number): number => (second % 30 === 0 ? 30 * MB : 0);
     assert.equal(forecasts(200, { creates })[195], 1_690);
@@ -72,13 +91,13 @@ describe("the forecast from the latest growth", () => {
 
   it("sees a flood of new keys between two compactions", () => {
     const load = { churns: () => MB, creates: during(1_000, Infinity, MB), compactsEvery: 300 };
-    assert.equal(forecasts(1_020, load)[1_014], 1_471);
+    assert.equal(forecasts(1_180, load)[1_179], 1_141);
   });
 
   it("sees overwrites that no compaction removes, or none in time", () => {
-    assert.equal(forecasts(800, { churns: () => MB })[799], 1_100);
+    assert.equal(forecasts(1_000, { churns: () => MB })[999], 900);
     const stopped = { churns: () => MB, compactsEvery: 300, compactsUntil: 1_000 };
-    assert.equal(forecasts(1_700, stopped)[1_699], 801);
+    assert.equal(forecasts(1_800, stopped)[1_799], 701);
     const fast = { churns: during(1_000, Infinity, 10 * MB), compactsEvery: 300 };
     assert.equal(forecasts(1_020, fast)[1_014], 175);
   });

@@ -15,6 +15,12 @@ class Counted {
     this.writers.onApplied(intent, PUT_REPLY);
   }
 
+  putAs(userAgent: string, address: string, key: string): void {
+    const intent = this.writers.intentOf(callFrom(address, userAgent), "", putOf(key, 0));
+    assert.ok(intent);
+    this.writers.onApplied(intent, PUT_REPLY);
+  }
+
   /** Client, place, and writes, as people are shown them. */
   rows(): [string, string, number][] {
     const counts = this.writers.counts().map((one) => ({ ...one, member: "m0", windowMs: 1_000 }));
@@ -93,6 +99,28 @@ describe("the count of writers", () => {
       ["a at a Unix socket", "/app/", 2],
       [String.raw`b\x1b at a Unix socket`, "/app/", 1],
     ]);
+  });
+
+  it("does not blame one program for the writes of another on its host, or behind its proxy", () => {
+    for (const second of ["10.0.0.1:2", "10.0.0.1:1"]) {
+      const counted = new Counted();
+      for (let at = 0; at < 3; at++)
+        counted.putAs("loader/1.0 (linux)", "10.0.0.1:1", "/flood/key");
+      counted.putAs("loader/1", second, "/config/key");
+      assert.deepEqual(counted.rows(), [
+        ["10.0.0.1 (loader/1.0)", "/flood/", 3],
+        ["10.0.0.1 (loader/1)", "/config/", 1],
+      ]);
+    }
+  });
+
+  it("shortens and escapes a user agent, and keeps the prefix of a client with endless ones", () => {
+    const counted = new Counted();
+    counted.putAs(`\x1b${"x".repeat(16_000)}`, "10.0.0.1:1", "/app/key");
+    assert.equal(counted.rows()[0]?.[0], String.raw`10.0.0.1 (\x1b${"x".repeat(63)})`);
+    for (let at = 0; at < 5_000; at++) counted.putAs(`job-${at}`, "10.0.0.1:1", "/jobs/key");
+    assert.ok(counted.writers.counts().length <= 66);
+    assert.equal(counted.rows()[0]?.[1], "/jobs/");
   });
 
   it("forgets a write after a minute", () => {
