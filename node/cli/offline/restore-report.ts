@@ -23,6 +23,11 @@ type Reported =
 const LABEL_COLUMNS = 17;
 /** By default, clients use port 2379 and peers use port 2380. */
 const CLIENT_PORT_DISTANCE = 1;
+const CERTIFICATE_FLAGS = ["", "peer-"].flatMap((side) => [
+  `--${side}cert-file=CERT`,
+  `--${side}key-file=KEY`,
+  `--${side}trusted-ca-file=CA`,
+]);
 
 export function restoreReport(
   restored: Restored,
@@ -45,6 +50,9 @@ export function restoreReport(
     line("cluster's token", config.initialClusterToken, "initial-cluster-token"),
     othersText(config),
     `Start this member:\n\n  ${startCommand(config, isFollowing)}\n`,
+    hasTls(config)
+      ? "\nReplace CERT, KEY, and CA with the files of the member's certificate, its key, and your CA.\n"
+      : "",
     isFollowing ? "\nURLS are the client URLs of the cluster that it follows.\n" : "",
   ].join("");
 }
@@ -55,12 +63,20 @@ function othersText({ name, initialCluster }: Config): string {
   return `\nRestore the same file for ${others.join(" and ")}, with the same --initial-cluster, if you have not already.\n`;
 }
 
-/** The client URLs are not part of a snapshot. The command suggests the port before that of the peer URL. */
+function hasTls({ advertisePeerUrls }: Config): boolean {
+  return advertisePeerUrls.some((url) => hostUrl(url).protocol === "https:");
+}
+
+/**
+ * The client URLs are not part of a snapshot. The command suggests the port before that of the peer URL, and TLS if the peers use
+ * it, so that it does not open a secured cluster's data to every client.
+ */
 function startCommand(config: Config, isFollowing: boolean): string {
   const peers = config.advertisePeerUrls.map(hostUrl);
+  const scheme = hasTls(config) ? "https" : "http";
   const clients = peers.map((url) => {
     const port = portOf(url) - CLIENT_PORT_DISTANCE;
-    return `http://${url.hostname}:${port}`;
+    return `${scheme}://${url.hostname}:${port}`;
   });
   return commandLine([
     `--name=${config.name}`,
@@ -69,6 +85,7 @@ function startCommand(config: Config, isFollowing: boolean): string {
     `--listen-peer-urls=${peers.map(listenUrl).join(",")}`,
     `--listen-client-urls=${clients.map((text) => listenUrl(hostUrl(text))).join(",")}`,
     `--advertise-client-urls=${clients.join(",")}`,
+    ...(hasTls(config) ? CERTIFICATE_FLAGS : []),
     ...(isFollowing ? ["--follow-endpoints=URLS"] : []),
   ]);
 }

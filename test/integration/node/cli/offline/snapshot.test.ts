@@ -301,7 +301,24 @@ describe("quorate snapshot restore reports", () => {
     const { code, stderr } = await restore(at, ...flags);
     assert.equal(code, 0, stderr);
     assert.match(stderr, /--listen-peer-urls=https:\/\/0\.0\.0\.0:443 /);
-    assert.match(stderr, /--advertise-client-urls=http:\/\/a\.example:442/);
+    assert.match(stderr, /--advertise-client-urls=https:\/\/a\.example:442 /);
+  });
+
+  it("a command with TLS for clients and peers if a peer URL has TLS", async () => {
+    using at = place(withDigest(database));
+    const url = "https://10.0.0.1:2380";
+    const flags = [`--initial-cluster=default=${url}`, `--initial-advertise-peer-urls=${url}`];
+    const { code, stderr } = await restore(at, ...flags);
+    assert.equal(code, 0, stderr);
+    assert.deepEqual(stderr.split("\n").slice(-4), [
+      `  npx quorate --name=default --data-dir=${at.dataDir} --listen-peer-urls=${url} ` +
+        "--listen-client-urls=https://10.0.0.1:2379 --advertise-client-urls=https://10.0.0.1:2379 " +
+        "--cert-file=CERT --key-file=KEY --trusted-ca-file=CA " +
+        "--peer-cert-file=CERT --peer-key-file=KEY --peer-trusted-ca-file=CA",
+      "",
+      "Replace CERT, KEY, and CA with the files of the member's certificate, its key, and your CA.",
+      "",
+    ]);
   });
 
   it("each setting, which of them are defaults, and how to start the member", async () => {
