@@ -295,11 +295,12 @@ const UNANSWERED: ReadonlySet<number> = new Set([
   status.CANCELLED,
 ]);
 
-/** Extracts the reason from the message of grpc-js, which adds its own words and the time. */
+/** Extracts the reason from the message of grpc-js, which adds its own words and the time, and from that of OpenSSL. */
 function reasonOf(details: string): string {
   const [, wrapped] = /Last error: (?:Error: )?(.*)$/s.exec(details) ?? [];
   const reason = wrapped?.replace(/\.? *Resolution note:.*$/s, "").replace(/ \([\d:TZ.-]+\)$/, "");
-  return reason ?? details;
+  const text = reason ?? details;
+  return /:SSL routines:[^:]*:([^:]+)/.exec(text)?.[1] ?? text;
 }
 
 /** Sends a health check. A live member answers it without a leader and without authentication. */

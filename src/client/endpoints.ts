@@ -147,13 +147,25 @@ export class Endpoints {
   }
 }
 
+/** What to do about a reason that all endpoints share. */
+const HINTS: readonly (readonly [reason: RegExp, hint: string])[] = [
+  [/ECONNREFUSED/, "nothing listens there: start a member, or correct the endpoints"],
+  [/alert certificate required/, "the member requires a client certificate"],
+  [/before secure TLS connection|wrong version number/, "the member may not use TLS at that port"],
+  // The first is the text of grpc-js for a connection that was closed before HTTP/2 began.
+  [
+    /^Failed to connect|ECONNRESET|EPIPE/,
+    "the member closed the connection: it may require TLS, or another client certificate",
+  ],
+];
+
 function unreached(endpoints: readonly Endpoint[]): ClientError {
   const each = endpoints.map(({ name, connectError }) =>
     connectError === "" ? name : `${name}: ${connectError}`,
   );
-  const isRefused = endpoints.every(({ connectError }) => connectError.includes("ECONNREFUSED"));
-  const hint = isRefused
-    ? " (nothing listens there: start a member, or correct the endpoints)"
-    : "";
+  const shared = HINTS.find(([reason]) =>
+    endpoints.every(({ connectError }) => reason.test(connectError)),
+  );
+  const hint = shared === undefined ? "" : ` (${shared[1]})`;
   return new ClientError("unavailable", `no connection to ${each.join(", ")}${hint}`);
 }

@@ -156,8 +156,8 @@ describe("a snapshot of a member", () => {
         [[trusted, ...own], /user name not found/],
         [[trusted, ...own, "--user=ann:secret"], /permission denied/],
         [[trusted, ...own, "--user=root:wrong"], /authentication failed/],
-        [[trusted, "--user=root:pw"], /does not answer|certificate/],
-        [[...own, "--user=root:pw"], /does not answer/],
+        [[trusted, "--user=root:pw"], /client certificate/],
+        [[...own, "--user=root:pw"], /no connection to .*certificate/],
         [[trusted, ...own.slice(0, 1), "--user=root:pw"], /--cert and --key must be used together/],
       ] as const) {
         const { code, stderr } = await save(...args);
@@ -224,7 +224,7 @@ describe("a snapshot of a member", () => {
     const { endpoint } = refusing;
     const unreachable = await command(["snapshot", "save", file, `--endpoints=${endpoint}`]);
     assert.equal(unreachable.code, 1);
-    assert.equal(unreachable.stderr, `quorate snapshot: ${endpoint} does not answer\n`);
+    assert.match(unreachable.stderr, /^quorate snapshot: no connection to .*nothing listens there/);
     assert.deepEqual(readdirSync(folder.path), []);
     const many = await command(["snapshot", "save", file, "--endpoints=a:1,b:1"]);
     assert.equal(many.code, 2);

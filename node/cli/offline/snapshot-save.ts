@@ -57,7 +57,10 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
     if (error instanceof TransferError)
       throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
     if (!(error instanceof ClientError)) throw explainFile(error, path);
-    const { code, endpoint, message } = error;
+    const { code, endpoint, message, cause } = error;
+    // The cause names the member, and says why there was no connection until the deadline.
+    if (code === "deadlineExceeded" && endpoint === null && cause instanceof ClientError)
+      throw new QuorateError("unavailable", cause.message, error);
     // The client cancels the stream of a member that has gone silent.
     if (code === "cancelled" || (code === "deadlineExceeded" && endpoint === null))
       throw new QuorateError("unavailable", `${member} does not answer`);

@@ -8,7 +8,7 @@ import { Cluster, refusingEndpoint } from "../../support/cluster.ts";
 import { newAuthority, Pki } from "../../support/tls.ts";
 import { until } from "../../support/tools.ts";
 import { Client, ClientError, type TlsOptions } from "../../../src/client/client.ts";
-import { QUICK } from "../support.ts";
+import { QUICK, withMembers } from "../support.ts";
 import { TcpProxy, withLibrary } from "./support.ts";
 
 describe("a client under mutual TLS", () => {
@@ -47,13 +47,23 @@ describe("a client under mutual TLS", () => {
     const unknownCa = newAuthority("unknown").certificate;
     const cases: [TlsOptions, RegExp][] = [
       [{ ...files, ca: unknownCa }, /no connection to https:\S+: .*(certificate|signature)/],
-      [{ ca: files.ca }, /no connection to https:/],
+      [{ ca: files.ca }, /no connection to https:[^\n]+ \(the member .*client certificate.*\)$/],
     ];
     for (const [tls, reason] of cases) {
       await withLibrary({ endpoints: [url()], tls, timeoutMs: 700 }, async (client) => {
         await assert.rejects(client.kv.get("k"), { code: "deadlineExceeded", message: reason });
       });
     }
+    const plain = { endpoints: [cluster.member(0).endpoint], timeoutMs: 700 };
+    await withLibrary(plain, async (client) => {
+      await assert.rejects(client.kv.get("k"), { message: /\(the member .*may require TLS/ });
+    });
+    await withMembers(1, QUICK, async (plaintext) => {
+      const endpoints = [plaintext.member(0).endpoint];
+      await withLibrary({ endpoints, tls: files, timeoutMs: 700 }, async (client) => {
+        await assert.rejects(client.kv.get("k"), { message: /\(the member may not use TLS/ });
+      });
+    });
     using refusing = await refusingEndpoint();
     await withLibrary({ endpoints: [refusing.endpoint], timeoutMs: 300 }, async (client) => {
       await assert.rejects(client.kv.put("k", "v"), {
