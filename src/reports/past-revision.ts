@@ -24,10 +24,15 @@ export interface Deletion {
   readonly firstKey: Uint8Array;
 }
 
+/** Those among the revisions that were searched. The three may be the same. */
 export interface Deletions {
-  readonly latest: Deletion;
-  /** Among the revisions that were searched. It may be the latest. */
+  readonly first: Deletion;
   readonly largest: Deletion;
+  readonly latest: Deletion;
+  readonly count: number;
+  readonly keys: number;
+  /** The first revision that was searched; null if the store has none before it. */
+  readonly searchedFrom: number | null;
 }
 
 /** A watch makes etcd read the changes of all keys, so the search goes further back only if it has found nothing. */
@@ -48,32 +53,40 @@ export async function readRevision(
   return (await client.kv.range(range, { countOnly: true, signal })).revision;
 }
 
-/** Null if the store has no deletion in the range. */
+/** Null if the store has no deletion in the range that can be undone. */
 export async function findDeletions(scope: Scope): Promise<Deletions | null> {
   for (let [span, oldest] = [SEARCH_REVISIONS, 1]; ;) {
     const from = Math.max(oldest, scope.revision - span);
     try {
       const found = await deletionsFrom(scope, from);
-      if (found !== null || from === oldest) return found;
+      if (from === oldest) return found;
+      if (found !== null) return { ...found, searchedFrom: from };
       span *= SEARCH_GROWTH;
     } catch (thrown) {
       if (!(thrown instanceof CompactedError) || thrown.compactRevision <= from) throw thrown;
-      oldest = thrown.compactRevision;
+      // The keys of a deletion at the compaction's own revision are gone.
+      oldest = thrown.compactRevision + 1;
     }
   }
 }
 
 async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | null> {
-  let latest: Deletion | undefined;
-  let largest: Deletion | undefined;
+  let found = null as Deletions | null;
   for await (const { key, modRevision: revision } of rowsFrom(scope, from, "deletes")) {
-    latest =
-      latest?.revision === revision
-        ? { ...latest, count: latest.count + 1 }
+    const latest: Deletion =
+      found?.latest.revision === revision
+        ? { ...found.latest, count: found.latest.count + 1 }
         : { revision, count: 1, firstKey: key };
-    if (latest.count >= (largest?.count ?? 0)) largest = latest;
+    found = {
+      first: found === null || found.first.revision === revision ? latest : found.first,
+      largest: found === null || latest.count >= found.largest.count ? latest : found.largest,
+      latest,
+      count: (found?.count ?? 0) + (latest.count === 1 ? 1 : 0),
+      keys: (found?.keys ?? 0) + 1,
+      searchedFrom: null,
+    };
   }
-  return latest === undefined || largest === undefined ? null : { latest, largest };
+  return found;
 }
 
 /** A revision at which the range reads as it did at `revision`. Rejects if there is none. */
@@ -105,11 +118,17 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
       );
     if (after.unixMs > Date.now() + SKEW_MS_MAX) throw notFound(wrongClock(after));
   }
-  if (before !== null || oldest === 1 || (await reachesBack(scope, oldest, unixMs)))
-    return revision;
-  throw notFound(
-    `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
-  );
+  if (before === null && oldest > 1 && !(await reachesBack(scope, oldest, unixMs)))
+    throw notFound(
+      `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
+    );
+  if (after !== null) return revision;
+  // Going back to the present would succeed, and bring back nothing.
+  const latest =
+    before === null
+      ? "Check the key, and whether it needs --prefix"
+      : `The latest is revision ${before.kv.modRevision}, at ${timeText(before.unixMs + 999)} by the member's clock`;
+  throw notFound(`found no change after ${timeText(unixMs)}. ${latest}`);
 }
 
 /** The last change of the range that is known to be made by that time, and the next one. */

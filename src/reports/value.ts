@@ -70,7 +70,7 @@ async function decode(
   return { ...plain, format, text: toText() };
 }
 
-function encodingOf(bytes: Buffer): Encoding | null {
+export function encodingOf(bytes: Buffer): Encoding | null {
   const start = bytes.toString("latin1", 0, 64);
   if (start.startsWith("k8s\0")) return "kubernetes-protobuf";
   if (start.startsWith("\xd9\xd9\xf7")) return "kubernetes-cbor";

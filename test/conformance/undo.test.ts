@@ -7,6 +7,8 @@ import { dirname } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { toKeyLine } from "../../node/cli/base/key-lines.ts";
 import { Planner } from "../../node/cli/ctl/undo/plan.ts";
+import { AlarmAction, AlarmType } from "../../src/api/gen/maintenance.ts";
+import { Maintenance } from "../../src/api/gen/methods.ts";
 import { Client } from "../../src/client/client.ts";
 import { Cluster } from "../support/cluster.ts";
 import { succeed, tool, until } from "../support/tools.ts";
@@ -97,6 +99,48 @@ for (const product of ["etcd", "quorate"] as const)
       assert.match(stdout, /Recreate 1 key .*\n +d\/4\n$/);
     });
 
+    it("points to the first of many single deletions that a compaction has left within reach", async () => {
+      await putAll("s/", [1, 2, 3, 4, 5]);
+      const { revision } = await client.kv.delete("s/1");
+      await client.kv.compact(revision);
+      for (const name of [2, 3, 4, 5]) await client.kv.delete(`s/${name}`);
+      const { stdout } = await undo(at, "s/ --prefix --dry-run");
+      assert.match(
+        stdout,
+        new RegExp(`3 earlier deletions of 3 keys.*--revision=${revision}\\b`, "s"),
+      );
+      await expectUndo(at, `s/ --prefix --yes --revision=${revision}`, 0, { recreate: 4 });
+    });
+
+    it("fails if there is no such key, now or then", async () => {
+      const { revision } = await client.kv.put("t/a", "");
+      await client.kv.delete("t/a");
+      const key = await undo(at, `t/ --yes --revision=${revision}`);
+      assert.deepEqual([key.code, /add --prefix/.test(key.stderr)], [1, true]);
+      assert.equal((await undo(at, `t/ --prefix --yes --revision=${revision + 1}`)).code, 1);
+    });
+
+    it("warns of a custom resource that was marked for deletion, and finds the revision before that", async () => {
+      const put = (name: string, metadata: object): Promise<{ revision: number }> => {
+        const object = {
+          apiVersion: "a.b/v1",
+          kind: "C",
+          metadata,
+          spec: { deletionTimestamp: "" },
+        };
+        return client.kv.put(`u/${name}`, JSON.stringify(object));
+      };
+      await put("marked", {});
+      const { revision } = await put("plain", {});
+      for (const finalizers of [["a", "b"], ["b"]])
+        await put("marked", { deletionTimestamp: "2026-01-01T00:00:00Z", finalizers });
+      await client.kv.delete({ prefix: "u/" });
+      const { marked } = await expectUndo(at, "u/ --prefix --dry-run", 0, { recreate: 2 });
+      assert.deepEqual([marked?.count, marked?.unmarkedRevision], [1, revision]);
+      const line = `u/ --prefix --dry-run --revision=${revision}`;
+      assert.equal((await expectUndo(at, line, 0, { recreate: 2 })).marked, null);
+    });
+
     it("attaches a key to its lease, and skips it if the lease has ended", async () => {
       const [living, ended] = [await client.leases.grant(600), await client.leases.grant(600)];
       await client.kv.put("e/ended", "x", { lease: ended.id });
@@ -153,6 +197,22 @@ for (const product of ["etcd", "quorate"] as const)
       assert.deepEqual(await contentOf(client, "h"), ["h=kept"]);
       if (product === "etcd") assert.match((await undo(at, "h --at=1s")).stderr, /Use --revision/);
     });
+
+    it("stops at a full store instead of trying each key, and saves the values", async (context) => {
+      await putAll("q/", [1, 2, 3]);
+      await client.kv.delete({ prefix: "q/" });
+      const { header } = await client.maintenance.status();
+      const alarm = { memberId: header?.memberId ?? 0n, alarm: AlarmType.nospace };
+      const send = (action: number): Promise<unknown> =>
+        client.call(Maintenance.alarm, { ...alarm, action }, "write");
+      await send(AlarmAction.activate);
+      context.after(() => send(AlarmAction.deactivate));
+      const { code, stderr } = await undo(at, "q/ --prefix --yes");
+      const file = /(\S+) has the 3 keys not written/.exec(stderr)?.[1];
+      assert.ok(file, stderr);
+      rmSync(dirname(file), { recursive: true });
+      assert.deepEqual([code, /reached its quota/.test(stderr)], [1, true]);
+    });
   });
 
 it("undo brings back objects that kube-apiserver then serves and updates", async () => {
@@ -178,6 +238,17 @@ it("undo brings back objects that kube-apiserver then serves and updates", async
       await expectUndo(cluster.endpoints, "deployments/prod/web -y", 0, { recreate: 1 });
       await until("the objects are back", 60_000, async () => (await objects()) === wanted);
       assert.match(await kubectl("scale deployments/web --replicas=2"), /scaled/);
+
+      // A namespace is marked first, and removed when its controller has emptied it.
+      await kubectl("delete namespace prod --wait=false");
+      await kubectl("delete deployments --all");
+      await client.kv.delete("/registry/namespaces/prod");
+      const { stdout } = await undo(cluster.endpoints, "namespaces/prod --dry-run");
+      const flag = /marked for deletion.*(--revision=\d+)/s.exec(stdout)?.[1];
+      assert.ok(flag, stdout);
+      await undo(cluster.endpoints, `/registry/ --prefix -y ${flag}`);
+      assert.equal(await kubectl("get namespace prod -o jsonpath={.status.phase}"), "Active");
+      assert.equal(await client.kv.count({ prefix: "/registry/deployments/" }), 2);
     } finally {
       await plane.stop();
     }

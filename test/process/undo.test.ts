@@ -13,7 +13,7 @@ import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import { HistoryCommand } from "../support/history.ts";
 import { Terminal } from "../support/terminal.ts";
-import { until } from "../support/tools.ts";
+import { run, until } from "../support/tools.ts";
 import { contentOf, expectUndo, undo, type UndoReport } from "../support/undo.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { QUICK } from "./support.ts";
@@ -111,6 +111,26 @@ describe("undo", () => {
     assert.deepEqual(await contentOf(client, "time/"), ["time/a=good", "time/b=good"]);
   });
 
+  it("fails if a time is after the last change, as it is when a clock is wrong", async () => {
+    await client.kv.put("late/kept", "");
+    await client.kv.put("late/lost", "");
+    await client.kv.delete("late/lost");
+    const { code, stderr } = await undo(
+      at,
+      `late/ --prefix -y --at=${await timeAfter("late/lost")}`,
+    );
+    assert.equal(code, 1);
+    assert.match(stderr, /found no change after .* clock/);
+  });
+
+  it("says so if it has not searched the whole history for deletions", async () => {
+    await lose("far/", 3);
+    for (let round = 0; round < 20; round++)
+      await Promise.all(Array.from({ length: 500 }, () => client.kv.put("other", "")));
+    await lose("far/routine", 1);
+    assert.match((await undo(at, "far/ --prefix --dry-run")).stdout, /were not searched/);
+  });
+
   it("asks at a terminal, and survives other writers, a lease's end and a compaction meanwhile", async (context) => {
     const { id } = await client.leases.grant(600);
     await client.kv.put("ask/leased", "", { lease: id });
@@ -172,15 +192,20 @@ describe("undo", () => {
     assert.deepEqual(await contentOf(client, "stop/"), wanted);
   });
 
-  it("brings back more than it keeps in memory", async () => {
+  it("brings back more than it keeps in memory, or nothing if TMPDIR cannot take the rest", async () => {
     const wanted = await lose("large/", 36, randomBytes(1_100_000));
+    const line = `ctl undo large/ --prefix --yes --endpoints=${at} --command-timeout=60s`;
+    const failed = await run(["env", `TMPDIR=${MAIN}`, process.execPath, MAIN, ...line.split(" ")]);
+    assert.match(failed.stderr, /could not keep the old values.*Nothing was written/);
     await expectUndo(at, "large/ --prefix --yes", 0, { recreate: 36 });
     assert.ok((await contentOf(client, "large/")).join() === wanted.join());
     await client.kv.delete({ prefix: "large/" });
   });
 
-  it("saves the values that find no space, so that a compaction does not lose them", async () => {
-    const wanted = await lose("full/old", 3);
+  it("goes on beside a full prefix, and saves the values that find no space from a compaction", async () => {
+    for (const key of ["full/a", "full/b", "full/c", "fully/free"]) await client.kv.put(key, "");
+    const wanted = await contentOf(client, "full/");
+    const revision = (await client.kv.delete({ prefix: "full" })).revision - 1;
     const flood = "x".repeat(1_100_000);
     await client.kv.put("full/flood", flood);
     await until("the limit applies", 60_000, () =>
@@ -189,11 +214,12 @@ describe("undo", () => {
         () => true,
       ),
     );
-    const { code, stdout, stderr } = await undo(at, "full/old --prefix --yes");
-    assert.match(stdout, /Brought 0 of 3 keys back/);
-    assert.match(stderr, /without compacting beyond.*database space exceeded\n$/s);
+    const { code, stdout, stderr } = await undo(at, `full --prefix --yes --revision=${revision}`);
+    assert.match(stdout, /Brought 1 of 4 keys back.*no space for 3 keys/s);
+    assert.deepEqual(await contentOf(client, "fully/"), ["fully/free="]);
+    assert.match(stderr, /without compacting beyond.*load overwrites/s);
     const file = /(\S+) has the 3 keys not written/.exec(stderr)?.[1] ?? "";
-    assert.deepEqual([code, statSync(file).mode & 0o777], [1, 0o600]);
+    assert.deepEqual([code, statSync(file).mode & 0o777], [6, 0o600]);
     await client.kv.compact((await client.kv.delete({ prefix: "full/" })).revision);
     const load = ["ctl", "load", file, `--endpoints=${at}`];
     await until("the file is loaded", 60_000, async () => (await command(load)).code === 0);

@@ -23,7 +23,7 @@ export class Leftovers {
     if (this.#problem !== null)
       return `Could not save the unwritten values in ${where}: ${this.#problem}`;
     if (this.#path === null) return null;
-    return `In case the revision is compacted, ${where} has the ${keysText(this.#count)} not written, for 'quorate ctl load'. Delete it when you no longer need it.`;
+    return `In case the revision is compacted, ${where} has the ${keysText(this.#count)} not written, for 'quorate ctl load'. Unlike undo, load overwrites later changes and drops leases. Delete the file when you no longer need it.`;
   }
 
   /** Never rejects, so that it hides no error of the writes. */

@@ -1,5 +1,6 @@
 /** Compares a range at a past revision with its present, and decides what happens to each key. */
 import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
+import { assert } from "../../../../src/base/assert.ts";
 import { keyAfter } from "../../../../src/client/bytes.ts";
 import { CompactedError } from "../../../../src/client/client.ts";
 import type { Scope } from "../../../../src/reports/past-revision.ts";
@@ -19,6 +20,8 @@ export interface Step {
   readonly value: Uint8Array;
   readonly lease: bigint;
   readonly modRevision: number;
+  /** The revision at which the value was written; 0 for a deletion. */
+  readonly pastRevision: number;
 }
 
 export interface Skip {
@@ -106,6 +109,11 @@ export class Planner {
       this.#read(differing, this.#revision),
       this.#read(replaced, this.#scope.revision),
     ]);
+    // A row without its value must never be written.
+    assert(
+      differing.every(({ key }) => past.has(textOf(key))),
+      "two reads at one revision have the same keys",
+    );
     const sizes = [...past.values(), ...present.values()].map(({ value }) => value.length);
     if (sizes.length > 0) {
       const fitting = Math.ceil(READ_BYTES / Math.max(1, ...sizes));
@@ -139,7 +147,14 @@ export class Planner {
     const modRevision = present?.modRevision ?? 0;
     if (past === undefined)
       return deletesNew
-        ? { action: "delete", key, value: new Uint8Array(), lease: 0n, modRevision }
+        ? {
+            action: "delete",
+            key,
+            value: new Uint8Array(),
+            lease: 0n,
+            modRevision,
+            pastRevision: 0,
+          }
         : { action: "keepNew", key };
     if (isSameVersion(past, present)) return { action: "same", key };
     const hasEnded = past.lease !== 0n && !(await this.#lives(past.lease));
@@ -150,7 +165,8 @@ export class Planner {
     }
     if (hasEnded && !dropsLeases) return { action: "leaseEnded", key };
     const action = present === undefined ? "recreate" : "overwrite";
-    return { action, key, value: past.value, lease: hasEnded ? 0n : past.lease, modRevision };
+    const lease = hasEnded ? 0n : past.lease;
+    return { action, key, value: past.value, lease, modRevision, pastRevision: past.modRevision };
   }
 
   /** If the user names a key that was written only once since the revision, that write is what they want undone. */

@@ -21,6 +21,21 @@ export interface ShownDeletion {
   readonly by: string | null;
 }
 
+/** The deletions under a prefix before the one that is undone. */
+export interface EarlierDeletions {
+  readonly count: number;
+  readonly keys: number;
+  readonly first: ShownDeletion;
+}
+
+export interface MarkedObjects {
+  readonly count: number;
+  /** The one that was written first. */
+  readonly key: ShownKey;
+  /** The last revision before that one was marked; null if it could not be read. */
+  readonly unmarkedRevision: number | null;
+}
+
 export interface UndoPlan {
   readonly key: ShownKey;
   readonly isPrefix: boolean;
@@ -30,7 +45,12 @@ export interface UndoPlan {
   readonly deletion: ShownDeletion | null;
   /** An earlier deletion of more keys, which the user may have meant. */
   readonly largerDeletion: ShownDeletion | null;
+  readonly earlierDeletions: EarlierDeletions | null;
+  /** If the store may have older deletions under the prefix: the first revision that was searched. */
+  readonly searchedFrom: number | null;
   readonly plan: Groups<Decision["action"]>;
+  /** The Kubernetes objects to be written that were already marked for deletion. */
+  readonly marked: MarkedObjects | null;
   /** If the revision was compacted while it was read: the last key that the plan covers. */
   readonly cutAfter: ShownKey | null;
 }
@@ -82,26 +102,25 @@ const OUTCOME_TITLES: Titles<Outcome> = [
   ["changedMeanwhile", "Kept # that another client changed after the plan was made"],
   ["leaseEnded", "Skipped # whose lease ended after the plan was made (see --drop-leases)"],
   ["tooLarge", "Could not write # within the member's --max-request-bytes"],
+  ["noSpace", "Found no space for #"],
 ];
 
 export function planText(report: UndoPlan): string {
-  const { key, isPrefix, revision, deletion, largerDeletion: larger, plan, cutAfter } = report;
+  const { key, isPrefix, revision, plan, marked, cutAfter } = report;
   const name = `the ${isPrefix ? "prefix" : "key"} "${key.text}"`;
   const same = countOf(plan, "same");
   return textOf([
-    deletion && `The latest deletion is ${deletionText(deletion)}.`,
-    larger &&
-      `A larger one is ${deletionText(larger)}. To undo that too, add --revision=${larger.revision - 1}.`,
+    ...deletionLines(report),
     `Plan to bring ${name} back to revision ${revision}:`,
     ...groupLines(PLAN_TITLES, plan).map((line) => `  ${line}`),
     same > 0 ? `  Leave ${keysText(same)} with the same value as then.` : null,
-    Object.keys(plan).length === 0 ? "  No such key exists, now or at that revision." : null,
+    marked && markedText(marked),
     cutAfter &&
       `The revision was compacted while it was read, so this plan lacks the keys after ${cutAfter.text}, and cannot be made again.`,
   ]);
 }
 
-export function resultText({ revision, plan }: UndoPlan, result: UndoResult): string {
+export function resultText({ revision, plan, isPrefix }: UndoPlan, result: UndoResult): string {
   const done = countOf(result.outcomes, "done");
   const planned = countOf(plan, "recreate", "overwrite", "delete");
   const flags = [
@@ -113,7 +132,38 @@ export function resultText({ revision, plan }: UndoPlan, result: UndoResult): st
     `Brought ${done === planned ? "" : `${done} of `}${keysText(planned)} back to revision ${revision}.`,
     ...groupLines(OUTCOME_TITLES, result.outcomes),
     done > 0 ? `To take this back, run undo with ${flags.join(" ")}.` : null,
+    done > 0 && isPrefix
+      ? "That would also undo what other clients write under the prefix from now on."
+      : null,
   ]);
+}
+
+function deletionLines(report: UndoPlan): (string | null)[] {
+  const { deletion, largerDeletion: larger, earlierDeletions: earlier, searchedFrom } = report;
+  const isOnlyLarger = larger !== null && earlier?.count === 1;
+  return [
+    deletion && `The latest deletion is ${deletionText(deletion)}.`,
+    larger &&
+      `A larger one is ${deletionText(larger)}. To undo that too, add --revision=${larger.revision - 1}.`,
+    earlier === null || isOnlyLarger ? null : earlierText(earlier),
+    searchedFrom === null
+      ? null
+      : `Revisions before ${searchedFrom} were not searched for deletions. To go back further, add --at or --revision.`,
+  ];
+}
+
+function earlierText({ count, keys, first }: EarlierDeletions): string {
+  const flag = `--revision=${first.revision - 1}`;
+  return count === 1
+    ? `The one before it is ${deletionText(first)}. To undo that too, add ${flag}.`
+    : `This plan leaves out ${count} earlier deletions of ${keysText(keys)} in total. The first is ${deletionText(first)}.\nTo undo them all, add ${flag}.`;
+}
+
+function markedText({ count, key, unmarkedRevision }: MarkedObjects): string {
+  const what = count === 1 ? `${key.text} was` : `${count} objects, such as ${key.text}, were`;
+  const flag =
+    unmarkedRevision === null ? "an earlier --at or --revision" : `--revision=${unmarkedRevision}`;
+  return `Warning: ${what} already marked for deletion, so Kubernetes will delete ${count === 1 ? "it" : "them"} again.\nTo go back to before that, use ${flag}.`;
 }
 
 function deletionText({ revision, count, unixMs, by }: ShownDeletion): string {

@@ -19,6 +19,7 @@ import { CLEAR_LINE } from "../../base/command-io.ts";
 import { badArgs, CtlError, Exit } from "../exit.ts";
 import type { UndoContext } from "./command.ts";
 import { Leftovers } from "./leftovers.ts";
+import { Marked } from "./marked.ts";
 import { type Decision, isStep, Planner, type Step } from "./plan.ts";
 import {
   countOf,
@@ -33,7 +34,12 @@ import {
 import { Spool } from "./spool.ts";
 import { type Outcome, writeSteps } from "./write.ts";
 
-type Target = Pick<UndoPlan, "revision" | "deletion" | "largerDeletion">;
+type Target = Pick<
+  UndoPlan,
+  "revision" | "deletion" | "largerDeletion" | "earlierDeletions" | "searchedFrom"
+>;
+
+const NO_OTHERS = { largerDeletion: null, earlierDeletions: null, searchedFrom: null };
 
 /** Keys between two updates of the progress line. */
 const PROGRESS_KEYS = 500;
@@ -74,14 +80,21 @@ export async function undo(
 async function findTarget(scope: Scope, point: HistoryPoint | null): Promise<Target> {
   if (point !== null) {
     const revision = point.kind === "time" ? await revisionAt(scope, point.unixMs) : point.revision;
-    return { revision, deletion: null, largerDeletion: null };
+    return { revision, deletion: null, ...NO_OTHERS };
   }
   const found = await findDeletions(scope);
   if (found === null) throw new CtlError(Exit.error, await whyNoDeletion(scope));
-  const { latest, largest } = found;
+  const { first, largest, latest, count, keys, searchedFrom } = found;
+  const target = { revision: latest.revision - 1, deletion: await showDeletion(scope, latest) };
+  if (!("prefix" in scope.range)) return { ...target, ...NO_OTHERS };
   return {
-    revision: latest.revision - 1,
-    deletion: await showDeletion(scope, latest),
+    ...target,
+    searchedFrom,
+    // One command of kubectl deletes its objects one by one.
+    earlierDeletions:
+      count === 1
+        ? null
+        : { count: count - 1, keys: keys - latest.count, first: await showDeletion(scope, first) },
     largerDeletion: largest.count > latest.count ? await showDeletion(scope, largest) : null,
   };
 }
@@ -118,11 +131,23 @@ async function makePlan(
     dropsLeases: flags["drop-leases"],
   });
   const tally = new Tally<Decision["action"]>(flags["show-keys"]);
+  const marked = new Marked();
   using progress = progressOf(ctl, "Compared");
   for await (const decision of planner.decisions()) {
     tally.add(decision.action, decision.key);
     progress.count();
-    if (isStep(decision) && !flags["dry-run"]) await spool.add(decision);
+    if (!isStep(decision)) continue;
+    await marked.add(decision);
+    if (!flags["dry-run"]) await spool.add(decision);
+  }
+  if (Object.keys(tally.groups).length === 0) {
+    const when = `now or at revision ${target.revision}`;
+    throw new CtlError(
+      Exit.error,
+      flags.prefix
+        ? `no key has this prefix, ${when}. Check the prefix, or go back further`
+        : `this key does not exist, ${when}. If it is a prefix, add --prefix`,
+    );
   }
   const { range } = scope;
   return {
@@ -130,6 +155,7 @@ async function makePlan(
     isPrefix: flags.prefix,
     ...target,
     plan: tally.groups,
+    marked: await marked.report(scope),
     cutAfter: planner.cutAfter && shownKey(planner.cutAfter),
   };
 }
@@ -156,7 +182,7 @@ async function write(
 ): Promise<void> {
   const tally = new Tally<Outcome>(ctl.flags["show-keys"]);
   const leftovers = new Leftovers();
-  const progress = progressOf(ctl, "Wrote");
+  const progress = progressOf(ctl, "Processed");
   const failures: unknown[] = [];
   const revisionBefore = await readRevision(client, range, signal).catch((thrown: unknown) => {
     failures.push(thrown);
@@ -167,7 +193,7 @@ async function write(
     const onOutcome = ({ key }: Step, outcome: Outcome): void => {
       tally.add(outcome, key);
       progress.count();
-      if (outcome !== "tooLarge") unwritten.delete(key);
+      if (outcome !== "tooLarge" && outcome !== "noSpace") unwritten.delete(key);
     };
     const options = { client, signal, onOutcome, dropsLeases: ctl.flags["drop-leases"] };
     if (failures.length === 0)
@@ -179,15 +205,24 @@ async function write(
   onResult(result);
   if (ctl.format === "simple") ctl.print(resultText(plan, result));
   if (failures.length > 0) ctl.warn(adviceAfter(failures[0], plan.revision));
+  else if (tally.groups.noSpace)
+    ctl.warn(spaceAdvice("A prefix has reached its size limit", plan.revision));
   if (leftovers.note !== null) ctl.warn(leftovers.note);
   if (failures.length > 0) throw failures[0];
 }
 
+function repeatText(revision: number): string {
+  return `run undo again with --revision=${revision}, which skips the keys that are back.`;
+}
+
+function spaceAdvice(cause: string, revision: number): string {
+  return `${cause}. Make room without compacting beyond revision ${revision}, for example by raising the limit. Then ${repeatText(revision)}`;
+}
+
 function adviceAfter(failure: unknown, revision: number): string {
-  const repeat = `run undo again with --revision=${revision}, which skips the keys that are back.`;
+  const repeat = repeatText(revision);
   if (!(failure instanceof ClientError)) return `To continue, ${repeat}`;
-  if (failure.is("noSpace"))
-    return `The store has reached its quota, or the prefix its size limit. Make room without compacting beyond revision ${revision}, for example by raising the limit. Then ${repeat}`;
+  if (failure.is("noSpace")) return spaceAdvice("The store has reached its quota", revision);
   if (failure.is("permissionDenied"))
     return `As a user who may write these keys and the other keys of their leases, ${repeat}`;
   const isUnsure = failure.outcomeUnknown || isStreamRetryable(failure.code);
@@ -198,8 +233,8 @@ function adviceAfter(failure: unknown, revision: number): string {
 function isComplete({ plan, isPrefix, cutAfter }: UndoPlan, result: UndoResult | null): boolean {
   const kept =
     countOf(plan, "keepChanged", "leaseEnded") + (isPrefix ? 0 : countOf(plan, "keepNew"));
-  const missed = countOf(result?.outcomes ?? {}, "changedMeanwhile", "leaseEnded", "tooLarge");
-  return kept + missed === 0 && cutAfter === null;
+  const isAllDone = Object.keys(result?.outcomes ?? {}).every((outcome) => outcome === "done");
+  return kept === 0 && isAllDone && cutAfter === null;
 }
 
 function progressOf({ io }: UndoContext, verb: string): Disposable & { count(): void } {

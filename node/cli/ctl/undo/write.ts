@@ -7,7 +7,7 @@ import { isTooLarge } from "../too-large.ts";
 import type { Step } from "./plan.ts";
 
 /** `done` includes a step that another run has carried out. */
-export type Outcome = "done" | "changedMeanwhile" | "leaseEnded" | "tooLarge";
+export type Outcome = "done" | "changedMeanwhile" | "leaseEnded" | "tooLarge" | "noSpace";
 
 /** Attempts of one transaction that may fail in a row without settling a step. */
 const ATTEMPTS_MAX = 4;
@@ -34,7 +34,7 @@ export async function writeSteps(options: WriteOptions, steps: readonly Step[]):
       }
     } catch (thrown) {
       if (!(thrown instanceof ClientError)) throw thrown;
-      if (isTooLarge(thrown) || thrown.is("tooManyOps") || thrown.is("leaseNotFound"))
+      if (await isDueToSomeSteps(options.client, thrown))
         return await writeApart(options, pending, thrown);
       if (!thrown.outcomeUnknown && !thrown.is("tooManyRequests")) throw thrown;
       failure = thrown;
@@ -56,6 +56,14 @@ async function commit(client: Client, steps: readonly Step[]): Promise<boolean> 
   return (await txn.do(...ops).commit()).succeeded;
 }
 
+async function isDueToSomeSteps(client: Client, error: ClientError): Promise<boolean> {
+  if (!error.is("noSpace"))
+    return isTooLarge(error) || error.is("tooManyOps") || error.is("leaseNotFound");
+  // A prefix at its size limit raises no alarm, and leaves room for deletions and other prefixes.
+  const status = await client.maintenance.status().catch(() => null);
+  return status?.errors.some((text) => text.includes("NOSPACE")) !== true;
+}
+
 /** Halves a rejected transaction until its parts are accepted, or the step that causes the error is alone. */
 async function writeApart(
   options: WriteOptions,
@@ -68,6 +76,7 @@ async function writeApart(
     await writeSteps(options, steps.slice(0, half));
     await writeSteps(options, steps.slice(half));
   } else if (isTooLarge(error)) options.onOutcome(step, "tooLarge");
+  else if (error.is("noSpace")) options.onOutcome(step, "noSpace");
   else if (!error.is("leaseNotFound") || step.lease === 0n) throw error;
   else if (options.dropsLeases) await writeSteps(options, [{ ...step, lease: 0n }]);
   else options.onOutcome(step, "leaseEnded");

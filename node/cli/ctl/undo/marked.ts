@@ -1,0 +1,46 @@
+/**
+ * Finds the Kubernetes objects in a plan that were already marked for deletion. Their controllers would delete them again, and a
+ * namespace's would also delete everything that was brought back into it.
+ */
+import { isMarkedForDeletion } from "../../../../src/reports/kubernetes/deletion-mark.ts";
+import type { Scope } from "../../../../src/reports/past-revision.ts";
+import { shownKey } from "../../../../src/reports/report.ts";
+import type { Step } from "./plan.ts";
+import type { MarkedObjects } from "./report.ts";
+
+const VERSIONS_MAX = 200;
+
+export class Marked {
+  #count = 0;
+  /** The one that was written first. */
+  #oldest: Pick<Step, "key" | "pastRevision"> | null = null;
+
+  async add({ key, value, pastRevision }: Step): Promise<void> {
+    if (!(await isMarkedForDeletion(value))) return;
+    this.#count++;
+    if (pastRevision < (this.#oldest?.pastRevision ?? Number.POSITIVE_INFINITY))
+      this.#oldest = { key, pastRevision };
+  }
+
+  /** Null if there are none. Never rejects, since the plan may have the last copy of its values. */
+  async report(scope: Scope): Promise<MarkedObjects | null> {
+    if (this.#oldest === null) return null;
+    const { key, pastRevision } = this.#oldest;
+    const unmarkedRevision = await findUnmarked(scope, key, pastRevision).catch(() => null);
+    return { count: this.#count, key: shownKey(key), unmarkedRevision };
+  }
+}
+
+async function findUnmarked(
+  { client, signal }: Scope,
+  key: Uint8Array,
+  markedRevision: number,
+): Promise<number | null> {
+  for (let [read, revision] = [0, markedRevision - 1]; read < VERSIONS_MAX; read++) {
+    const row = await client.kv.get(key, { revision, signal });
+    if (row === null) return null;
+    if (!(await isMarkedForDeletion(row.value))) return revision;
+    revision = row.modRevision - 1;
+  }
+  return null;
+}

@@ -1,0 +1,35 @@
+/** Whether a stored object has a `deletionTimestamp`. It is cheap enough to ask of every value, which decoding them is not. */
+import { openReader } from "../../api/reader.ts";
+import { encodingOf } from "../value.ts";
+import { fieldsAt } from "./tree.ts";
+
+const NAME = "deletionTimestamp";
+/** The numbers of the envelope's object, of its metadata, and of that field. */
+const PATH = [2, 1, 9];
+const SIZED = 2;
+const NO_NUMBERS: ReadonlySet<number> = new Set();
+
+/** False for any other value, including an encrypted or damaged object. */
+export async function isMarkedForDeletion(value: Uint8Array): Promise<boolean> {
+  const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
+  const encoding = encodingOf(bytes);
+  try {
+    if (encoding === "kubernetes-protobuf") return hasField(bytes.subarray(4), PATH);
+    if (encoding === null || !bytes.includes(NAME)) return false;
+    const stored = await (await import("./object.ts")).decodeObject(encoding, bytes);
+    return typeof fieldsAt(stored?.object, "metadata")[NAME] === "string";
+  } catch {
+    return false;
+  }
+}
+
+function hasField(message: Uint8Array, [number, ...rest]: readonly number[]): boolean {
+  if (number === undefined) return true;
+  const reader = openReader(message, 0, message.length);
+  while (reader.at < reader.end) {
+    const tag = reader.tag();
+    if (tag === number * 8 + SIZED) return hasField(reader.bytes(), rest);
+    reader.skip(tag, NO_NUMBERS);
+  }
+  return false;
+}
