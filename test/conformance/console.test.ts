@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
+import { encodeKeyValue } from "../../src/api/gen/mvcc.ts";
 import { Client } from "../../src/client/client.ts";
+import type { UsageReport } from "../../src/reports/usage-report.ts";
 import { awaitLeader } from "../process/support.ts";
 import { Cluster } from "../support/cluster.ts";
 import {
@@ -31,6 +33,20 @@ const row = (page: Page, card: string): Locator => region(page, card).getByRole(
 const health = (page: Page): Locator => page.getByRole("status", { name: "Health" });
 const markupIn = async (page: Page): Promise<number> =>
   page.locator("#app img, #app script").count();
+
+/** Adds up all versions until `revision`, without the code that counts them for the page. */
+async function shareOfBytes(client: Client, prefix: string, revision: number): Promise<number> {
+  let [part, whole] = [0, 0];
+  for await (const { events, nextRevision } of client.watch({ prefix: "" }, { fromRevision: 1 })) {
+    for (const { row } of events.filter((event) => event.row.modRevision <= revision)) {
+      const bytes = encodeKeyValue(row).length;
+      whole += bytes;
+      if (row.keyText.startsWith(prefix)) part += bytes;
+    }
+    if (nextRevision > revision) break;
+  }
+  return part / whole;
+}
 
 describe("the console", { concurrency: 2 }, () => {
   describe("of three members", { concurrency: 1 }, () => {
@@ -137,13 +153,22 @@ describe("the console", { concurrency: 2 }, () => {
     });
 
     it("the treemap gives each prefix its share, and leads down to a key", async () => {
-      await open("usage", async (page) => {
+      await open("leases", async (page) => {
+        const [response] = await Promise.all([
+          page.waitForResponse(/api\/usage\?/),
+          page.getByRole("navigation", { name: "Pages" }).getByText("Usage").click(),
+        ]);
+        const { revision } = (await response.json()) as UsageReport;
+        const wanted = await shareOfBytes(client, "app/", revision);
         const map = page.getByRole("group", { name: "Treemap" });
         const tile = map.getByRole("link", { name: /^app\// });
         const [part, whole] = [await tile.boundingBox(), await map.boundingBox()];
         assert.ok(part && whole);
         const share = (part.width * part.height) / (whole.width * whole.height);
-        assert.ok(share > 0.9 && share < 0.995, `app/ has ${share} of the map`);
+        // Both sides are rounded to whole pixels, and the gap takes a little of the width.
+        const tolerance = 1 / whole.width + 0.5 / whole.height;
+        assert.ok(wanted < 1 - tolerance, "the other prefixes are large enough to be seen");
+        assert.ok(Math.abs(share - wanted) < tolerance, `app/ has ${share}, not ${wanted}`);
         await tile.click();
         await map.getByRole("link", { name: /^files\// }).click();
         await shows(row(page, "By prefix"), "app/files/large", "100%", "293.0 KiB");

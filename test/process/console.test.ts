@@ -196,6 +196,27 @@ describe("the console", () => {
     assert.equal(await values.current(Buffer.from(key), signal), current);
   });
 
+  it("gives up a value after 45 seconds, and decodes the next in a new thread", async (context) => {
+    await using values = new Values(client, false);
+    const read = () => values.current(Buffer.from("a0"), new AbortController().signal);
+    const timeout = context.mock.method(AbortSignal, "timeout", () => AbortSignal.abort());
+    await assert.rejects(read(), /could not decode this value: it takes too long/);
+    assert.deepEqual(timeout.mock.calls.at(-1)?.arguments, [45_000]);
+    timeout.mock.restore();
+    assert.equal((await read())?.value.text, "v");
+  });
+
+  it("turns away a request while 32 others wait for a member, and then has room again", async () => {
+    const patient = await startConsole("--command-timeout=10m");
+    const path = "/api/value?key=a0";
+    assert.equal(await statusOf(patient, path), 200);
+    cluster.member(0).signal("SIGSTOP");
+    const statuses = Array.from({ length: 33 }, async () => statusOf(patient, path));
+    const first = await Promise.race(statuses).finally(() => cluster.member(0).signal("SIGCONT"));
+    const served = (await Promise.all(statuses)).filter((status) => status === 200);
+    assert.deepEqual([first, served.length, await statusOf(patient, path)], [503, 32, 200]);
+  });
+
   it("says that its port is taken", async () => {
     const { code, stderr } = await run([...commandOf("quorate"), "console", `--port=${page.port}`]);
     assert.equal(code, 1);

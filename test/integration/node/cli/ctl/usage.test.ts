@@ -170,6 +170,16 @@ describe("quorate ctl with a member", () => {
     );
   });
 
+  it("load sends a key's next line only after the one before is written, so that the last wins", async () => {
+    const load = async (...values: string[]): Promise<[number, string]> => {
+      const lines = values.map((value) => JSON.stringify({ key: "twice", value }));
+      const { code } = await ctl("load -", lines.join("\n"));
+      return [code, (await ctl("get twice --print-value-only")).stdout];
+    };
+    assert.deepEqual(await load("first", "last"), [Exit.success, "last\n"]);
+    assert.deepEqual(await load("x".repeat(3e6), "too early"), [Exit.error, "last\n"]);
+  });
+
   it("put stops reading a value that the member would reject", async () => {
     const { code, stderr } = await ctl("put huge", "x".repeat(17 * 1024 * 1024));
     assert.equal(code, Exit.error);
