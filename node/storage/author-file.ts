@@ -18,7 +18,7 @@
  *                     runs, as in author-runs.ts
  * ```
  */
-import { type FileHandle, open, readFile, truncate } from "node:fs/promises";
+import { type FileHandle, open, readFile } from "node:fs/promises";
 import { crc32 } from "../../src/base/checksum.ts";
 import { codeOf } from "../../src/base/errors.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
@@ -82,7 +82,7 @@ export class AuthorFile {
     runs.cutAfter(revision);
     const used = frames.reduce((sum, { length }) => sum + length, isOurs ? this.#header.length : 0);
     // The log of an older copy may still reach the terms of the other frames, with other entries.
-    if (used < bytes.length) await truncate(this.#path, used).catch(() => {});
+    if (used < bytes.length) await this.#truncate(used).catch(() => {});
     else if (isOurs)
       this.#saved = { runs: runs.count, names: runs.names.length, frames: frames.length };
     return { runs, isWhole: used === bytes.length };
@@ -109,6 +109,11 @@ export class AuthorFile {
       this.#saved = null;
       throw error;
     }
+  }
+
+  async #truncate(bytes: number): Promise<void> {
+    await using file = await open(this.#path, "r+");
+    await file.truncate(bytes);
   }
 
   async #rewrite(frame: Buffer): Promise<void> {
