@@ -14,7 +14,7 @@ const SECOND_MS = 1_000;
 const SURVEYS =
   /^\/(?:etcdserverpb\.Maintenance\/Hash(?:KV)?$|quorate\.(?:Events|Follow\/Status|History|Holders|Usage))/;
 
-/** Whether the method examines the member. Its time grows with the store, and a diagnosis must not cause the warnings it finds. */
+/** Whether the method examines the member. Its time grows with the store, and a diagnosis must not cause warnings. */
 export function isSurvey(path: string): boolean {
   return SURVEYS.test(path);
 }

@@ -71,8 +71,8 @@ export interface Diagnosis extends Report {
   /** Events before this time were left out. */
   readonly sinceUnixMs: number;
   /**
-   * What lasts, then what is over, then what is in order. Within each, problems come before warnings. What lasts has causes before
-   * their symptoms, and the rest is by time.
+   * What lasts, then what is over, then what is in order. Within each, problems come before warnings. What lasts has causes
+   * before their symptoms, and the rest is by time.
    */
   readonly findings: readonly Finding[];
   readonly notChecked: readonly Unchecked[];

@@ -249,8 +249,18 @@ export function errorText(cause: string): string {
   return `"${known?.replace("etcdserver: ", "") ?? cause}"`;
 }
 
-/** For the kinds that are lasting states. It follows the name of the member, or "This cluster". */
-export function standingText(event: Facts, isOngoing: boolean): string {
+/** For the kinds that are lasting states. `subject` is the member, or the cluster if the state is the cluster's. */
+export function standingText(subject: string, event: Facts, isOngoing: boolean): string {
+  const time = `${isOngoing ? "has lasted" : "lasted"} ${span(event.durationMs)}`;
+  return `${subject} ${stateText(event, isOngoing)}. That ${time}`;
+}
+
+/** Only the leader records how the cluster stands to another one, but it is not the one at fault. */
+export function isOfCluster({ kind }: Facts): boolean {
+  return kind === "following" || kind === "secondWriter";
+}
+
+function stateText(event: Facts, isOngoing: boolean): string {
   const [is, has, cannot] = isOngoing ? ["is", "has", "cannot"] : ["was", "had", "could not"];
   const count = event.count.toLocaleString("en-US");
   const budget = (what: string): string =>
@@ -291,8 +301,7 @@ export function standingText(event: Facts, isOngoing: boolean): string {
 }
 
 function lasting(event: Facts): string {
-  const subject = ["following", "secondWriter"].includes(event.kind) ? "cluster" : "member";
-  return `For ${span(event.durationMs)}${event.isOngoing ? " so far" : ""}, this ${subject} ${standingText(event, event.isOngoing)}`;
+  return standingText(isOfCluster(event) ? "This cluster" : "This member", event, event.isOngoing);
 }
 
 function readingOf(kind: string): Reading | undefined {

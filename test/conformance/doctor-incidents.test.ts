@@ -34,6 +34,8 @@ writeFileSync(join(parent, "resolv.conf"), "nameserver 127.0.0.1\noptions timeou
 execFileSync("mount", ["--bind", join(parent, "resolv.conf"), "/etc/resolv.conf"]);
 execFileSync("ip", ["link", "set", "lo", "up"]);
 after(() => memory[Symbol.dispose]());
+// Loads the command's code now. Later, that would hold up the peer traffic that passes through this process.
+await doctor(["--endpoints=127.0.0.1:1", "--command-timeout=100ms"]);
 
 /** Members take a few seconds to notice a fault and its end, and a busy machine adds findings of its own for a while. */
 async function awaitVerdict(

@@ -6,11 +6,12 @@ import { describe, it } from "node:test";
 import type { DiskDiagnosis } from "../../src/reports/doctor/disk.ts";
 import { GROUPS, UNSTAGED_ALERTS } from "../conformance/support/incidents/table.ts";
 import { readRules } from "../conformance/support/monitoring.ts";
-import { refusingEndpoint } from "../support/cluster.ts";
+import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { assertUnchecked, awaitFinding, doctor } from "../support/doctor.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { scratch } from "../unit/node/cli/offline/fixture.ts";
+import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
 import { mountSmall } from "./small-disk.ts";
 import { putMany, withClient, withMembers } from "./support.ts";
 
@@ -81,6 +82,22 @@ describe("quorate ctl doctor", () => {
         assert.doesNotMatch(stdout + logs, /HashKV|Events\/List|Usage\//);
       },
     ));
+
+  it(
+    "lists what the last release does not record as not checked",
+    { skip: NO_RELEASED_BUILD },
+    async () => {
+      using released = unpackReleasedBuild("743dfa22");
+      await using cluster = await Cluster.start({
+        product: "quorate",
+        members: 1,
+        command: released.command,
+      });
+      const verdict = await doctor([`--endpoints=${cluster.endpoints}`]);
+      assertUnchecked(verdict, ["growth", "load", "replication between clusters"], /m0 is too old/);
+      assert.deepEqual(verdict.gaps, []);
+    },
+  );
 
   it("finds a problem if no member answers, and says if it cannot write the report", async () => {
     using folder = scratch();

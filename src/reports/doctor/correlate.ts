@@ -102,7 +102,9 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
   const near = indexByTime([...incidents], (incident) => incident);
   for (const election of electionsOf(evidence)) {
     const lost = lostQuorum(election, near(election), evidence);
-    const found = lost === null ? near(election).find((one) => explains(one, election)) : undefined;
+    const causes = lost === null ? near(election).filter((one) => explains(one, election)) : [];
+    // One that had just ended counts only because clocks differ.
+    const found = causes.find((one) => one.untilMs >= election.fromMs) ?? causes[0];
     (found ?? add(lost ?? unexplained(election))).elections.push(election);
   }
   // What has caused an election comes first.
@@ -230,7 +232,7 @@ function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
   if (elections.some((election) => overlaps(election, waited, SLACK_MS))) return true;
   // A standby that cannot reach its primary fails linearizable reads.
   if (kind === "following")
-    return event.kind !== "leaseEnded" && overlaps(incident, waited, SLACK_MS);
+    return event.method.startsWith("KV/") && overlaps(incident, waited, SLACK_MS);
   if (!SUSPECTS.includes(kind) || !overlaps(incident, waited, SLACK_MS)) return false;
   // A restart or a short burst does not explain calls that stay slow long after it.
   const isOutlasted = !incident.isOngoing && period.untilMs > incident.untilMs + TIMEOUT_MS;

@@ -12,7 +12,7 @@ import type { WritersReport } from "../writers-report.ts";
 import { readWriters } from "../writers.ts";
 import { CLOSES_AT_ONCE, closesAtOnce } from "./closing.ts";
 import type { Alarm, Evidence, Growth, MemberEvidence, Readings, Status } from "./evidence.ts";
-import { compareHashes } from "./hashes.ts";
+import { compareHashes, type DepthOptions } from "./hashes.ts";
 import { memberIdOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics.ts";
 
 /** A cause may end this long before its last effect does. */
@@ -21,16 +21,10 @@ const CAUSES_BEFORE_MS = 60_000;
 const YOUNG_LINK_MS = 10_000;
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)|alarm:\s*(CORRUPT)/;
 
-export interface GatherOptions {
+export interface GatherOptions extends DepthOptions {
   readonly sinceUnixMs: number;
-  readonly signal?: AbortSignal | undefined;
   /** Those of the client. They are needed to read the metrics of etcd and of older releases. */
   readonly tls?: TlsOptions | undefined;
-  /**
-   * What may read a whole store. "quick", the default, is nothing. "usual" compares the hashes of stores that are not large. "full"
-   * compares any, and also counts the keys of an etcd that is nearly full.
-   */
-  readonly depth?: "quick" | "usual" | "full" | undefined;
 }
 
 export interface Gathered extends Report {

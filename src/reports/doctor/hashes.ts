@@ -3,18 +3,26 @@ import { size } from "../../base/columns.ts";
 import type { Client } from "../../client/client.ts";
 import { type Survey, whyUntold } from "../members.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
-import type { GatherOptions } from "./gather.ts";
 import { list } from "./words.ts";
 
 const HASHED_BYTES_MAX = 1024 ** 3;
 const TIMEOUT_MS = { usual: 30_000, full: 600_000 };
+
+export interface DepthOptions {
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * What may read a whole store. "quick", the default, is nothing. "usual" compares the hashes of stores that are not large.
+   * "full" compares any, and also counts the keys of an etcd that is nearly full.
+   */
+  readonly depth?: "quick" | "usual" | "full" | undefined;
+}
 
 /** At the newest revision that all of them have. */
 export async function compareHashes(
   client: Client,
   { reached }: Survey,
   members: readonly MemberEvidence[],
-  { depth = "quick", signal }: GatherOptions,
+  { depth = "quick", signal }: DepthOptions,
 ): Promise<Pick<Evidence, "hashes" | "uncompared">> {
   const voters = members.filter(({ isLearner }) => !isLearner);
   if (voters.length < 2) return { hashes: null, uncompared: null };

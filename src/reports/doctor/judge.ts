@@ -29,6 +29,7 @@ const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 
 /** Among what lasts, these are usually caused by something else. The most general come last. */
 const SYMPTOMS: readonly FaultKind[] = [
+  "stuck",
   "stalled",
   "slowNetwork",
   "overloaded",

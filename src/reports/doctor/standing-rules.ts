@@ -1,7 +1,6 @@
 /** Faults for the states that a member records while they last: following, backlogs, invalid TLS files, and damage. */
 import type { EventCauses } from "../../api/event-kinds.ts";
-import { span } from "../../base/time-text.ts";
-import { standingText } from "../event-text.ts";
+import { isOfCluster, standingText } from "../event-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, periodOf } from "./fault.ts";
@@ -109,11 +108,7 @@ export function standingFaults(evidence: Evidence): Fault[] {
   });
 }
 
-/** Only the leader records how the cluster stands to another one, but it is not the one at fault. */
 function subjectOf(event: ShownEvent, isOngoing: boolean): Pick<Fault, "member" | "cause"> {
-  const isOfCluster = event.kind === "following" || event.kind === "secondWriter";
-  const lasted = `${isOngoing ? "has lasted" : "lasted"} ${span(event.durationMs)}`;
-  const subject = isOfCluster ? "This cluster" : event.member;
-  const cause = `${subject} ${standingText(event, isOngoing)}. That ${lasted}.`;
-  return { member: isOfCluster ? null : event.member, cause };
+  const member = isOfCluster(event) ? null : event.member;
+  return { member, cause: `${standingText(member ?? "This cluster", event, isOngoing)}.` };
 }

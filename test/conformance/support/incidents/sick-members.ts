@@ -129,6 +129,14 @@ export const SICK_LINKS: Series = series("sick links", sick({}), [
     ),
   },
   {
+    title: "nothing arrives at a follower",
+    stage: on(
+      "follower",
+      { kind: "cut", only: "in" },
+      { ...CUT, cause: /cut off from m\d and m\d/ },
+    ),
+  },
+  {
     title: "the link between the leader and one follower is cut",
     async stage(scene, sickness) {
       const [leader, follower] = await scene.roles();

@@ -169,6 +169,18 @@ describe("an election", () => {
     ]);
   });
 
+  it("is blamed on the fault of its time rather than on one that had just ended", () => {
+    const events = [
+      cut("b", "a", -7, 6),
+      cut("c", "a", -7, 6),
+      event("a", 0, "slowDisk wal", wait(3_000)),
+    ];
+    assert.deepEqual(found([...events, election(0.4, "impaired")]), [
+      "problem slowDisk a",
+      "warning partition a",
+    ]);
+  });
+
   it("is no finding in a rolling restart, however long a member is away", () => {
     const restart = event("a", 300, "start clean", { lastSeenUnixMs: THEN });
     const calls = event("c", 0, "failedCalls leaderChanged", { count: 3 });
