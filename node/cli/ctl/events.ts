@@ -24,7 +24,8 @@ export const EVENTS_COMMAND: CtlCommand = command({
     const { since: sinceUnixMs, limit } = ctl.flags;
     const report = await readEvents(await ctl.client(), { sinceUnixMs, limit });
     showReport(ctl, report, (width) => table(report, width));
-    if (report.vitals.length === 0) throw new CtlError(Exit.error, "could not get events from any member");
+    if (report.vitals.length === 0)
+      throw new CtlError(Exit.error, "could not get events from any member");
     if (report.more && ctl.format === "simple")
       ctl.warn("Older events are not shown. To see all, add --limit=0.");
   },
