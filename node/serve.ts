@@ -42,6 +42,7 @@ import { LocalCalls } from "./rpc/local-call.ts";
 import { nameOfCaller } from "./rpc/principal.ts";
 import { buildRouter } from "./rpc/router.ts";
 import { StreamWatchdog } from "./rpc/stream-watchdog.ts";
+import { clientOfWatcher } from "./rpc/watch.ts";
 import { toPlainUrl } from "./config/urls.ts";
 import { SlowRequests } from "./stats/slow-requests.ts";
 import { type MemberTls, openTls, requirePeerCertificates } from "./tls/open.ts";
@@ -217,6 +218,7 @@ async function startServing(
     slow,
     tls,
     userOf: (caller) => nameOfCaller(member, caller),
+    clientOfWatcher,
     stuck: () => stalls.reason,
     connectionsMax: clientLimits(config).connectionsMax,
   });

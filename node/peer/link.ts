@@ -86,6 +86,8 @@ export class Link {
   disconnects = 0;
   /** The last attempt to connect found that nothing listens at the peer's address. */
   isGone = false;
+  /** Why the last attempt to connect has failed; empty if it has not. */
+  connectError = "";
   /** The peer has accepted the link. */
   #connected = false;
   /** From the peer's last answer. */
@@ -281,9 +283,13 @@ export class Link {
     this.#stream = stream;
     this.#sendProbe(stream);
     this.#connect([url]).then(
-      (socket) => stream.attach(socket),
+      (socket) => {
+        this.connectError = "";
+        stream.attach(socket);
+      },
       (error: Error) => {
         if (stream === this.#stream) this.#refusal = ""; // An unreachable peer does not reject the link.
+        this.connectError = error.message;
         wasRefused = isRefused(error);
         stream.fail(error.message);
       },

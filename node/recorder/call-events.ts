@@ -9,9 +9,10 @@ import type { GrpcServer } from "../../src/grpc/server.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
 import type { CallStats } from "../stats/grpc-calls.ts";
 import { isSurvey, type SlowRequests } from "../stats/slow-requests.ts";
+import type { Credentials } from "../tls/credentials.ts";
 import type { MemberTls } from "../tls/open.ts";
 import type { RecorderContext } from "./context.ts";
-import { type Episode, TEXT_LENGTH_MAX } from "./event-record.ts";
+import { type Episode, REASON_LENGTH_MAX, TEXT_LENGTH_MAX } from "./event-record.ts";
 import { percentOf } from "./process-events.ts";
 
 /** A caller is heavy with one of these rates, per second. */
@@ -29,7 +30,7 @@ const STATUS_CAUSES = STATUS_NAMES.map((_, status) => codeOfStatus(status) ?? "u
 const WAITING = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
 
 export interface Listeners {
-  readonly clients: Pick<GrpcServer, "counters" | "takeTraffic">;
+  readonly clients: Pick<GrpcServer, "counters" | "takeTraffic" | "remoteAddresses">;
   readonly calls: CallStats;
   readonly slow: SlowRequests;
   readonly tls: MemberTls;
@@ -91,8 +92,8 @@ export class CallEvents {
     this.#lookedMs += elapsedMs;
     this.flush();
     this.#noteRejected("limit", clients.counters.connectionsRefused);
-    this.#noteRejected("clientTls", tls.client.rejectedConnections);
-    this.#noteRejected("peerTls", tls.peer.rejectedConnections);
+    this.#noteFailedTls("clientTls", tls.client);
+    this.#noteFailedTls("peerTls", tls.peer);
     this.#noteHeavy(clients.takeTraffic(), Math.max(elapsedMs, 1000));
   }
 
@@ -155,6 +156,17 @@ export class CallEvents {
     counted.count++;
     counted.totalMs += elapsedMs;
     counted.worstMs = Math.max(counted.worstMs, elapsedMs);
+  }
+
+  /** Each host whose certificate is rejected has its own episode, so that it does not disappear among port scans. */
+  #noteFailedTls(cause: "clientTls" | "peerTls", side: Credentials): void {
+    for (const [address, { count, reason }] of side.takeRejectedCertificates()) {
+      const episode = this.#context.events.episode({ kind: "rejectedConnections", cause, address });
+      episode.count += count;
+      episode.reason = reason.slice(0, REASON_LENGTH_MAX);
+      this.#rejected[cause] += count;
+    }
+    this.#noteRejected(cause, side.rejectedConnections);
   }
 
   #noteRejected(cause: EventCauses["rejectedConnections"], sinceStart: number): void {

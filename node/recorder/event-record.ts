@@ -19,6 +19,8 @@ const QUIET_MS = 30_000;
 const EPISODE_MS_MAX = 600_000;
 /** Clients choose their user names. */
 export const TEXT_LENGTH_MAX = 64;
+/** A reason quotes the names in certificates. */
+export const REASON_LENGTH_MAX = 300;
 /** A longer one is left out. */
 const DETAIL_BYTES_MAX = 512;
 /** After a failed write. The next one is the whole file. */

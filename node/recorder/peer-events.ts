@@ -3,9 +3,10 @@ import type { PeerVitals } from "../../src/api/gen/events.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { type LookupFault, lookupFaultOf } from "../../src/client/lookups.ts";
 import type { Link } from "../peer/link.ts";
+import { isAboutCertificate } from "../tls/admission.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
-import type { EventRecord } from "./event-record.ts";
+import { type EventRecord, REASON_LENGTH_MAX } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
 const SLOW_MS = 20;
@@ -104,7 +105,7 @@ class Peer {
   }
 
   #onMissed(peerUrls: readonly string[]): void {
-    const { peer, isGone, refusal, protocolMax } = this.#link;
+    const { peer, isGone, refusal, protocolMax, connectError } = this.#link;
     const needed = isGone ? 1 : PROBES_IN_A_ROW;
     if (++this.#missed < (protocolMax === 0 ? FIRST_PROBES : needed)) return;
     this.#roundTrips.clear();
@@ -112,7 +113,9 @@ class Peer {
     const unanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
     const cause = refusal === "" ? unanswered : "rejecting";
     const sinceMs = performance.now() - this.#answeredMs;
-    this.unreachable.holds({ kind: "peerUnreachable", cause, peer }, sinceMs);
+    const episode = this.unreachable.holds({ kind: "peerUnreachable", cause, peer }, sinceMs);
+    const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
+    if (reason !== "") episode.reason = reason.slice(0, REASON_LENGTH_MAX);
   }
 }
 

@@ -5,6 +5,7 @@ import { ControlGroup } from "../runtime/control-group.ts";
 import { limitOf, openFiles } from "../runtime/process-limits.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import { CallEvents, type Listeners } from "./call-events.ts";
+import { type ClientOfWatcher, mostConnections, repeatedWatchers } from "./client-shares.ts";
 import type { RecorderContext } from "./context.ts";
 import { DelayEvents } from "./delay-events.ts";
 import { LeaderEvents } from "./leader-events.ts";
@@ -25,6 +26,7 @@ export interface LastEnd {
 export interface Serving extends Listeners {
   readonly stuck: () => string | null;
   readonly connectionsMax: number;
+  readonly clientOfWatcher: ClientOfWatcher;
 }
 
 export class Recorder {
@@ -95,7 +97,7 @@ export class Recorder {
   }
 
   vitals(): MemberVitals {
-    const { config, loop, machine } = this.#context;
+    const { config, loop, machine, watch } = this.#context;
     const tls = this.#serving?.tls;
     const certificates = (tls === undefined ? [] : [tls.client, tls.peer])
       .flatMap(({ material }) => material.loaded)
@@ -121,6 +123,8 @@ export class Recorder {
         connectionsMax: this.#serving?.connectionsMax ?? 0,
       },
       hasOtherCluster: machine.following.isActive || config.follow.endpoints.length > 0,
+      mostConnections: mostConnections(this.#serving?.clients.remoteAddresses() ?? []),
+      repeatedWatchers: this.#serving && repeatedWatchers(watch, this.#serving.clientOfWatcher),
     };
   }
 

@@ -8,6 +8,7 @@ import {
   type EventsRequest,
   type EventsResponse,
   type MemberEvent,
+  type MemberVitals,
 } from "../../src/api/gen/events.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
@@ -77,7 +78,7 @@ async function answer(
     more: newest.length < found.length,
     isRedacted,
     oldestUnixMs: events.oldestUnixMs,
-    vitals: recorder.vitals(),
+    vitals: isRedacted ? redactedVitals(recorder.vitals()) : recorder.vitals(),
   });
   call.replyWhole([...parts, rest]);
 }
@@ -91,5 +92,16 @@ function withoutDetail(event: MemberEvent): MemberEvent {
 }
 
 function redacted(event: MemberEvent): MemberEvent {
-  return memberEvent(Object.fromEntries(PUBLIC_FIELDS.map((name) => [name, event[name]])));
+  const shown = Object.fromEntries(PUBLIC_FIELDS.map((name) => [name, event[name]]));
+  return memberEvent({ ...shown, reason: event.reason && "only root sees the reason" });
+}
+
+function redactedVitals(vitals: MemberVitals): MemberVitals {
+  const { mostConnections, repeatedWatchers } = vitals;
+  const unnamed = { address: "", user: "" };
+  return {
+    ...vitals,
+    mostConnections: mostConnections && { ...mostConnections, ...unnamed },
+    repeatedWatchers: repeatedWatchers && { ...repeatedWatchers, ...unnamed },
+  };
 }

@@ -13,6 +13,11 @@ import { addressesOf, namesOf } from "../../src/client/lookups.ts";
 /** After so long without an answer, the next lookup begins beside it. */
 const NEXT_LOOKUP_MS = 100;
 
+/** Whether a connection failed because of the certificate that the other end has shown. A port scanner shows none. */
+export function isAboutCertificate(reason: string): boolean {
+  return /^(?:the|its|a) (?:certificate|CA) /.test(reason);
+}
+
 /** Why the other end's certificate is not accepted; null if it is, or if there is none. */
 export function findCertificateError(
   settings: TlsSettings,

@@ -7,12 +7,12 @@ import type { Duplex } from "node:stream";
 import { createSecureContext, type TLSSocket } from "node:tls";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
-import { dialHost } from "../../src/base/urls.ts";
+import { dialHost, withoutPort } from "../../src/base/urls.ts";
 import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { TlsListenerOptions } from "../../src/grpc/tls.ts";
 import { findRejection } from "../../src/x509/chain.ts";
 import { findNameError } from "../../src/x509/hosts.ts";
-import { findCertificateError, checkClient } from "./admission.ts";
+import { findCertificateError, checkClient, isAboutCertificate } from "./admission.ts";
 import { ExpiryWatch } from "./expiry.ts";
 import { shakeHands } from "./handshake.ts";
 import {
@@ -35,6 +35,14 @@ const HALF_WRITTEN_MS = 1_000;
 /** At most LOGGED_MAX rejected connections are logged within this time. The metric counts all. */
 const LOG_WINDOW_MS = 60_000;
 const LOGGED_MAX = 30;
+/** Between two calls of `takeRejectedCertificates`, so many hosts are told apart. */
+const REJECTED_HOSTS_MAX = 3;
+
+export interface RejectedCertificates {
+  readonly count: number;
+  /** The latest. */
+  readonly reason: string;
+}
 
 export class Credentials {
   readonly settings: TlsSettings;
@@ -53,6 +61,7 @@ export class Credentials {
   #invalid: { readonly reason: string; readonly sinceMs: number; logged: boolean } | null = null;
   #loggingSinceMs = Number.NEGATIVE_INFINITY;
   #logged = 0;
+  #rejectedCertificates = new Map<string, RejectedCertificates>();
   /** Plaintext connections to listeners that also accept TLS. */
   readonly plaintext: PlaintextUse;
   /** Failed handshakes, and clients whose certificate was not accepted. */
@@ -128,6 +137,7 @@ export class Credentials {
         : null,
       onRejected: (remoteAddress, reason) => {
         this.rejectedConnections++;
+        if (isAboutCertificate(reason)) this.#noteCertificate(withoutPort(remoteAddress), reason);
         if (!this.#mayLog()) return;
         const fields = { side: settings.side, remoteAddress, reason };
         this.#logger.warn(fields, "rejected a TLS connection");
@@ -135,6 +145,19 @@ export class Credentials {
       allowPlaintext,
       onPlaintext: (remoteAddress) => this.plaintext.begin(remoteAddress),
     };
+  }
+
+  /** By host, those of `rejectedConnections` since the last call whose certificate was not accepted. */
+  takeRejectedCertificates(): ReadonlyMap<string, RejectedCertificates> {
+    const taken = this.#rejectedCertificates;
+    this.#rejectedCertificates = new Map();
+    return taken;
+  }
+
+  #noteCertificate(host: string, reason: string): void {
+    const count = this.#rejectedCertificates.get(host)?.count ?? 0;
+    if (count > 0 || this.#rejectedCertificates.size < REJECTED_HOSTS_MAX)
+      this.#rejectedCertificates.set(host, { count: count + 1, reason });
   }
 
   /** Makes a TLS connection over `socket`, with the current certificates. Resolves once `host` has proved its identity. */

@@ -34,7 +34,8 @@ export interface EventCauses {
   readonly slowPeer: "";
   /**
    * An episode without a link to `peer`: nothing listens at its address, it does not answer, it rejects this member, the lookup
-   * of its name fails, or that name does not exist.
+   * of its name fails, or that name does not exist. `reason`: why it rejects this member, or else why this member rejects its
+   * certificate.
    */
   readonly peerUnreachable: "gone" | "silent" | "rejecting" | "dnsFailing" | "unknownName";
   /**
@@ -49,6 +50,7 @@ export interface EventCauses {
   readonly slowCalls: string;
   /**
    * An episode of `count` connections that were rejected: there were too many, or TLS failed on the port for clients or peers.
+   * If the certificate from `address` was not accepted, `reason` says why.
    */
   readonly rejectedConnections: "limit" | "clientTls" | "peerTls";
   /**

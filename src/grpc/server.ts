@@ -112,6 +112,11 @@ export class GrpcServer {
     return all;
   }
 
+  /** Of each open connection. */
+  remoteAddresses(): string[] {
+    return Array.from(this.#sockets.keys(), addressOf);
+  }
+
   /** Uses new certificates for all further handshakes. */
   setSecureContext(context: SecureContextOptions): void {
     for (const listener of this.#tlsListeners) setCertificates(listener, context);

@@ -142,8 +142,10 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
     text: (event) =>
       `No link to ${event.peer}${lasted(event)}: ${byCause<"peerUnreachable">(event, {
         gone: "nothing listens at its address",
-        silent: "it does not answer",
-        rejecting: "it rejects this member",
+        silent: event.reason
+          ? `its certificate is rejected (${event.reason})`
+          : "it does not answer",
+        rejecting: `it rejects this member${event.reason && ` (it says of this member: ${event.reason})`}`,
         dnsFailing: "DNS does not answer for its name",
         unknownName: "DNS does not know its name",
       })}`,
@@ -169,15 +171,15 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
   },
   rejectedConnections: {
     text: (event) =>
-      `Rejected ${event.count} ${event.count === 1 ? "connection" : "connections"}${within(event)}: ${byCause<"rejectedConnections">(
+      `Rejected ${event.count} ${event.count === 1 ? "connection" : "connections"}${event.address && ` from ${event.address}`}${within(event)}: ${byCause<"rejectedConnections">(
         event,
         {
           limit: "too many were open",
           clientTls: "TLS failed on the port for clients",
           peerTls: "TLS failed on the port for peers",
         },
-      )}`,
-    severity: ({ cause }) => (cause === "clientTls" ? "info" : "warning"),
+      )}${event.reason && `: ${event.reason}`}`,
+    severity: ({ cause, reason }) => (cause === "clientTls" && reason === "" ? "info" : "warning"),
   },
   heavyCaller: {
     text: (event) => {

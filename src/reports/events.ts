@@ -1,5 +1,6 @@
 /** Reads the record of events and the vitals of every member that can be reached. */
 import {
+  type ClientShare,
   diskVitals,
   type EventsResponse,
   type MemberEvent,
@@ -113,10 +114,16 @@ function shownVitals(
     impairment: printable(vitals.impairment),
     peers: vitals.peers.map((peer) => ({ ...peer, id: idText(peer.id), name: nameOf(peer.id) })),
     certificates: vitals.certificates.map((one) => ({ ...one, use: printable(one.use) })),
+    mostConnections: shownShare(vitals.mostConnections),
+    repeatedWatchers: shownShare(vitals.repeatedWatchers),
     disk: vitals.disk ?? diskVitals({}),
     process: vitals.process ?? processVitals({}),
     traffic: vitals.traffic ?? trafficVitals({}),
   };
+}
+
+function shownShare(share: ClientShare | null): ClientShare | null {
+  return share && { ...share, address: printable(share.address), user: printable(share.user) };
 }
 
 function shownId(id: bigint): string {

@@ -11,6 +11,8 @@ const STATUS_TIMEOUT_MS = 2_000;
 export const NEVER_STARTED = "it has never started";
 /** The beginning of the `reason` of a member whose address has another one. */
 export const OTHER_ANSWERS = "another member answers at";
+/** The same, if that one has another cluster ID. */
+export const OTHER_CLUSTER = "another cluster answers at";
 const NO_TLS_URL =
   "it advertises no URL with TLS, which the login needs, so name it in --endpoints";
 
@@ -29,42 +31,84 @@ export interface ReachedMember extends ListedMember {
 export interface Survey {
   readonly reached: readonly ReachedMember[];
   readonly unreached: readonly (ListedMember & { readonly reason: string })[];
+  /** The given endpoints of other clusters, except those that are the reason why a member was not reached. */
+  readonly foreignEndpoints?: readonly string[];
 }
 
 export interface Answers<Response> extends Report {
   readonly answers: readonly { readonly member: ReachedMember; readonly response: Response }[];
 }
 
-type Probe = Pick<ReachedMember, "endpoint" | "status" | "statusMs"> | string;
+type Answer = Pick<ReachedMember, "endpoint" | "status" | "statusMs">;
+type Probe = Answer | string;
+
+interface MemberList {
+  readonly members: readonly Member[];
+  /** Of the endpoint that has returned the list. */
+  readonly source: Probe;
+}
 
 /** Rejects only if no member returns the member list. */
 export async function surveyMembers(client: Client): Promise<Survey> {
   const probes = new Map<string, Promise<Probe>>();
   const probe = (endpoint: string): Promise<Probe> =>
     probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint));
-  for (const endpoint of client.endpoints) void probe(endpoint);
-  const listed = await listMembers(client, probe);
+  const given = client.endpoints.map(probe);
+  const lists = client.endpoints.map(async (endpoint): Promise<MemberList> => {
+    const members = await client.cluster.list({ serializable: true, endpoint });
+    return { members: members.toSorted(byName), source: await probe(endpoint) };
+  });
+  const survey = await surveyOf(client, await firstList(lists), probe);
+  const clusters = new Set((await Promise.all(given)).map(clusterOf).filter(Boolean));
+  if (clusters.size < 2) return survey;
+  // The fastest answer must not decide which cluster is examined: a member that was split off looks healthy by itself.
+  const all = (await Promise.allSettled(lists)).flatMap((one) =>
+    one.status === "fulfilled" ? one.value : [],
+  );
+  const leads = ({ source }: MemberList): number =>
+    Number(typeof source !== "string" && source.status.leader !== 0n);
+  const [main] = all.toSorted((a, b) => leads(b) - leads(a) || b.members.length - a.members.length);
+  return main === undefined ? survey : await surveyOf(client, main, probe);
+}
+
+async function surveyOf(
+  client: Client,
+  { members: listed, source }: MemberList,
+  probe: (endpoint: string) => Promise<Probe>,
+): Promise<Survey> {
+  const isForeign = (other: Probe): boolean =>
+    clusterOf(source) !== 0n && clusterOf(other) !== 0n && clusterOf(other) !== clusterOf(source);
+  const advertisedBy = ({ clientUrls }: Member) => client.usableUrls(clientUrls).map(probe);
   const reached: ReachedMember[] = [];
   const unreached: Survey["unreached"][number][] = [];
   const found = await Promise.all(
-    listed.map(async ({ id, clientUrls }) => {
+    listed.map(async (member) => {
+      // After --force-new-cluster, a member has its old ID in another cluster.
+      const isIt = (answer: Answer): boolean =>
+        answer.status.header?.memberId === member.id && !isForeign(answer);
       // The advertised URLs may work only inside the cluster's network, and a given endpoint may be a load balancer.
-      const advertised = await firstOf(id, client.usableUrls(clientUrls).map(probe));
-      return advertised ?? (await firstOf(id, client.endpoints.map(probe)));
+      const advertised = await firstOf(isIt, advertisedBy(member));
+      return advertised ?? (await firstOf(isIt, client.endpoints.map(probe)));
     }),
   );
+  const usurpers = new Set<string>();
   for (const [at, member] of listed.entries()) {
     const label = member.name === "" ? idText(member.id) : printable(member.name);
     const answer = found[at];
     if (answer) reached.push({ ...member, label, ...answer });
-    else
-      unreached.push({
-        ...member,
-        label,
-        reason: await reasonOf(member, client.usableUrls(member.clientUrls).map(probe)),
-      });
+    else {
+      const first = await advertisedBy(member)[0];
+      if (first !== undefined) usurpers.add(identityOf(first));
+      unreached.push({ ...member, label, reason: reasonOf(member, first, isForeign) });
+    }
   }
-  return { reached, unreached };
+  const given = await Promise.all(client.endpoints.map(probe));
+  const foreignEndpoints = given.flatMap((one) =>
+    typeof one !== "string" && isForeign(one) && !usurpers.has(identityOf(one))
+      ? printable(one.endpoint)
+      : [],
+  );
+  return { reached, unreached, foreignEndpoints };
 }
 
 /** Calls a method at each member. `what` completes "Could not get … from kv-0". */
@@ -101,26 +145,20 @@ export function whyUntold(thrown: unknown): string {
   return printable(error.message);
 }
 
-/** Asks all endpoints at once, since one that hangs would otherwise take all the time. */
-async function listMembers(
-  client: Client,
-  probe: (endpoint: string) => Promise<Probe>,
-): Promise<readonly Member[]> {
-  const lists = client.endpoints.map(async (endpoint) =>
-    client.cluster.list({ serializable: true, endpoint }),
-  );
+/** All endpoints are asked at once, since one that hangs would otherwise take all the time. */
+async function firstList(lists: readonly Promise<MemberList>[]): Promise<MemberList> {
   // The list on a wrong disk may lack members, so it is the last resort.
-  const trusted = client.endpoints.map(async (endpoint, at) => {
-    const [list = [], probed] = await Promise.all([lists[at], probe(endpoint)]);
-    if (typeof probed === "string" || !probed.status.errors.some(isSidelined)) return list;
+  const trusted = lists.map(async (pending) => {
+    const list = await pending;
+    const { source } = list;
+    if (typeof source === "string" || !source.status.errors.some(isSidelined)) return list;
     throw new Error("not the cluster's list");
   });
-  const members = await Promise.any(trusted)
+  return await Promise.any(trusted)
     .catch(() => Promise.any(lists))
     .catch((all: AggregateError) => {
       throw all.errors[0];
     });
-  return members.toSorted(byName);
 }
 
 /** Puts kv-2 before kv-10. */
@@ -139,23 +177,34 @@ async function probeStatus(client: Client, endpoint: string): Promise<Probe> {
 }
 
 async function firstOf(
-  id: bigint,
+  isWanted: (answer: Answer) => boolean,
   probes: readonly Promise<Probe>[],
-): Promise<Exclude<Probe, string> | null> {
+): Promise<Answer | null> {
   const matches = probes.map(async (pending) => {
     const probe = await pending;
-    if (typeof probe !== "string" && probe.status.header?.memberId === id) return probe;
+    if (typeof probe !== "string" && isWanted(probe)) return probe;
     throw new Error("not this member");
   });
   return await Promise.any(matches).catch(() => null);
 }
 
-async function reasonOf(
+/** 0 if it is not known. */
+function clusterOf(probe: Probe): bigint {
+  return typeof probe === "string" ? 0n : (probe.status.header?.clusterId ?? 0n);
+}
+
+function identityOf(probe: Probe): string {
+  return typeof probe === "string" ? "" : `${clusterOf(probe)} ${probe.status.header?.memberId}`;
+}
+
+function reasonOf(
   { clientUrls }: Member,
-  [first]: readonly Promise<Probe>[],
-): Promise<string> {
-  const probe = (await first) ?? (clientUrls.length === 0 ? NEVER_STARTED : NO_TLS_URL);
-  return typeof probe === "string" ? probe : `${OTHER_ANSWERS} ${printable(probe.endpoint)}`;
+  probe: Probe | undefined,
+  isForeign: (probe: Probe) => boolean,
+): string {
+  if (probe === undefined) return clientUrls.length === 0 ? NEVER_STARTED : NO_TLS_URL;
+  if (typeof probe === "string") return probe;
+  return `${isForeign(probe) ? OTHER_CLUSTER : OTHER_ANSWERS} ${printable(probe.endpoint)}`;
 }
 
 function remember<Value>(map: Map<string, Value>, key: string, value: Value): Value {

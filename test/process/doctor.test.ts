@@ -3,17 +3,31 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { EventRecord, type NewEvent } from "../../node/recorder/event-record.ts";
+import { silentLogger } from "../../src/base/ports.ts";
 import type { DiskDiagnosis } from "../../src/reports/doctor/disk.ts";
+import type { EventsReport } from "../../src/reports/events-report.ts";
 import { GROUPS, UNSTAGED_ALERTS } from "../conformance/support/incidents/table.ts";
 import { readRules } from "../conformance/support/monitoring.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
 import { assertUnchecked, awaitFinding, doctor } from "../support/doctor.ts";
-import { until } from "../support/tools.ts";
+import { issue, newAuthority, Pki } from "../support/tls.ts";
+import { run, until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { scratch } from "../unit/node/cli/offline/fixture.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
 import { mountSmall } from "./small-disk.ts";
 import { putMany, withClient, withMembers } from "./support.ts";
+
+/** With kinds or fields that release 743dfa22 does not know. */
+const NEWER_EVENTS: readonly NewEvent[] = [
+  { kind: "following", cause: "unreadable" },
+  { kind: "secondWriter", cause: "writes" },
+  { kind: "backlog", cause: "watcher", count: 2_000 },
+  { kind: "invalidTlsFiles", cause: "peer" },
+  { kind: "damageFound", cause: "" },
+  { kind: "rejectedConnections", cause: "clientTls", count: 1, reason: "it has expired" },
+];
 
 describe("quorate ctl doctor", () => {
   it("names the prefix at the quota, but not to a user who may not read it, nor in the report", () =>
@@ -96,6 +110,73 @@ describe("quorate ctl doctor", () => {
       const verdict = await doctor([`--endpoints=${cluster.endpoints}`]);
       assertUnchecked(verdict, ["growth", "load", "replication between clusters"], /m0 is too old/);
       assert.deepEqual(verdict.gaps, []);
+    },
+  );
+
+  it("does not call endpoints of two clusters healthy, and examines the larger one", async () => {
+    await using single = await Cluster.start({ product: "quorate", members: 1 });
+    await using pair = await Cluster.start({ product: "quorate", members: 2 });
+    const endpoints = `--endpoints=${single.endpoints},${pair.endpoints}`;
+    const { cause } = await awaitFinding([endpoints], "differs", null, (one) =>
+      one.cause.includes("the one with m0 and m1"),
+    );
+    assert.ok(cause.endsWith(`${single.endpoints}.`), cause);
+  });
+
+  it("shows the name in a rejected certificate only to root, and ignores a single attempt", async () => {
+    using folder = scratch();
+    const pki = new Pki(folder.path);
+    const options = { members: 1, tls: pki, flags: ["--bcrypt-cost=4"] };
+    await using cluster = await Cluster.start({ product: "quorate", ...options });
+    const flags = [`--endpoints=${cluster.endpoints}`, ...pki.clientFlags];
+    const root = [...flags, "--user=root:pass-word"];
+    for (const line of ["user add root:pass-word", "user add guest:other", "auth enable"])
+      assert.equal((await command(["ctl", ...root, ...line.split(" ")])).code, 0, line);
+    pki.client = issue(newAuthority("other"), { commonName: "billing", uses: ["client"] });
+    const attempt = () => assert.rejects(pki.get(`${cluster.member(0).clientUrl}/version`));
+    await attempt();
+    await until("the attempt is recorded", 30_000, async () =>
+      (await command(["ctl", "events", ...root])).stdout.includes("CN=billing"),
+    );
+    assert.doesNotMatch(JSON.stringify(await doctor(root)), /locked out/);
+    await attempt();
+    await attempt();
+    const found = await awaitFinding(root, "rejectedConnections", null);
+    assert.match(found.cause, /127\.0\.0\.1 .*'CN=billing' is from 'CN=other'/);
+    assert.doesNotMatch(found.verdict.findings.at(-1)?.cause ?? "", /found in: [^.]*certificates/);
+    const guest = await awaitFinding([...flags, "--user=guest:other"], "rejectedConnections", null);
+    assert.doesNotMatch(JSON.stringify(guest), /billing|127\.0\.0\.1/);
+  });
+
+  it(
+    "shares its events with the last release, as a command and after a rollback",
+    { skip: NO_RELEASED_BUILD },
+    async () => {
+      using released = unpackReleasedBuild("743dfa22");
+      await using cluster = await Cluster.start({ product: "quorate", members: 1 });
+      const member = cluster.member(0);
+      await member.stop("SIGTERM");
+      const record = new EventRecord(join(member.dataDir, "member", "events"), silentLogger);
+      await record.load();
+      for (const event of NEWER_EVENTS) record.add(event);
+      await record.close();
+
+      const endpoints = `--endpoints=${cluster.endpoints}`;
+      const kindsOf = (json: string): string[] =>
+        (JSON.parse(json) as EventsReport).events.map(({ kind }) => kind);
+      for (const build of [member.command, released.command]) {
+        member.command = build;
+        cluster.restart(member);
+        await member.awaitHealthy();
+        const old = (...words: string[]) => run([...released.command, "ctl", endpoints, ...words]);
+        const [events, diagnosis] = await Promise.all([old("events", "-w", "json"), old("doctor")]);
+        const own = await command(["ctl", endpoints, "events", "-w", "json"]);
+        for (const { kind } of NEWER_EVENTS)
+          for (const { stdout } of [events, own]) assert.ok(kindsOf(stdout).includes(kind), kind);
+        assert.equal(diagnosis.stderr, "");
+        assert.match(diagnosis.stdout, /^OK {7}m0 leads/m);
+        await member.stop("SIGTERM");
+      }
     },
   );
 

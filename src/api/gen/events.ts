@@ -219,18 +219,23 @@ export interface MemberEvent {
   revision: number;
   /** All calls of clients during an episode of slow calls; 0 from earlier releases. */
   allCalls: number;
+  /** Why a certificate or a link was rejected, as in the log. Other users get a general text; empty from earlier releases. */
+  reason: string;
   /** For the part of the member that has recorded the event. Events.List never sends it. */
   detail: Uint8Array;
 }
 
 export function memberEvent(init: Partial<MemberEvent> | null = null): MemberEvent {
-  const m: MemberEvent = { sequence: 0, unixMs: 0, kind: "", cause: "", durationMs: 0, isOngoing: false, count: 0, worstMs: 0, worstUnixMs: 0, totalMs: 0, peer: 0n, formerLeader: 0n, term: 0, bytes: 0, limitBytes: 0, percent: 0, method: "", lastSeenUnixMs: 0, isSummary: false, version: "", address: "", user: "", leaseId: 0n, ttlSeconds: 0, keys: 0, revision: 0, allCalls: 0, detail: EMPTY };
+  const m: MemberEvent = { sequence: 0, unixMs: 0, kind: "", cause: "", durationMs: 0, isOngoing: false, count: 0, worstMs: 0, worstUnixMs: 0, totalMs: 0, peer: 0n, formerLeader: 0n, term: 0, bytes: 0, limitBytes: 0, percent: 0, method: "", lastSeenUnixMs: 0, isSummary: false, version: "", address: "", user: "", leaseId: 0n, ttlSeconds: 0, keys: 0, revision: 0, allCalls: 0, reason: "", detail: EMPTY };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberEvent(w: Writer, m: MemberEvent): void {
   if (m.detail.length > 0) {
     w.bytes(242, m.detail);
+  }
+  if (m.reason !== "") {
+    w.string(226, m.reason);
   }
   if (m.allCalls !== 0) {
     w.int(216, m.allCalls);
@@ -321,7 +326,7 @@ export function encodeMemberEvent(m: MemberEvent): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberEvent: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 30]);
+const KNOWN_MemberEvent: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 30]);
 
 export function mergeMemberEvent(r: Reader, m: MemberEvent): MemberEvent {
   while (r.at < r.end) {
@@ -435,6 +440,10 @@ export function mergeMemberEvent(r: Reader, m: MemberEvent): MemberEvent {
         m.allCalls = r.int64();
         break;
       }
+      case 226: {
+        m.reason = r.string();
+        break;
+      }
       case 242: {
         m.detail = r.bytes();
         break;
@@ -479,14 +488,28 @@ export interface MemberVitals {
   limits: LimitVitals | null;
   /** The cluster follows another one, or asks whether the one at --follow-endpoints takes writes. */
   hasOtherCluster: boolean;
+  /** The host with the most connections, if the member has many. */
+  mostConnections: ClientShare | null;
+  /** The connection with the most watchers, if it has very many and they repeat each other. */
+  repeatedWatchers: ClientShare | null;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.repeatedWatchers !== null) {
+    const before = w.size;
+    appendClientShare(w, m.repeatedWatchers);
+    w.wrap(146, before);
+  }
+  if (m.mostConnections !== null) {
+    const before = w.size;
+    appendClientShare(w, m.mostConnections);
+    w.wrap(138, before);
+  }
   if (m.hasOtherCluster) {
     w.bool(128, m.hasOtherCluster);
   }
@@ -555,7 +578,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -639,6 +662,18 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
         m.hasOtherCluster = r.bool();
         break;
       }
+      case 138: {
+        const outer = r.enter();
+        m.mostConnections = mergeClientShare(r, (m.mostConnections) ?? clientShare());
+        r.leave(outer);
+        break;
+      }
+      case 146: {
+        const outer = r.enter();
+        m.repeatedWatchers = mergeClientShare(r, (m.repeatedWatchers) ?? clientShare());
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag, KNOWN_MemberVitals);
     }
@@ -648,6 +683,65 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
 
 export function decodeMemberVitals(buffer: Uint8Array, start = 0, end: number = buffer.length): MemberVitals {
   return mergeMemberVitals(openReader(buffer, start, end), memberVitals());
+}
+
+export interface ClientShare {
+  count: number;
+  /** These two are only for root. */
+  address: string;
+  user: string;
+}
+
+export function clientShare(init: Partial<ClientShare> | null = null): ClientShare {
+  const m: ClientShare = { count: 0, address: "", user: "" };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendClientShare(w: Writer, m: ClientShare): void {
+  if (m.user !== "") {
+    w.string(26, m.user);
+  }
+  if (m.address !== "") {
+    w.string(18, m.address);
+  }
+  if (m.count !== 0) {
+    w.int(8, m.count);
+  }
+}
+
+export function encodeClientShare(m: ClientShare): Uint8Array {
+  const w = openWriter();
+  appendClientShare(w, m);
+  return w.finish();
+}
+
+const KNOWN_ClientShare: ReadonlySet<number> = new Set([1, 2, 3]);
+
+export function mergeClientShare(r: Reader, m: ClientShare): ClientShare {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.count = r.int64();
+        break;
+      }
+      case 18: {
+        m.address = r.string();
+        break;
+      }
+      case 26: {
+        m.user = r.string();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_ClientShare);
+    }
+  }
+  return m;
+}
+
+export function decodeClientShare(buffer: Uint8Array, start = 0, end: number = buffer.length): ClientShare {
+  return mergeClientShare(openReader(buffer, start, end), clientShare());
 }
 
 export interface LimitVitals {

@@ -109,7 +109,7 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
   ],
   connections: [
     "At the limit, it closes new connections.",
-    "Stop the client that leaks connections, which `ss -tn` shows on the member's machine. Or raise the limit on open files (LimitNOFILE, ulimit -n).",
+    "Stop the client that leaks connections. `ss -tn` on the member's machine lists them. Or raise the limit on open files (LimitNOFILE, ulimit -n).",
   ],
   slowCalls: [
     "Clients wait, and no fault of a member explains it.",

@@ -1,6 +1,6 @@
 /** What was checked and found in order, and what could not be checked. A subject counts as checked only on all members. */
 import { span } from "../../base/time-text.ts";
-import type { Finding, Unchecked } from "../doctor-report.ts";
+import type { Unchecked } from "../doctor-report.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import type { FaultKind } from "./fault.ts";
 import { WRITES_MIN } from "./state-rules.ts";
@@ -100,10 +100,10 @@ export interface Coverage {
   readonly notChecked: readonly Unchecked[];
 }
 
-export function coverageOf(evidence: Evidence, findings: readonly Finding[]): Coverage {
+/** `found` are the kinds of the faults that are reported. */
+export function coverageOf(evidence: Evidence, found: readonly FaultKind[]): Coverage {
   const { members, hashes, growth } = evidence;
-  const isFound = (kinds: readonly string[]): boolean =>
-    findings.some(({ kind }) => kinds.includes(kind));
+  const isFound = (kinds: readonly string[]): boolean => found.some((kind) => kinds.includes(kind));
   const subjects = SUBJECTS.filter(({ applies }) => applies?.(members) ?? true);
   const notChecked = [
     ...subjects.flatMap((subject) => uncheckedOf(subject, evidence)),

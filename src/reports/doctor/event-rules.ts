@@ -4,9 +4,9 @@ import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import { ADVICE } from "./advice.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, overlaps, joined, type Period, periodOf, runsOf } from "./fault.ts";
+import { type Fault, overlaps, joined, type Period, periodOf, runsOf, sum } from "./fault.ts";
 import { indexByTime, type Near } from "./time-index.ts";
-import { counted } from "./words.ts";
+import { clientText, counted } from "./words.ts";
 
 /** One wait of this length is noticed by clients, and at the default timeout it causes an election. */
 const LONG_WAIT_MS = 1_000;
@@ -20,6 +20,8 @@ const THROTTLED_PERCENT = 50;
 const HEAVY_PERCENT = 50;
 const CLOCK_JUMP_MS = 5_000;
 const REJECTED_CONNECTIONS = 100;
+/** A client that is locked out tries again, but gRPC waits up to two minutes between attempts. One typo is no incident. */
+const LOCKED_OUT = { attempts: 3, withinMs: 300_000 };
 
 /** The period and the member are those of the event, unless it says otherwise. */
 type Found = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
@@ -212,10 +214,9 @@ function heavyCaller(event: ShownEvent): Found | null {
 }
 
 function callsOf(event: ShownEvent): string {
-  const { member, address, user, method, count, bytes, durationMs, percent } = event;
-  const who = `${address === "" ? "A client" : `The client at ${address}`}${user && ` (user ${user})`}`;
+  const { member, method, count, bytes, durationMs, percent } = event;
   const what = `${counted(count, "call")}${method && `, such as ${method},`} with ${size(bytes)}`;
-  return `${who} made ${what} in ${span(durationMs)}. That was up to ${percent}% of the load of ${member}.`;
+  return `${clientText(event)} made ${what} in ${span(durationMs)}. That was up to ${percent}% of the load of ${member}.`;
 }
 
 function diskSpace(event: ShownEvent, evidence: Evidence): Found | null {
@@ -261,7 +262,33 @@ function alarmCleared(event: ShownEvent, { events }: Evidence): Found | null {
   return { ...fault, kind: type === "nospace" ? "quota" : "differs", cause };
 }
 
-function rejectedConnections({ member, cause: why, count, durationMs }: ShownEvent): Found | null {
+/** The fault is the client's, so the attempts at all members count, and are one finding. */
+function lockedOut(event: ShownEvent, evidence: Indexed): Found | null {
+  const { member, address, reason, count, unixMs } = event;
+  const { attempts, withinMs } = LOCKED_OUT;
+  const around = { fromMs: unixMs - withinMs, untilMs: unixMs + withinMs, isOngoing: false };
+  const isAlike = (other: ShownEvent): boolean =>
+    other.address === address &&
+    other.reason === reason &&
+    overlaps(periodOf(other, evidence), around, 0);
+  if (count < attempts && sum(evidence.near(around).filter(isAlike), (one) => one.count) < attempts)
+    return null;
+  const is = periodOf(event, evidence).isOngoing ? "is" : "was";
+  return {
+    kind: "rejectedConnections",
+    member: null,
+    severity: "warning",
+    weight: count,
+    cause: `${clientText(event)} ${is} locked out by ${member} because of its certificate: ${reason}.`,
+    effect: "That client is not served.",
+    remedy:
+      "Give it a valid certificate, or stop it. If its certificate is right, correct the members' --trusted-ca-file (docs/tls.md).",
+  };
+}
+
+function rejectedConnections(event: ShownEvent, evidence: Indexed): Found | null {
+  const { member, cause: why, count, durationMs } = event;
+  if (why === "clientTls" && event.reason !== "") return lockedOut(event, evidence);
   // Port scanners and TCP health checks fail a few handshakes at every server.
   if (why !== "limit" && count < Math.max(REJECTED_CONNECTIONS, durationMs / 1000)) return null;
   const reason =

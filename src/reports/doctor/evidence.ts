@@ -6,6 +6,8 @@ export interface Evidence {
   readonly sinceUnixMs: number;
   /** If no member returns the member list, these are the given endpoints. */
   readonly members: readonly MemberEvidence[];
+  /** Given endpoints at which another cluster answers. */
+  readonly foreignEndpoints?: readonly string[];
   readonly alarms: readonly Alarm[];
   /** Of all members, oldest first. They begin a little before `sinceUnixMs`, since a cause precedes its effects. */
   readonly events: readonly ShownEvent[];

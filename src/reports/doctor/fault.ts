@@ -28,6 +28,8 @@ export interface Fault extends Period {
   readonly isUndated?: boolean;
   /** Whether another fault probably causes it. Without this, its kind decides. */
   readonly isSymptom?: boolean;
+  /** Another kind whose subject is not in order either, such as the certificates behind a cut. */
+  readonly related?: FaultKind;
 }
 
 /** A member keeps an episode open for a while in case it goes on. */

@@ -84,7 +84,9 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   const events = byCallersClock(record.events, record.vitals);
   const alarms = alarmsOf(survey, names);
   const growth = writers && growthOf(writers);
-  const evidence = { unixMs, sinceUnixMs, members, alarms, events, growth, ...compared };
+  const { foreignEndpoints = [] } = survey;
+  const seen = { members, foreignEndpoints, alarms, events, growth, ...compared };
+  const evidence = { unixMs, sinceUnixMs, ...seen };
   return { evidence, writers, gaps: [...gaps, ...(writers?.gaps ?? [])] };
 }
 

@@ -72,7 +72,8 @@ export function judge(evidence: Evidence): Diagnosis {
   const findings = ranked
     .toSorted((a, b) => byUrgency(a, b) || (a.finding.unixMs ?? 0) - (b.finding.unixMs ?? 0))
     .map(({ finding }) => finding);
-  const { summary, notChecked } = coverageOf(evidence, findings);
+  const kinds = incidents.flatMap(({ kind, related = kind }) => [kind, related]);
+  const { summary, notChecked } = coverageOf(evidence, kinds);
   const all = isAnyAnswering(evidence)
     ? [...findings, inOrder(summary)]
     : [nobodyAnswers(evidence)];

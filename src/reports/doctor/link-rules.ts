@@ -37,6 +37,8 @@ interface Spell extends Period {
   readonly observer: string;
   readonly peer: string;
   readonly cause: string;
+  /** Why the link or the certificate was rejected, if that is known. */
+  readonly reason?: string;
   readonly tripMs: number;
   readonly isUndated?: boolean;
 }
@@ -85,9 +87,9 @@ function recorded(evidence: Evidence, kind: string): (Spell & { readonly count: 
   return evidence.events
     .filter((event) => event.kind === kind)
     .map((event) => {
-      const { member: observer, peer, cause, count, totalMs } = event;
+      const { member: observer, peer, cause, reason, count, totalMs } = event;
       const tripMs = totalMs / Math.max(1, count);
-      return { ...periodOf(event, evidence), observer, peer, cause, count, tripMs };
+      return { ...periodOf(event, evidence), observer, peer, cause, reason, count, tripMs };
     });
 }
 
@@ -152,20 +154,24 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
   const fault = { ...period, kind: "partition", member, weight: lastedMs } as const;
   const severity = isBrief ? null : grave;
   const was = period.isOngoing ? "has been" : "was";
-  if (run.some(({ cause }) => cause === "rejecting")) {
-    const cause = `The link between ${list([...common, ...others])} ${was} rejected${lasted}.`;
-    const remedy = "Their logs say why, such as another cluster ID or a disk that is an old copy.";
+  const unlinked =
+    member === null
+      ? `The link between ${list([...common, ...others])} ${was} down`
+      : `${member} ${was} cut off from ${list(others)}`;
+  const rejected = run.filter(({ cause }) => cause === "rejecting");
+  if (rejected.length > 0) {
+    const told = rejected.find(({ reason }) => reason);
+    const why = told ? ` ${told.peer} says of ${told.observer}: ${told.reason}.` : "";
+    const cause = `${unlinked}${lasted}, because the members reject each other.${why}`;
+    const remedy =
+      "Their logs say more. If a member has another cluster's data or an old copy of its disk, give it the right disk or replace it (docs/recovery.md).";
     return { ...fault, severity, cause, remedy };
   }
-  if (hasTlsFailed(period, evidence)) {
-    const unlinked =
-      member === null
-        ? `The link between ${list([...common, ...others])} ${was} down`
-        : `${member} ${was} cut off from ${list(others)}`;
-    const cause = `${unlinked}${lasted}, because TLS failed.`;
-    const remedy =
-      "Their logs say which certificate is rejected, and why. Replace it, or correct --peer-trusted-ca-file (docs/tls.md).";
-    return { ...fault, severity, cause, remedy };
+  const tls = tlsFailure(run, member, evidence);
+  if (tls !== null) {
+    const cause = `${unlinked}${lasted}, because TLS failed.${tls && ` ${tls}`}`;
+    const remedy = `${tls ? "Replace that certificate" : "Their logs say which certificate is rejected, and why. Replace it"}, or correct --peer-trusted-ca-file (docs/tls.md).`;
+    return { ...fault, related: "certificate", severity, cause, remedy };
   }
   const peer = unrecordedPeer(run, evidence);
   if (peer !== null && !period.isOngoing) {
@@ -200,14 +206,30 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
   return { ...fault, severity, cause };
 }
 
-/** Peers try again and again, unlike a port scanner. */
-function hasTlsFailed(period: Period, evidence: Evidence): boolean {
-  return evidence.events.some((event) => {
-    if (event.kind !== "rejectedConnections" || event.cause !== "peerTls") return false;
-    const { fromMs, untilMs } = periodOf(event, evidence);
-    const sharedMs = Math.min(untilMs, period.untilMs) - Math.max(fromMs, period.fromMs);
-    return event.count >= TLS_FAILURES && sharedMs >= (period.untilMs - period.fromMs) / 2;
-  });
+/** A sentence about the rejected certificate. Empty if no member has recorded which it is, and null if TLS did not fail. */
+function tlsFailure(
+  run: readonly Spell[],
+  member: string | null,
+  evidence: Evidence,
+): string | null {
+  const period = joined(run);
+  const coversHalf = ({ fromMs, untilMs }: Period): boolean =>
+    Math.min(untilMs, period.untilMs) - Math.max(fromMs, period.fromMs) >=
+    (period.untilMs - period.fromMs) / 2;
+  const told = run.filter((spell) => spell.reason && coversHalf(spell));
+  const spell = told.find(({ peer }) => peer === member) ?? told[0];
+  if (spell) return `${spell.observer} rejects the certificate of ${spell.peer}: ${spell.reason}.`;
+  // Peers try again and again, unlike a port scanner.
+  const failures = evidence.events.filter(
+    (event) =>
+      event.kind === "rejectedConnections" &&
+      event.cause === "peerTls" &&
+      event.count >= TLS_FAILURES &&
+      coversHalf(periodOf(event, evidence)),
+  );
+  const named = failures.find(({ reason }) => reason);
+  if (named === undefined) return failures.length === 0 ? null : "";
+  return `${named.member} rejects a certificate${named.address && ` from ${named.address}`}: ${named.reason}.`;
 }
 
 /** The one peer of the run, if it has no record that would tell a restart from a cut. */

@@ -1,12 +1,12 @@
 /** Faults that the members' present state shows. */
 import { span } from "../../base/time-text.ts";
-import { NEVER_STARTED, OTHER_ANSWERS } from "../members.ts";
+import { NEVER_STARTED, OTHER_ANSWERS, OTHER_CLUSTER } from "../members.ts";
 import { CLOSES_AT_ONCE } from "./closing.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, quorumOf, sinceRaised } from "./fault.ts";
 import { LOOKUP_FAULTS } from "./link-rules.ts";
-import { counted, list } from "./words.ts";
+import { clientText, counted, list } from "./words.ts";
 
 const CLOCK_MS = 1_000;
 /** As for the alert. Certificates that live only a day are common, so it is a problem only in the last hour. */
@@ -24,12 +24,25 @@ const HANGING_WRITE_MS = 5_000;
 /** etcd counts leader changes without their times. So many in a day are not those of a rollout. */
 const LEADER_CHANGES_PER_DAY = 4;
 
+const TWO_CLUSTERS =
+  "Clients read and write different data, depending on the address that they use.";
+
 type Rule = (member: MemberEvidence, evidence: Evidence) => Fault[];
 
 export function stateFaults(evidence: Evidence): Fault[] {
-  const rules: readonly Rule[] = [absence, disk, certificates, stuck, behind, sidelined, crowded];
+  const rules: readonly Rule[] = [
+    absence,
+    disk,
+    certificates,
+    stuck,
+    behind,
+    sidelined,
+    crowded,
+    leakedWatchers,
+  ];
   return [
     ...quorum(evidence),
+    ...foreign(evidence),
     ...evidence.members.flatMap((member) => rules.flatMap((rule) => rule(member, evidence))),
     ...differences(evidence),
     ...clocks(evidence),
@@ -65,9 +78,14 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
     const remedy = "Start it with the settings that `member add` printed, or remove it.";
     return [{ ...fault, ...grade, cause, remedy }];
   }
+  if (silence.startsWith(OTHER_CLUSTER)) {
+    const cause = `${name} is missing: ${silence}. It was probably started with --force-new-cluster, or with an empty or wrong data directory.`;
+    const remedy = `Stop that process now, and save its data directory, which may have the only copy of some writes. Then start ${name} with its old data, or replace the member (docs/recovery.md).`;
+    return [{ ...fault, severity: "problem", cause, effect: TWO_CLUSTERS, remedy }];
+  }
   if (silence.startsWith(OTHER_ANSWERS)) {
-    const cause = `${name} is missing: ${silence}. That one probably belongs to another cluster.`;
-    const remedy = `Check the --data-dir and the --initial-cluster flags of that process. If the disk of ${name} is lost, replace the member (docs/recovery.md).`;
+    const cause = `${name} is missing: ${silence}.`;
+    const remedy = `Check the --data-dir and the --advertise-client-urls of that process. If the disk of ${name} is lost, replace the member (docs/recovery.md).`;
     return [{ ...fault, ...grade, cause, remedy }];
   }
   if (seen?.cause === "gone" || silence.includes("ECONNREFUSED"))
@@ -88,6 +106,16 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
   const cause = `${name} does not answer this command: ${silence}.${peers} Its process is paused or hangs, or its machine is off or cut off.`;
   const remedy = "Check its machine and its network, and restart it if it hangs.";
   return [{ ...fault, ...grade, cause, remedy }];
+}
+
+function foreign(evidence: Evidence): Fault[] {
+  const { foreignEndpoints = [], members } = evidence;
+  if (foreignEndpoints.length === 0) return [];
+  const cause = `The endpoints belong to different clusters. This report is about the one with ${list(members.map(({ name }) => name))}, and another one answers at ${list(foreignEndpoints)}.`;
+  const remedy =
+    "Give clients the endpoints of only one cluster. If a member was split off or left behind, stop it, save its data directory, and add it again (docs/recovery.md).";
+  const advice = { cause, effect: TWO_CLUSTERS, remedy };
+  return [{ ...now(evidence), kind: "differs", member: null, severity: "problem", ...advice }];
 }
 
 function quorum(evidence: Evidence): Fault[] {
@@ -139,13 +167,14 @@ function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): F
 }
 
 function certificates({ name, readings }: MemberEvidence, evidence: Evidence): Fault[] {
+  const nowMs = evidence.unixMs + rightClock(evidence).aheadMs;
   const ending = (readings?.certificates ?? []).filter(
-    ({ notAfterUnixMs }) => notAfterUnixMs - evidence.unixMs < CERTIFICATE_WARNING_MS,
+    ({ notAfterUnixMs }) => notAfterUnixMs - nowMs < CERTIFICATE_WARNING_MS,
   );
   if (ending.length === 0) return [];
-  const leftMs = Math.min(...ending.map(({ notAfterUnixMs }) => notAfterUnixMs)) - evidence.unixMs;
+  const leftMs = Math.min(...ending.map(({ notAfterUnixMs }) => notAfterUnixMs)) - nowMs;
   const each = ending.map(({ use, notAfterUnixMs }) => {
-    const ms = notAfterUnixMs - evidence.unixMs;
+    const ms = notAfterUnixMs - nowMs;
     const when = ms > 0 ? `expires in ${span(ms)}` : `expired ${span(-ms)} ago`;
     return `The certificate in --${use} of ${name} ${when}.`;
   });
@@ -205,8 +234,26 @@ function crowded({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] 
       return `${name} has ${counted(count, noun)}, and its limit is ${most.toLocaleString("en-US")}.`;
     });
   if (sentences.length === 0) return [];
+  const { mostConnections: most } = vitals;
+  if (most !== null && most.count >= vitals.traffic.connections / 2)
+    sentences.push(`${clientText(most)} has ${counted(most.count, "connection")}.`);
   const cause = sentences.join(" ");
   return [{ ...now(evidence), kind: "connections", member: name, severity: "warning", cause }];
+}
+
+function leakedWatchers({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
+  const share = vitals?.repeatedWatchers ?? null;
+  if (share === null) return [];
+  const cause = `${clientText(share)} has ${counted(share.count, "watcher")} on one connection to ${name}, and many of them watch the same keys.`;
+  const advice = {
+    effect:
+      "The member sends each change once for every watcher, which takes its CPU time and memory.",
+    remedy:
+      "Restart that client, and have it cancel the watches that it no longer needs. `quorate ctl watchers` lists them.",
+  };
+  return [
+    { ...now(evidence), kind: "heavyCaller", member: name, severity: "warning", cause, ...advice },
+  ];
 }
 
 function differences(evidence: Evidence): Fault[] {
@@ -241,23 +288,39 @@ function differences(evidence: Evidence): Fault[] {
   );
 }
 
-/** The clock that most others agree with is right. The caller's has a vote too, and decides a tie. */
-function clocks(evidence: Evidence): Fault[] {
-  const all = [
+interface Clock {
+  /** Null for the caller's. */
+  readonly name: string | null;
+  readonly aheadMs: number;
+  readonly errorMs: number;
+}
+
+function clocksOf({ members }: Evidence): Clock[] {
+  return [
     { name: null, aheadMs: 0, errorMs: 0 },
-    ...evidence.members.flatMap(({ name, readings }) =>
+    ...members.flatMap(({ name, readings }) =>
       readings?.clock ? [{ name, ...readings.clock }] : [],
     ),
   ];
-  type Clock = (typeof all)[number];
-  const agrees = (a: Clock) => (b: Clock) =>
-    Math.abs(a.aheadMs - b.aheadMs) <= CLOCK_MS + a.errorMs + b.errorMs;
-  const votes = (clock: Clock): number => all.filter(agrees(clock)).length;
+}
+
+function agree(a: Clock, b: Clock): boolean {
+  return Math.abs(a.aheadMs - b.aheadMs) <= CLOCK_MS + a.errorMs + b.errorMs;
+}
+
+/** The clock that most others agree with. The caller's has a vote too, and decides a tie. */
+function rightClock(evidence: Evidence): Clock {
+  const all = clocksOf(evidence);
+  const votes = (clock: Clock): number => all.filter((other) => agree(clock, other)).length;
   // A slow answer agrees with every clock, and so must not be the measure.
   const exact = all.filter(({ errorMs }) => errorMs <= CLOCK_MS);
-  const right = exact.reduce((best, clock) => (votes(clock) > votes(best) ? clock : best));
-  return all
-    .filter((clock) => !agrees(right)(clock))
+  return exact.reduce((best, clock) => (votes(clock) > votes(best) ? clock : best));
+}
+
+function clocks(evidence: Evidence): Fault[] {
+  const right = rightClock(evidence);
+  return clocksOf(evidence)
+    .filter((clock) => !agree(right, clock))
     .map(({ name, aheadMs }): Fault => {
       const offMs = aheadMs - right.aheadMs;
       const how = `${span(Math.abs(offMs))} ${offMs > 0 ? "ahead of" : "behind"}`;

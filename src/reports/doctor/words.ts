@@ -9,3 +9,9 @@ export function counted(count: number, noun: string): string {
 export function list(names: readonly string[]): string {
   return new Intl.ListFormat("en-US").format([...new Set(names)].toSorted());
 }
+
+/** Begins a sentence. Only root sees the address and the user. */
+export function clientText(client: { readonly address: string; readonly user: string }): string {
+  const { address, user } = client;
+  return `${address === "" ? "A client" : `The client at ${address}`}${user && ` (user ${user})`}`;
+}

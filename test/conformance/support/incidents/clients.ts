@@ -42,10 +42,14 @@ function open(scene: Scene, member: Member): ClientHttp2Session {
   return session;
 }
 
-/** A call whose client never reads the response. */
-function callAndIgnore(session: ClientHttp2Session, path: string, message: Uint8Array) {
+function frameOf(message: Uint8Array): Buffer {
   const frame = Buffer.concat([Buffer.alloc(5), message]);
   frame.writeUInt32BE(message.length, 1);
+  return frame;
+}
+
+/** A call whose client never reads the response. */
+function callAndIgnore(session: ClientHttp2Session, path: string, message: Uint8Array) {
   const headers = {
     ":method": "POST",
     ":path": path,
@@ -53,7 +57,7 @@ function callAndIgnore(session: ClientHttp2Session, path: string, message: Uint8
     te: "trailers",
   };
   const stream = session.request(headers).on("error", () => {});
-  stream.write(frame);
+  stream.write(frameOf(message));
   return stream;
 }
 
@@ -151,6 +155,22 @@ export const READERS: Series = series("readers", plain({ members: 1 }), [
     },
   },
   {
+    title: "a client never cancels its watches",
+    stage(scene) {
+      const session = open(scene, scene.cluster.member(0));
+      const value = watchCreateRequest({ key: Buffer.from("config") });
+      const request = encodeWatchRequest({ requestUnion: { kind: "createRequest", value } });
+      const frame = frameOf(request);
+      const stream = callAndIgnore(session, Watch.watch.path, request).resume();
+      stream.write(Buffer.concat(Array.from({ length: 11_999 }, () => frame)));
+      const said = {
+        cause: /client at 127\.0\.0\.1:\d+ has 12,000 watchers on one connection/,
+        remedy: /Restart that client/,
+      };
+      return { kind: "heavyCaller", member: "m0", ...said, follow: () => session.destroy() };
+    },
+  },
+  {
     title: "large responses use up their budget",
     alerts: ["BudgetNearlyFull"],
     async stage(scene) {
@@ -244,7 +264,7 @@ export const CONNECTIONS: Series = series("connections and files", plain({}), [
       const member = scene.cluster.member(1);
       await restartWithFewFiles(scene, member);
       const said = {
-        cause: /client connections, and its limit is 200/,
+        cause: /its limit is 200\. The client at 127\.0\.0\.1 has 1\d\d connections/,
         remedy: /Stop the client that leaks/,
       };
       return { kind: "connections", member: "m1", ...said, follow: leak(scene, member, 170) };

@@ -159,8 +159,21 @@ export const LOST_DISKS: Series = series("lost disks", plain({ flags: [ADDS_AT_O
         `--initial-cluster=m1=${member.peerUrl}`,
         "--initial-cluster-token=own",
       );
-      const said = { cause: /another member answers/, remedy: /replace the member/ };
+      const said = { cause: /another cluster answers/, remedy: /replace the member/ };
       return { kind: "down", member: "m1", ...said, follow: () => replace(scene, member) };
+    },
+  },
+  {
+    title: "a member is split off with --force-new-cluster while the others run",
+    async stage(scene) {
+      const member = scene.cluster.member(2);
+      await scene.restart(member, "--force-new-cluster");
+      const said = {
+        cause: /another cluster answers .* --force-new-cluster/,
+        effect: /read and write different data/,
+        remedy: /Stop that process now.* replace the member/,
+      };
+      return { kind: "down", member: "m2", ...said, follow: () => replace(scene, member) };
     },
   },
   {

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { connect as connectTls } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { issue, Pki } from "../../../support/tls.ts";
 import { Running, until } from "../../../support/tools.ts";
@@ -91,6 +92,22 @@ export const CERTIFICATES: Series = series("certificates", withTls, [
     },
   },
   {
+    title: "the certificate of an application has expired",
+    stage(scene, pki) {
+      const notAfter = new Date(Date.now() - 60_000);
+      const own = issue(pki.authority, { commonName: "billing", uses: ["client"], notAfter });
+      const tls = { ca: pki.trusted, cert: own.certificate, key: own.key };
+      const port = Number(new URL(scene.cluster.member(0).clientUrl).port);
+      const attempt = () => once(connectTls(port, "127.0.0.1", tls).resume(), "close");
+      const said = {
+        cause: /client at 127\.0\.0\.1 is locked out .* 'CN=billing' expired/,
+        remedy: /Give it a valid certificate, or stop it/,
+      };
+      const follow = scene.repeat(1, attempt, 1_000);
+      return { kind: "rejectedConnections", member: null, ...said, follow };
+    },
+  },
+  {
     title: "a client keeps connecting without TLS",
     stage(scene) {
       const port = Number(new URL(scene.cluster.member(1).clientUrl).port);
@@ -112,8 +129,8 @@ export const CERTIFICATES: Series = series("certificates", withTls, [
       const other = new Pki(join(scene.cluster.folder, "other"));
       await scene.start(member, ...other.flags.filter((flag) => flag.startsWith("--peer-")));
       const said = {
-        cause: /m2 has been cut off from m0 and m1 .* TLS failed/,
-        remedy: /which certificate is rejected/,
+        cause: /m2 has been cut off from m0 and m1 .* certificate of m2: .* not a trusted CA/,
+        remedy: /Replace that certificate/,
       };
       return { kind: "partition", member: "m2", ...said, follow: () => scene.start(member) };
     },

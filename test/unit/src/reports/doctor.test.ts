@@ -422,6 +422,15 @@ describe("what could not be checked", () => {
   });
 });
 
+it("does not call the certificates fine if TLS has cut a link", () => {
+  const certificates = [{ use: "cert-file", notAfterUnixMs: 2 * NOW }];
+  const members = NAMES.map((name) => healthy(name, { certificates }));
+  const failed = event("b", 0, "rejectedConnections peerTls", { count: 9, durationMs: 9_000 });
+  const { findings } = judge(evidence([cut("a", "b", 0, 9), failed], { members }));
+  assert.match(findings[0]?.cause ?? "", /TLS failed/);
+  assert.doesNotMatch(findings.at(-1)?.cause ?? "", /certificates/);
+});
+
 describe("clocks", () => {
   const ahead = (...offsets: number[]): Partial<Evidence> => ({
     members: NAMES.map((name, at) =>
@@ -433,6 +442,13 @@ describe("clocks", () => {
     assert.deepEqual(found([], ahead(0, 900, 0)), []);
     assert.deepEqual(found([], ahead(0, -5_000, 0)), ["warning clock b"]);
     assert.deepEqual(found([], ahead(5_000, 5_000, 5_000)), ["warning clock -"]);
+  });
+
+  it("decide by their majority whether a certificate has expired", () => {
+    const certificates = [{ use: "peer-cert-file", notAfterUnixMs: NOW - HOUR_MS }];
+    const clock = { aheadMs: -720 * HOUR_MS, errorMs: 5 };
+    const members = NAMES.map((name) => healthy(name, { clock, certificates }));
+    assert.deepEqual(found([], { members }), ["warning clock -"]);
   });
 
   it("are undone in the events, back to before a jump", () => {
