@@ -306,7 +306,10 @@ export class Judges {
       this.#seeds.set(ticket.incarnation, known);
       if (known.size > 1)
         this.breach("operator-6", `a second bootstrap ticket in incarnation ${ticket.incarnation}`);
-      const full = [...this.#world.disks.values()].filter(({ identity }) => identity !== null);
+      // An adopted journal repeats a ticket that was not revoked yet. The disk that this ticket has started ignores it.
+      const full = [...this.#world.disks.values()].filter(
+        ({ identity }) => identity !== null && identity.usedNonce !== ticket.nonce,
+      );
       if (full.length > 0) this.breach("operator-6", "a bootstrap ticket while a disk holds data");
     }
   }
