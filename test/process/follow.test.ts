@@ -55,7 +55,7 @@ describe("a cluster that follows another one", { timeout: 300_000 }, () => {
       const ctl = async (...args) =>
         await command(["ctl", `--endpoints=${standby.endpoints}`, "follow", ...args]);
       assert.match((await ctl("status")).stdout, /^Follows the etcd cluster \w+, behind by 0 rev/);
-      assert.match((await ctl("promote")).stderr, /add --acknowledge-data-loss/);
+      assert.match((await ctl("promote")).stderr, /confirm with --acknowledge-data-loss/);
       const { revision } = await from.kv.range("k");
       let switched = "";
       // On a busy machine it may be refused or given up.
