@@ -11,7 +11,8 @@ const CTRL_C = "\u0003";
 const PROMPT = /<exit \d+>\$ /;
 const MORE = "<more> ";
 const PASSWORD = /[Pp]assword[^\n]*: $/;
-const WAITING = new RegExp(`${PROMPT.source}|${MORE}|${PASSWORD.source}`);
+const CONFIRMATION = /\[y\/N\] $/;
+const WAITING = new RegExp(`${PROMPT.source}|${MORE}|${PASSWORD.source}|${CONFIRMATION.source}`);
 
 /**
  * Each command that fails prints its exit code, also within a loop or a function, as far as `set -e` would notice it. What is
@@ -53,7 +54,7 @@ export class Shell {
     return this.#terminal.output.slice(this.#from).replaceAll("\r\n", "\n");
   }
 
-  /** Types lines, and every password that is asked for, until bash waits for the next line. */
+  /** Types lines, and every password or confirmation that is asked for, until bash waits for the next line. */
   async type(lines: string): Promise<void> {
     if (!this.isWithinCommand) this.#from = this.#terminal.output.length;
     for (const line of lines.split("\n")) {
@@ -61,8 +62,9 @@ export class Shell {
       for (;;) {
         const prompt = await this.#terminal.shows(WAITING, COMMAND_MS);
         this.isWithinCommand = prompt === MORE;
-        if (!PASSWORD.test(prompt)) break;
-        this.#terminal.type("secret\r");
+        if (PASSWORD.test(prompt)) this.#terminal.type("secret\r");
+        else if (CONFIRMATION.test(prompt)) this.#terminal.type("y\r");
+        else break;
       }
     }
   }
