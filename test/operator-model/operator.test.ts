@@ -153,7 +153,7 @@ describe("the operator", () => {
     await on.time.run(2 * 60_000);
     assert.deepEqual(await ask(one, "/healthz"), {
       status: 503,
-      body: "a reconcile of controller echo hangs\n",
+      body: "a reconcile of controller echo is stuck\n",
     });
     await on.time.run(20 * 60_000);
   });
