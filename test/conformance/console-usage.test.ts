@@ -24,10 +24,9 @@ describe("the console's Usage page", { concurrency: 2 }, () => {
     t.after(async () => cluster.stop());
     await using client = new Client({ endpoints: [cluster.endpoints] });
     await using served = await startConsole(cluster.endpoints);
-    await withPage(browser, `${served.url}#/cluster`, async (page) => {
-      await client.kv.put("/registry/pods/test/web", Buffer.alloc(90_000));
-      await client.kv.put(`${WIDGETS}prod/first`, Buffer.alloc(500_000));
-      await page.keyboard.press("3");
+    await client.kv.put("/registry/pods/test/web", Buffer.alloc(90_000));
+    await client.kv.put(`${WIDGETS}prod/first`, Buffer.alloc(500_000));
+    await withPage(browser, `${served.url}#/usage`, async (page) => {
       const rows = (card: string) => region(page, card).getByRole("row");
       await shows(rows("By resource"), "widgets.example.com", "% of 60.0 MiB");
       await shows(rows("Limited prefixes"), "/registry/pods/test/", "Reached 1.0 KiB");
