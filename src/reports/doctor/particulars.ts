@@ -10,7 +10,7 @@ import { whyUntold } from "../members.ts";
 import { printable } from "../report.ts";
 import { readUsage } from "../usage.ts";
 import { readWatchers } from "../watchers.ts";
-import type { Writer, WritersReport } from "../writers-report.ts";
+import { busiestWriters, type Writer, type WritersReport } from "../writers-report.ts";
 import type { Evidence } from "./evidence.ts";
 import type { GatherOptions } from "./gather.ts";
 import { isNearLimit, membersNearQuota } from "./space-rules.ts";
@@ -35,16 +35,21 @@ interface Reader {
   readonly read: (sources: Sources, signal: AbortSignal) => Promise<string[]> | string[];
 }
 
-const WRITER: Reader = {
+/** Only bytes fill the store, whereas deletes and small writes also keep a member busy. */
+const LARGEST_WRITER: Reader = {
   what: "which client writes most",
   read: ({ writers }) => writerText(writers?.writers[0]),
+};
+const BUSIEST_WRITER: Reader = {
+  ...LARGEST_WRITER,
+  read: ({ writers }) => writerText(busiestWriters(writers?.writers ?? [])[0]),
 };
 const OTHER_CLUSTER: Reader = { what: "more about the other cluster", read: followProblem };
 
 const READERS: Partial<Readonly<Record<FindingKind, readonly Reader[]>>> = {
-  quota: [{ what: "what fills the store", read: largestPart }, WRITER],
+  quota: [{ what: "what fills the store", read: largestPart }, LARGEST_WRITER],
   prefixLimit: [{ what: "which prefix is at its limit", read: limitedPrefixes }],
-  overloaded: [WRITER],
+  overloaded: [BUSIEST_WRITER],
   slowWatcher: [{ what: "which watcher is behind", read: slowestWatcher }],
   following: [OTHER_CLUSTER],
   secondWriter: [OTHER_CLUSTER],
