@@ -230,4 +230,17 @@ describe("a snapshot of a member", () => {
     assert.equal(many.code, 2);
     assert.match(many.stderr, /give only one endpoint\n$/);
   });
+
+  it("warns if it takes its default endpoint although ETCDCTL_ENDPOINTS names another", async () => {
+    // The incomplete user ends the command before it connects.
+    const save = [...commandOf("quorate"), "snapshot", "save", "unused.db", "--user=root"];
+    const warns = async (named: string, ...flags: readonly string[]): Promise<boolean> => {
+      const { stderr } = await run([...save, ...flags], { env: { ETCDCTL_ENDPOINTS: named } });
+      assert.match(stderr, /--user needs a password/);
+      return stderr.includes("ignores ETCDCTL_ENDPOINTS, and connects to 127.0.0.1:2379");
+    };
+    assert.equal(await warns("127.0.0.1:4379"), true);
+    assert.equal(await warns("127.0.0.1:4379", "--endpoints=127.0.0.1:4479"), false);
+    assert.equal(await warns("127.0.0.1:2379"), false);
+  });
 });

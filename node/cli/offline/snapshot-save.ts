@@ -14,9 +14,11 @@ import { sizeText } from "../base/size-text.ts";
 import { command, usageError } from "./command.ts";
 import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
 
+const DEFAULT_ENDPOINT = "127.0.0.1:2379";
+
 /** The names that etcd's tools use. */
 const REMOTE_FLAGS = {
-  endpoints: flag.text("127.0.0.1:2379", "address of the member", { placeholder: "HOST:PORT" }),
+  endpoints: flag.text(DEFAULT_ENDPOINT, "address of the member", { placeholder: "HOST:PORT" }),
   cacert: flag.text(null, "certificate authorities of the member (PEM)", { placeholder: "FILE" }),
   cert: flag.text(null, "client certificate (PEM)", { placeholder: "FILE" }),
   key: flag.text(null, "key of --cert (PEM)", { placeholder: "FILE" }),
@@ -46,6 +48,12 @@ export const COMMAND = command({
 
 async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<SavedSnapshot> {
   const member = describeEndpoint(flags.endpoints);
+  // Scripts may rely on the default, so the variable stays without effect. But the backup could be that of the wrong cluster.
+  const ignored = io.environment["ETCDCTL_ENDPOINTS"];
+  if (ignored && ignored !== DEFAULT_ENDPOINT && flags.endpoints === DEFAULT_ENDPOINT)
+    io.stderr.write(
+      `warning: this command ignores ETCDCTL_ENDPOINTS, and connects to ${member}. Use --endpoints to name another member\n`,
+    );
   try {
     await using client = new Client({ ...connectionOf(flags), user: userOf(flags), ...TIMEOUTS });
     using progress = new Progress(io, "receiving", 0);
