@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { hex16 } from "../../src/base/hex.ts";
+import { TaskQueue } from "../../src/base/task-queue.ts";
 import { threadScript } from "../../src/base/thread-script.ts";
 import type { Client, KeyValue } from "../../src/client/client.ts";
 import { readStored } from "../../src/reports/key-changes.ts";
@@ -78,16 +79,14 @@ export class Values implements AsyncDisposable {
 /** A thread that starts when it is needed, and does one task at a time. */
 class Decoder {
   #worker: Worker | null = null;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #queue = new TaskQueue();
 
   /** A task whose page has left by its turn is skipped. */
   async decode(task: ValueTask, signal: AbortSignal): Promise<OpenedVersion> {
-    const done = this.#last.then(async () => {
+    return await this.#queue.run(async () => {
       signal.throwIfAborted();
       return await this.#run(task);
     });
-    this.#last = done.catch(() => null);
-    return await done;
   }
 
   async stop(): Promise<void> {

@@ -2,7 +2,7 @@
 import type { Report, ShownKey } from "./report.ts";
 import type { ShownLimit } from "./writers-report.ts";
 
-/** A forecast below this is a warning, if it is that of the latest growth. */
+/** A forecast below this is a warning, if it is that of the latest growth. That growth covers only minutes. */
 export const NEAR_FULL_MS = 3_600_000;
 /** Growth in less time is no trend: it may be a burst, or the history between two compactions. */
 export const TREND_MS_MIN = 3_600_000;

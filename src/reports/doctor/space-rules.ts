@@ -2,12 +2,11 @@
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import { countedTowardQuota } from "../quota.ts";
+import { NEAR_FULL_MS } from "../usage-report.ts";
 import type { Evidence, LimitUse, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, sinceRaised } from "./fault.ts";
 
 const QUOTA_SHARE = 0.8;
-/** The forecast rests on the last minutes, so a later time says little. */
-const FULL_WARNING_MS = 3_600_000;
 const FULL_PROBLEM_MS = 900_000;
 /** These two are the thresholds of the alerts. */
 const LIMIT_SHARE = 0.9;
@@ -38,7 +37,7 @@ export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[
 function quota(evidence: Evidence): Fault[] {
   const alarm = evidence.alarms.find(({ type }) => type === "nospace");
   const fullInMs = (alarm === undefined ? evidence.growth?.fullInMs : null) ?? Infinity;
-  const isGrowing = fullInMs <= FULL_WARNING_MS;
+  const isGrowing = fullInMs <= NEAR_FULL_MS;
   const [near] = membersNearQuota(evidence);
   if (alarm === undefined && near === undefined && !isGrowing) return [];
   const fullest = near ?? evidence.members.toSorted((a, b) => shareOf(b) - shareOf(a))[0];

@@ -1,6 +1,7 @@
 /** Compares a range at a past revision with its present, and decides what happens to each key. */
 import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
 import { assert } from "../../../../src/base/assert.ts";
+import { toKey } from "../../../../src/base/bytes.ts";
 import { keyAfter } from "../../../../src/client/bytes.ts";
 import { CompactedError } from "../../../../src/client/client.ts";
 import type { Scope } from "../../../../src/reports/past-revision.ts";
@@ -111,7 +112,7 @@ export class Planner {
     ]);
     // A row without its value must never be written.
     assert(
-      differing.every(({ key }) => past.has(textOf(key))),
+      differing.every(({ key }) => past.has(toKey(key))),
       "two reads at one revision have the same keys",
     );
     const sizes = [...past.values(), ...present.values()].map(({ value }) => value.length);
@@ -123,8 +124,8 @@ export class Planner {
       group.map((pair) =>
         this.#decide({
           key: pair.key,
-          past: past.get(textOf(pair.key)) ?? pair.past,
-          present: present.get(textOf(pair.key)) ?? pair.present,
+          past: past.get(toKey(pair.key)) ?? pair.past,
+          present: present.get(toKey(pair.key)) ?? pair.present,
         }),
       ),
     );
@@ -139,7 +140,7 @@ export class Planner {
     const { client, signal } = this.#scope;
     const range = first === last ? first.key : { from: first.key, end: keyAfter(last.key) };
     const { rows } = await client.kv.range(range, { revision, signal });
-    return new Map(rows.map((row) => [textOf(row.key), row]));
+    return new Map(rows.map((row) => [toKey(row.key), row]));
   }
 
   async #decide({ key, past, present }: Pair): Promise<Decision> {
@@ -189,8 +190,4 @@ export class Planner {
 
 function isSameVersion(past: KeyValue, present: KeyValue | undefined): boolean {
   return past.modRevision === present?.modRevision;
-}
-
-function textOf(key: Uint8Array): string {
-  return Buffer.from(key).toString("latin1");
 }
