@@ -2815,7 +2815,7 @@ spec:
                   message: "storage.size must be more than twice server.quotaBackend, since defragmentation and restores write a second copy: raise storage.size, or lower server.quotaBackend"
                   rule: "!has(self.server.quotaBackend) || !isQuantity(string(self.server.quotaBackend)) || !isQuantity(string(self.storage.size)) || quantity(string(self.storage.size)).compareTo(quantity(string(self.server.quotaBackend)).add(quantity(string(self.server.quotaBackend)))) > 0"
                 - fieldPath: .tls
-                  message: "tls and unsafe.plaintext exclude each other: remove one of them"
+                  message: "tls and unsafe.plaintext are mutually exclusive: remove one"
                   rule: "!self.unsafe.plaintext || !has(self.tls)"
                 - fieldPath: .unsafe.acceptPlaintext
                   message: "unsafe.acceptPlaintext is for a cluster with TLS, and unsafe.plaintext has none: remove one of them"

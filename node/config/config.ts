@@ -160,7 +160,7 @@ function* warnUnusual(flags: MemberFlags): Iterable<string> {
     yield "--max-txn-ops=0 rejects every transaction that is not empty";
 }
 
-/** The boot file and these flags both tell how a new member starts, so they exclude each other. */
+/** The boot file and these flags both tell how a new member starts, so they are mutually exclusive. */
 function rejectWithBootDir(flags: MemberFlags): void {
   for (const name of [
     "initial-cluster",

@@ -245,9 +245,9 @@ created by ann
   });
 
   it("rejects flags that do not fit together", async () => {
-    await history.fails(/exclude each other/, "k", "--at=1h", "--raw", "--manifest");
+    await history.fails(/are mutually exclusive/, "k", "--at=1h", "--raw", "--manifest");
     await history.fails(/--manifest needs/, "k", "--manifest");
-    await history.fails(/exclude each other/, "k", "--at=1h", "--revision=2");
+    await history.fails(/are mutually exclusive/, "k", "--at=1h", "--revision=2");
     await history.fails(/--at=soon is not a time/, "k", "--at=soon");
     await history.fails(/--raw needs/, "k", "--raw");
     await history.fails(/--store-dir needs --cluster/, "k", "--store-dir=.");

@@ -67,7 +67,7 @@ export const HISTORY_COMMAND = command({
   atSignal: "cleansUp",
   async run(ctl, [name]) {
     const { raw, manifest } = ctl.flags;
-    if (raw && manifest) throw badArgs("--raw and --manifest exclude each other: leave one out");
+    if (raw && manifest) throw badArgs("--raw and --manifest are mutually exclusive: remove one");
     const point = pointOf(ctl.flags);
     if (point === null && (raw || manifest))
       throw badArgs(`--${raw ? "raw" : "manifest"} needs --at or --revision`);

@@ -15,7 +15,7 @@ export const LITERAL_FLAG = {
 export function pointOf(flags: Record<"at" | "revision", number | null>): HistoryPoint | null {
   const { at, revision } = flags;
   if (at !== null && revision !== null)
-    throw badArgs("--at and --revision exclude each other: leave one out");
+    throw badArgs("--at and --revision are mutually exclusive: remove one");
   if (at !== null) return { kind: "time", unixMs: at };
   return revision === null ? null : { kind: "revision", revision };
 }

@@ -41,7 +41,7 @@ const RULES: readonly Rule[] = [
   },
   {
     rule: "!self.unsafe.plaintext || !has(self.tls)",
-    message: "tls and unsafe.plaintext exclude each other: remove one of them",
+    message: "tls and unsafe.plaintext are mutually exclusive: remove one",
     fieldPath: ".tls",
   },
   {

@@ -1673,7 +1673,7 @@ spec:
                   message: "storage.size must be more than twice server.quotaBackend, since defragmentation and restores write a second copy: raise storage.size, or lower server.quotaBackend"
                   fieldPath: .storage.size
                 - rule: "!self.unsafe.plaintext || !has(self.tls)"
-                  message: "tls and unsafe.plaintext exclude each other: remove one of them"
+                  message: "tls and unsafe.plaintext are mutually exclusive: remove one"
                   fieldPath: .tls
                 - rule: "!self.unsafe.plaintext || !self.unsafe.acceptPlaintext"
                   message: "unsafe.acceptPlaintext is for a cluster with TLS, and unsafe.plaintext has none: remove one of them"
