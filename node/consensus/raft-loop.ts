@@ -234,8 +234,8 @@ export class RaftLoop {
     this.schedule();
   }
 
-  onSnapshotResult(peer: MemberId, ok: boolean): void {
-    this.#raft.step({ kind: "snapshotResult", peer, ok });
+  onSnapshotEnded(peer: MemberId): void {
+    this.#raft.step({ kind: "snapshotEnded", peer });
     this.schedule();
   }
 

@@ -139,7 +139,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (!this.#context.admission.accepts(header.handshake)) return NOT_FOLLOWED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     if (header.mark.index > machine.appliedIndex) return "";
-    // Raft replies with how far this member is. A leader that missed a rebuild would otherwise offer snapshots and no entries.
+    // Raft replies with how far this member is. After a rebuild, a leader of 0.1.0 would otherwise offer only snapshots.
     // Raft compares the sender's last entry with the log first, and does not reply to another history.
     const { index, term } = header.mark;
     this.#offer(header, { index, term, membership: machine.membership() } as SnapshotMark);
@@ -248,14 +248,13 @@ export class SnapshotTransfer implements SnapshotTarget {
       } finally {
         await sealed.view.close();
       }
-      loop.onSnapshotResult(to, true);
     } catch (error) {
       const { code, message: reason } = QuorateError.from(error);
       if (code === "corruption") throw error;
       this.#catchingUp.delete(to);
       onEnd(performance.now(), false, 0);
       if (!signal.aborted) logger.warn({ peer: to, reason }, "could not send snapshot to peer");
-      loop.onSnapshotResult(to, false);
     }
+    loop.onSnapshotEnded(to);
   }
 }

@@ -15,7 +15,7 @@ import {
   transferToBest,
   sendTimeoutNow,
 } from "./transfer.ts";
-import { EntryKind, makeEntry, NO_INDEX, NO_MEMBER, NO_TERM, plus } from "./types.ts";
+import { EntryKind, makeEntry, NO_MEMBER, NO_TERM, plus } from "./types.ts";
 import type { Entry, MemberId } from "./types.ts";
 
 export function tickLeader(core: Core, leader: LeaderRole): void {
@@ -158,13 +158,15 @@ export function onUnreachable(core: Core, leader: LeaderRole, peer: MemberId): v
   core.dirty = true;
 }
 
-/** Called when the transfer of a snapshot to `peer` ended. */
-export function onSnapshotResult(leader: LeaderRole, peer: MemberId, ok: boolean): void {
+/**
+ * Called when the transfer of a snapshot to `peer` ended, whether or not it succeeded. A follower also rejects a snapshot if it
+ * already has those entries, for example after a rebuild. So the next probe tests the snapshot's index in either case.
+ */
+export function onSnapshotEnded(leader: LeaderRole, peer: MemberId): void {
   const progress = leader.progress.get(peer);
   if (progress?.state !== "snapshot") return;
-  if (!ok) progress.pendingSnapshot = NO_INDEX;
   progress.becomeProbe();
-  // After a success, an acknowledgement follows. After a failure, the next heartbeat reply starts another attempt.
+  // After a success, an acknowledgement follows. After a failure, the next heartbeat reply starts the probe.
   progress.waiting = true;
 }
 

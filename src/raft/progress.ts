@@ -67,7 +67,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // After a snapshot arrived, its index is the best guess. After a failed one, pendingSnapshot is 0.
+    // After a snapshot, its index is the best guess.
     const guess =
       this.state === "snapshot" ? Math.max(this.match, this.pendingSnapshot) : this.match;
     this.#enter("probe");

@@ -26,7 +26,7 @@ import {
   onHeartbeatReply,
   onMembership,
   onPersisted,
-  onSnapshotResult,
+  onSnapshotEnded,
   onUnreachable,
   propose,
   tickLeader,
@@ -78,7 +78,7 @@ export type Input =
   | { readonly kind: "unreachable"; readonly peer: MemberId }
   /** No connection to or from `peer` is left, and the last `refusals` attempts found that nothing listens at its address. */
   | { readonly kind: "disconnected"; readonly peer: MemberId; readonly refusals: number }
-  | { readonly kind: "snapshotResult"; readonly peer: MemberId; readonly ok: boolean };
+  | { readonly kind: "snapshotEnded"; readonly peer: MemberId };
 
 const NO_MESSAGES: readonly Message[] = [];
 const NO_READS: readonly ReadState[] = [];
@@ -146,8 +146,8 @@ export class Raft {
       case "disconnected":
         onDisconnected(core, input.peer, input.refusals);
         return "done";
-      case "snapshotResult":
-        if (role.kind === "leader") onSnapshotResult(role, input.peer, input.ok);
+      case "snapshotEnded":
+        if (role.kind === "leader") onSnapshotEnded(role, input.peer);
         return "done";
       default:
         return unreachable(input);

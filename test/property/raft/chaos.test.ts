@@ -141,8 +141,7 @@ class Cluster {
       for (const { raft } of [member, other])
         raft.step({ kind: "disconnected", peer: member.status.leader, refusals });
     } else if (roll < 0.7) {
-      const ok = this.random.next() < 0.5;
-      member.raft.step({ kind: "snapshotResult", peer: other.id, ok });
+      member.raft.step({ kind: "snapshotEnded", peer: other.id });
     } else if (roll < 0.75) {
       // An outdated report of a write.
       const [at, of] = [this.random.between(1, 60), this.random.between(1, 30)];
@@ -220,7 +219,7 @@ class Cluster {
       for (const member of this.members) {
         for (const peer of member.status.progress) {
           if (peer.state !== "snapshot" || round % 20 !== 19) continue;
-          member.raft.step({ kind: "snapshotResult", peer: peer.id, ok: false });
+          member.raft.step({ kind: "snapshotEnded", peer: peer.id });
         }
       }
       // Without check-quorum, a removed leader may never learn of its successor.

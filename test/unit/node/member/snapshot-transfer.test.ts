@@ -25,7 +25,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
     peers: { clientOf: () => ({ makeBidiStreamRequest: () => silent }) },
     storeFormat: { isSettled: false },
     links: { activeSinceMs: () => 0 },
-    loop: { onSnapshotResult: () => {} },
+    loop: { onSnapshotEnded: () => {} },
     raftStatus: () => ({ progress: [{ id: PEER, match: 7 }], commit: 150 }),
   } as unknown as SnapshotTransferContext);
   test.after(() => transfer.close());

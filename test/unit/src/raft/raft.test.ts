@@ -312,7 +312,8 @@ describe("Raft", () => {
     assert.equal(leader.status.progress[0]?.match, 6);
   });
 
-  it("sends a snapshot again after the next heartbeat reply when one failed", () => {
+  /** Member 1 leads, and has just offered member 3 a snapshot, which is still in its outbox. */
+  function offeringSnapshot(): Cluster {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.isolate(3);
@@ -333,15 +334,35 @@ describe("Raft", () => {
     cluster.at(3).settle();
     cluster.deliver(cluster.collect()); // the rejection of the empty append
     leader.settle();
+    return cluster;
+  }
+
+  it("sends a snapshot again after the next heartbeat reply when one failed", () => {
+    const cluster = offeringSnapshot();
+    const leader = cluster.at(1);
     const snapshotsSent = (): number =>
       leader.outbox.splice(0).filter((message) => message.kind === "snapshot").length;
     assert.equal(snapshotsSent(), 1);
-    leader.raft.step({ kind: "snapshotResult", peer: id(3), ok: false });
+    leader.raft.step({ kind: "snapshotEnded", peer: id(3) });
     leader.settle();
     assert.equal(snapshotsSent(), 0);
     cluster.tick(2);
     assert.equal(cluster.at(3).status.applied, 3);
     assert.equal(leader.status.progress.find((peer) => peer.id === id(3))?.state, "replicate");
+  });
+
+  it("sends no more snapshots to a follower that has rejected one because it has the entries", () => {
+    const cluster = offeringSnapshot();
+    const [leader, follower] = [cluster.at(1), cluster.at(3)];
+    // The follower gets the data from elsewhere, and the leader does not hear of it.
+    cluster.deliver(cluster.collect());
+    follower.settle();
+    follower.outbox.length = 0;
+    leader.log.offered = null;
+    leader.raft.step({ kind: "snapshotEnded", peer: id(3) });
+    cluster.tick(2);
+    const progress = leader.status.progress.find((peer) => peer.id === id(3));
+    assert.deepEqual([progress?.state, progress?.match], ["replicate", 3]);
   });
 
   it("steps down without a quorum, if check-quorum is on", () => {

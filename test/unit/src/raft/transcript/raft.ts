@@ -74,8 +74,8 @@ export class RaftTranscript {
     read: ({ numbers: [one = 0, request = 0] }) => this.#step(one, { kind: "read", request }),
     unreachable: ({ numbers: [one = 0, peer = 0] }) =>
       this.#step(one, { kind: "unreachable", peer: id(peer) }),
-    "snapshot-result": ({ numbers: [one = 0, peer = 0], rest }) =>
-      this.#step(one, { kind: "snapshotResult", peer: id(peer), ok: rest.includes("ok") }),
+    "snapshot-ended": ({ numbers: [one = 0, peer = 0] }) =>
+      this.#step(one, { kind: "snapshotEnded", peer: id(peer) }),
     // ready 1 2: takes one Ready of each member that has one
     ready: ({ numbers }) => numbers.flatMap((one) => this.#ready(one)),
     // write 1 2: makes the oldest batch of each member durable
