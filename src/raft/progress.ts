@@ -41,6 +41,8 @@ export class Progress {
   pendingSnapshot: Index = NO_INDEX;
   /** Nothing more is sent until a reply arrives: a probe is in flight, or the window is full. */
   waiting = false;
+  /** While probing: an append was sent to test `next - 1`. */
+  hasProbed = false;
   /** An append must be sent even if it is empty: as a probe, or to test a full window. */
   appendDue = false;
   /** Heard from since the last quorum check. */
@@ -92,6 +94,7 @@ export class Progress {
     assert(this.state !== "snapshot", "nothing is appended while a snapshot is being sent");
     if (this.state === "probe") {
       this.waiting = true;
+      this.hasProbed = true;
       return;
     }
     if (count > 0) {
@@ -126,6 +129,7 @@ export class Progress {
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1) as Index;
     this.#forgetCommit();
     this.waiting = false;
+    this.hasProbed = false;
     return true;
   }
 
@@ -137,6 +141,7 @@ export class Progress {
   #enter(state: ProgressState): void {
     this.state = state;
     this.waiting = false;
+    this.hasProbed = false;
     this.pendingSnapshot = NO_INDEX;
     this.inflights.clear();
   }

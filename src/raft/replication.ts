@@ -37,7 +37,8 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
   assert(progress.next <= log.last + 1, "nothing is sent beyond the log");
   const previousTerm = log.term(previousIndex);
   // While the window is full, only an empty append is sent: the reply shows whether the messages in flight were lost.
-  const wanted = progress.next <= log.last && !progress.inflights.full;
+  // A repeated probe is empty too. A follower with a stalled disk answers every heartbeat, and each answer repeats the probe.
+  const wanted = progress.next <= log.last && !progress.inflights.full && !progress.hasProbed;
   const found = previousTerm !== null && (!wanted || fill(core, slice, progress.next));
   if (!found) {
     sendSnapshot(core, progress);

@@ -365,6 +365,28 @@ describe("Raft", () => {
     assert.deepEqual([progress?.state, progress?.match], ["replicate", 3]);
   });
 
+  it("sends the entries of a probe only once to a follower that answers only heartbeats", () => {
+    const cluster = new Cluster(3);
+    cluster.elect(1);
+    const [leader, follower] = [cluster.at(1), cluster.at(3)];
+    leader.raft.step({ kind: "unreachable", peer: id(3) });
+    leader.propose("a", "b");
+    const sizes: number[] = [];
+    for (let round = 0; round < 8; round++) {
+      leader.tick();
+      leader.settle();
+      for (const message of leader.outbox.splice(0).filter(({ to }) => to === id(3))) {
+        if (message.kind === "append") sizes.push(message.entries.length);
+        else follower.receive(message);
+      }
+      follower.settle();
+      cluster.deliver(cluster.collect());
+    }
+    assert.deepEqual(sizes.slice(0, 3), [2, 0, 0]);
+    cluster.tick(2);
+    assert.equal(follower.status.applied, 3);
+  });
+
   it("steps down without a quorum, if check-quorum is on", () => {
     const cluster = new Cluster(3, { config: { checkQuorum: true, preVote: true } });
     cluster.elect(1);
