@@ -241,6 +241,6 @@ describe("a snapshot of a member", () => {
     };
     assert.equal(await warns("127.0.0.1:4379"), true);
     assert.equal(await warns("127.0.0.1:4379", "--endpoints=127.0.0.1:4479"), false);
-    assert.equal(await warns("127.0.0.1:2379"), false);
+    assert.equal(await warns("http://127.0.0.1:2379,127.0.0.1:4379"), false);
   });
 });

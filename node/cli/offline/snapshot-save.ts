@@ -50,7 +50,8 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
   const member = describeEndpoint(flags.endpoints);
   // Scripts may rely on the default, so the variable stays without effect. But the backup could be that of the wrong cluster.
   const ignored = io.environment["ETCDCTL_ENDPOINTS"];
-  if (ignored && ignored !== DEFAULT_ENDPOINT && flags.endpoints === DEFAULT_ENDPOINT)
+  const namesOthers = ignored && !ignored.split(",").some((one) => one.endsWith(DEFAULT_ENDPOINT));
+  if (namesOthers && flags.endpoints === DEFAULT_ENDPOINT)
     io.stderr.write(
       `warning: this command ignores ETCDCTL_ENDPOINTS, and connects to ${member}. Use --endpoints to name another member\n`,
     );
