@@ -68,6 +68,10 @@ export class Restores {
     this.#sandbox = sandbox;
   }
 
+  get hasRestored(): boolean {
+    return this.#done.size > 0;
+  }
+
   start(): void {
     const { api, time } = this.#sandbox;
     const pass = (): void => {

@@ -1,7 +1,6 @@
 /** Changes of root's password, also while the previous one is being set, and restored snapshots with an older one. */
 import { parsePasswords } from "../../src/base/text.ts";
-import type { QuorateTask } from "../../operator/api/gen/types.ts";
-import { QUORATE_TASK, SECRET } from "../../operator/kube/resources.ts";
+import { SECRET } from "../../operator/kube/resources.ts";
 import { textOf } from "./company.ts";
 import type { Scene, Theme } from "./themes.ts";
 import { restore } from "./themes-of-loss.ts";
@@ -71,9 +70,7 @@ function watchLogin(scene: Scene): void {
   const wanted = textOf(sandbox, SECRET_NAME, "password");
   const { rootPassword } = sandbox.world;
   // Only a restore may lock the operator out.
-  const tasks = sandbox.api.store.all(QUORATE_TASK) as unknown as QuorateTask[];
-  const isRestored = tasks.some(({ spec }) => spec.restore !== undefined);
-  if (isRestored && isTold && rootPassword !== null && rootPassword !== wanted) {
+  if (sandbox.restores.hasRestored && isTold && rootPassword !== null && rootPassword !== wanted) {
     chaos.note(`the password is ${rootPassword} once more, and ${wanted} in a minute`);
     setPassword(scene, rootPassword);
     sandbox.time.after(PATIENCE_MS, () => setPassword(scene, wanted));
