@@ -43,6 +43,8 @@ export class Judges {
   readonly #seeds = new Map<number, Set<string>>();
   /** When the operator fenced each member for a user. */
   readonly #fencedAt = new Map<string, number>();
+  /** Since when the database of each pod has been full. */
+  #fullSince: ReadonlyMap<string, number> = new Map();
   /** When each pod was last evicted. */
   readonly #evictedAt = new Map<string, number>();
   /** When the last reconcile began that removed a voter, and so had found nothing wrong with the budget. */
@@ -69,6 +71,7 @@ export class Judges {
     const now = this.#world.time.now();
     this.#holds.look(now);
     this.#copies.look(now);
+    this.#lookAtSpace(now);
     for (const pod of this.withdrawals.look(now)) this.breach("build", pod);
     for (const what of this.#versions.look(now)) this.breachOnce("versions", what);
     for (const refusal of this.#world.tls.strangers((pod) => this.#serves(pod)))
@@ -225,14 +228,22 @@ export class Judges {
     });
   }
 
-  onDisarm({ alarm }: RaisedAlarm): void {
-    const { processes, disks, sizes, percentBytes } = this.#world;
+  /** A call to a member cannot be fenced, so a paused operator may disarm an alarm that was raised after its reconcile began. */
+  onDisarm({ alarm }: RaisedAlarm, since: number): void {
     if (alarm !== "NOSPACE") return;
-    for (const { pod, claimUid, quotaBytes } of processes.values()) {
-      const percent = sizes.get(idOf(disks.get(claimUid) ?? emptyDisk())) ?? 1;
-      if (percent * percentBytes >= quotaBytes * FULL)
+    this.look();
+    for (const [pod, fullSince] of this.#fullSince)
+      if (fullSince <= since)
         this.breach("space", `NOSPACE was ended while the database of ${pod} is full`);
-    }
+  }
+
+  #lookAtSpace(now: number): void {
+    const { processes, disks, sizes, percentBytes } = this.#world;
+    const full = [...processes.values()].filter(({ claimUid, quotaBytes }) => {
+      const percent = sizes.get(idOf(disks.get(claimUid) ?? emptyDisk())) ?? 1;
+      return percent * percentBytes >= quotaBytes * FULL;
+    });
+    this.#fullSince = new Map(full.map(({ pod }) => [pod, this.#fullSince.get(pod) ?? now]));
   }
 
   #mayLose(rule: string, { what, lineage, seat, gone, since }: Loss): void {

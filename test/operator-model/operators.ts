@@ -191,7 +191,7 @@ export class OperatorProcess {
       case "defragment":
         return ([pod]) => judges.onDefragment(String(pod), this.#passSince);
       case "disarm":
-        return ([alarm]) => judges.onDisarm(alarm as RaisedAlarm);
+        return ([alarm]) => judges.onDisarm(alarm as RaisedAlarm, this.#passSince);
       default:
         return null;
     }
