@@ -341,7 +341,7 @@ function tls(table: Table): void {
     "plaintext beside TLS is refused",
     { "unsafe.plaintext": true, "tls.client.mode": "Server" },
     "spec.tls",
-    "remove one of them",
+    "are mutually exclusive: remove one",
   );
   table.accept("clients without TLS beside TLS", { "unsafe.acceptPlaintext": true });
   table.accept("clients without TLS beside an issuer", {
