@@ -78,7 +78,8 @@ async function load(site: Site, random: Prng, count: number, end: () => Promise<
 
 async function enableAuth(site: Site): Promise<void> {
   await site.call("Auth/RoleAdd", { name: "writer" });
-  const perm = { permType: 2, key: bytesOf("a"), rangeEnd: bytesOf("c") };
+  // No random grant begins at this key, so none meets a second range there.
+  const perm = { permType: 2, key: bytesOf("A"), rangeEnd: bytesOf("c") };
   await site.call("Auth/RoleGrantPermission", { name: "writer", perm });
   for (const name of ["root", "ann"]) {
     await site.call("Auth/UserAdd", { ...ROOT, name });

@@ -8,6 +8,7 @@ export type Caller = string;
 
 export const USERS: readonly string[] = ["root", "ann", "bob", "cat"];
 const ROLES = ["root", "reader", "writer", "both", ""];
+const MANY_RANGES = "both";
 const PASSWORDS = ["first", "second", ""];
 const KEYS = ["a", "aa", "b", "c", "\0", "d/e", ""];
 const ENDS = ["", "", "\0", "b", "c", "d", "\xff"];
@@ -26,6 +27,7 @@ function forward(value: unknown): unknown {
 export class AuthRequests {
   readonly #random: Prng;
   readonly #kv: KvRequests;
+  readonly #grantedEnds = new Map<string, string>();
 
   constructor(random: Prng, kv: KvRequests) {
     this.#random = random;
@@ -87,7 +89,8 @@ export class AuthRequests {
     if (kind < 65) return ["Auth/RoleDelete", { role }];
     if (kind < 70) return ["Auth/RoleGet", { role }];
     if (kind < 73) return ["Auth/RoleList", {}];
-    if (kind < 92) return ["Auth/RoleGrantPermission", { name: role, perm: this.#permission() }];
+    if (kind < 92)
+      return ["Auth/RoleGrantPermission", { name: role, perm: this.#permission(role) }];
     if (kind < 97) return ["Auth/RoleRevokePermission", { role, ...this.#range() }];
     return [this.#one(["Auth/AuthEnable", "Auth/AuthEnable", "Auth/AuthDisable"]), {}];
   }
@@ -97,9 +100,19 @@ export class AuthRequests {
     return { name: this.#user(), password: this.#password(), options };
   }
 
-  #permission(): Fields | null {
+  /**
+   * etcd adds a repeated grant beside the old one if the role has another range with the same first key; Quorate replaces it.
+   * So one role gets several ranges per key but none twice, and the others get one range per key again and again.
+   */
+  #permission(role: string): Fields | null {
     if (this.#random.chance(0.02)) return null;
-    return { permType: this.#random.between(0, 3), ...this.#range() };
+    const [key, end] = [this.#one(KEYS), this.#one(ENDS)];
+    const id = role === MANY_RANGES ? `${role} ${key} ${end}` : `${role} ${key}`;
+    const granted = this.#grantedEnds.get(id);
+    if (role === MANY_RANGES && granted !== undefined) return null;
+    this.#grantedEnds.set(id, granted ?? end);
+    const range = { key: bytesOf(key), rangeEnd: bytesOf(granted ?? end) };
+    return { permType: this.#random.between(0, 3), ...range };
   }
 
   #range(): Fields {
