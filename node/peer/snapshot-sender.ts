@@ -1,20 +1,20 @@
-/** Sends a snapshot of the store to one peer, as fast as the peer can write it to disk. */
+/** Sends a snapshot of the store to one peer, no faster than the peer can write it to disk. */
 import { createHash, type Hash } from "node:crypto";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { decodeSnapshotReply, encodeSnapshotChunk, snapshotChunk } from "../../src/api/gen/peer.ts";
 import type { SnapshotChunk, SnapshotHeader, SnapshotReply } from "../../src/api/gen/peer.ts";
-import type { BackendIterator, BackendRow, BackendView } from "../../src/backend/backend.ts";
+import type { BackendRow, BackendView } from "../../src/backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { crc32 } from "../../src/base/checksum.ts";
 import { deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
+import { ControlGroup } from "../runtime/control-group.ts";
 import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";
 import { packedBytesOf, packRows } from "./snapshot-format.ts";
+import { TransferPace } from "./transfer-pace.ts";
 
-/** Limits of one read of the store. */
-const READ_ROWS = 2_000;
+/** Limit of one read of the store. `TransferPace` limits its rows. */
 const READ_BYTES = 128 * 1024;
 /** About a millisecond of work. With its other fields, a chunk fits a buffer of 256 KiB. */
 const CHUNK_BYTES = 255 * 1024;
@@ -93,6 +93,8 @@ export class SnapshotSender {
   readonly #lastReplySeconds: number;
   readonly #hash: Hash = createHash("sha256");
   readonly #deadline = new ProgressDeadline((error) => this.fail(error));
+  readonly #group = new ControlGroup();
+  readonly #pace = new TransferPace(() => this.#group.runQueueMs());
   #pipe: SnapshotPipe = () => {};
   #unacknowledged: Unacknowledged[] = [];
   #offset = 0;
@@ -123,7 +125,11 @@ export class SnapshotSender {
   async run(view: BackendView): Promise<number> {
     const rows = view.iterate(Buffer.alloc(0), null, { summaries: true });
     try {
-      for await (const chunk of chunksOf(rows)) await this.#sendRows(chunk, view);
+      for (;;) {
+        const slice = await rows.next(this.#pace.rows, READ_BYTES);
+        if (slice.length === 0) break;
+        for (const chunk of chunksOf(slice)) await this.#sendRows(chunk, view);
+      }
       this.#send(snapshotChunk({ offset: this.#offset, last: true, digest: this.#hash.digest() }));
       this.#hasSentAll = true;
       await this.#until(() => this.#complete);
@@ -173,8 +179,7 @@ export class SnapshotSender {
     this.#send(snapshotChunk({ offset: this.#offset, data, checksum: crc32(data) }));
     this.#offset += data.length;
     giveBuffer(data);
-    // Client requests get a turn after each chunk.
-    await nextTurn();
+    await this.#pace.pause();
     await this.#until(() => this.#offset - this.#acknowledged <= IN_FLIGHT_BYTES_MAX);
   }
 
@@ -203,21 +208,17 @@ export class SnapshotSender {
 }
 
 /** The rows of each chunk. Only a single row makes one larger than `CHUNK_BYTES`. */
-async function* chunksOf(rows: BackendIterator): AsyncGenerator<readonly BackendRow[]> {
-  for (;;) {
-    const slice = await rows.next(READ_ROWS, READ_BYTES);
-    if (slice.length === 0) return;
-    let [from, bytes] = [0, 0];
-    for (const [at, row] of slice.entries()) {
-      const more = packedBytesOf(row);
-      if (at > from && bytes + more > CHUNK_BYTES) {
-        yield slice.slice(from, at);
-        [from, bytes] = [at, 0];
-      }
-      bytes += more;
+function* chunksOf(slice: readonly BackendRow[]): Generator<readonly BackendRow[]> {
+  let [from, bytes] = [0, 0];
+  for (const [at, row] of slice.entries()) {
+    const more = packedBytesOf(row);
+    if (at > from && bytes + more > CHUNK_BYTES) {
+      yield slice.slice(from, at);
+      [from, bytes] = [at, 0];
     }
-    yield slice.slice(from);
+    bytes += more;
   }
+  yield slice.slice(from);
 }
 
 /** New memory for each chunk would make V8 collect all garbage several times a second. */

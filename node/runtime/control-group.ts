@@ -48,7 +48,7 @@ export class ControlGroup {
   /** For how long the main thread has been ready to run, but without a CPU. */
   runQueueMs(): number {
     if (!this.isKnown) return 0;
-    return Number(read(this.#root, "proc/self/schedstat").split(" ")[1] ?? 0) / 1e6;
+    return Number(read(this.#root, "proc/self/schedstat").split(" ")[1]) / 1e6 || 0;
   }
 
   /** Reads the file each time, since a process can be moved to another group. */

@@ -9,13 +9,17 @@ import { describe, it, type TestContext } from "node:test";
 import { loadConfig } from "../../../../node/config/config.ts";
 import { peerDialer } from "../../../../node/peer/dialer.ts";
 import { NO_PROGRESS_SECONDS } from "../../../../node/peer/progress-deadline.ts";
-import { SNAPSHOT_FORMAT } from "../../../../node/peer/snapshot-format.ts";
+import { RowUnpacker, SNAPSHOT_FORMAT } from "../../../../node/peer/snapshot-format.ts";
 import { SnapshotInbox } from "../../../../node/peer/snapshot-inbox.ts";
 import type { SnapshotTarget } from "../../../../node/peer/snapshot-receiver.ts";
 import { sendSnapshot, SnapshotSender } from "../../../../node/peer/snapshot-sender.ts";
 import { Credentials } from "../../../../node/tls/credentials.ts";
 import { Peer } from "../../../../src/api/gen/methods.ts";
-import { snapshotHeader, snapshotReply } from "../../../../src/api/gen/peer.ts";
+import {
+  decodeSnapshotChunk,
+  snapshotHeader,
+  snapshotReply,
+} from "../../../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../../../src/api/gen/peer.ts";
 import type { Backend, BackendRow } from "../../../../src/backend/backend.ts";
 import { CRC_BYTES, toRecordValue } from "../../../../src/backend/record.ts";
@@ -183,6 +187,23 @@ describe("a snapshot transfer", () => {
     const path = join(files.directory, "000003.values");
     writeFileSync(path, readFileSync(path).fill(0, 5_000, 6_000));
     await assert.rejects(send(2, undefined, files.above), { code: "corruption" });
+  });
+
+  it("sends few small rows in each turn, so that writes need not wait for long", async (context) => {
+    // To the sender, no other work takes any time.
+    context.mock.method(performance, "now", () => 0);
+    const small = new MemoryBackend();
+    const keys = Array.from({ length: 1_000 }, (_, at) => recordKeyAt(at + 1, 0));
+    await small.commit(keys.map((key) => ({ type: "put", key, value: toRecordValue(key, key) })));
+    const sender = new SnapshotSender(headerOf(1));
+    const rowsOfChunks: number[] = [];
+    sender.attach((bytes) => {
+      const { data, last, offset } = decodeSnapshotChunk(bytes);
+      if (data.length > 0) rowsOfChunks.push(new RowUnpacker().add(data).length);
+      if (last) sender.onReply(snapshotReply({ offset, complete: true }));
+    });
+    await sender.run(small.view());
+    assert.deepEqual(rowsOfChunks, Array(10).fill(100));
   });
 
   it("gives way to that of a newer leader, which begins once the old store is deleted", async (context) => {
