@@ -5,6 +5,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { enableCompileCache } from "node:module";
+import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { commandFirst } from "./cli/is-command.ts";
@@ -32,6 +33,8 @@ const MALLOC: Readonly<Record<string, string>> = {
  * leave one thread for the names of the others.
  */
 const THREAD_POOL = { UV_THREADPOOL_SIZE: "8" };
+/** The number of threads on which V8 compiles and collects garbage by default, however few processors there are. */
+const V8_THREADS_MAX = 4;
 
 /** Node.js lets the descriptors 3 to 15 close at the restart, and then uses their numbers itself: reading one might never end. */
 function rejectLostFiles(): void {
@@ -64,6 +67,15 @@ function nameProcess(): boolean {
   }
 }
 
+/**
+ * Leaves a processor to the main thread. The option is in NODE_OPTIONS because the standalone program takes no flags. The user's
+ * options come last, so they win.
+ */
+function nodeOptions(): string {
+  const threads = Math.min(V8_THREADS_MAX, Math.max(1, availableParallelism() - 1));
+  return `--v8-pool-size=${threads} ${process.env["NODE_OPTIONS"] ?? ""}`;
+}
+
 function restartTuned(): void {
   if (process.env[TUNED] !== undefined || process.execve === undefined) return;
   rejectLostFiles();
@@ -71,6 +83,7 @@ function restartTuned(): void {
     ...MALLOC,
     ...THREAD_POOL,
     ...process.env,
+    NODE_OPTIONS: nodeOptions(),
     [TUNED]: "1",
   };
   const cache = compileCache();

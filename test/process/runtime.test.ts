@@ -1,6 +1,6 @@
 /** The options with which a member restarts itself. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { it } from "node:test";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { putMany, withClient } from "./support.ts";
@@ -21,4 +21,27 @@ it("V8 chooses no literal for the old generation, where dead objects would keep 
   } finally {
     await cluster.stop();
   }
+});
+
+/** Counts V8's background threads in a member that may run on one processor only. */
+async function v8Threads(nodeOptions: string): Promise<number> {
+  const [processor] = /(?<=Cpus_allowed_list:\s+)\d+/.exec(read("/proc/self/status")) ?? [];
+  const confined = ["env", `NODE_OPTIONS=${nodeOptions}`, "taskset", "-c", `${processor}`];
+  const command = [...confined, ...commandOf("quorate")];
+  const cluster = await Cluster.start({ product: "quorate", members: 1, command });
+  try {
+    const tasks = `/proc/${cluster.member(0).pid}/task`;
+    return readdirSync(tasks).filter((id) => read(`${tasks}/${id}/comm`) === "V8Worker\n").length;
+  } finally {
+    await cluster.stop();
+  }
+}
+
+function read(path: string): string {
+  return readFileSync(path, "utf8");
+}
+
+it("a member with one processor has one background thread of V8, unless NODE_OPTIONS asks for more", async () => {
+  assert.equal(await v8Threads(""), 1);
+  assert.equal(await v8Threads("--v8-pool-size=3"), 3);
 });

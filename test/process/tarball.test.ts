@@ -121,6 +121,7 @@ describe("three members from the tarball", () => {
     assert.equal(read("comm"), "etcd\n");
     assert.match(read("cmdline"), /^etcd\0--name=m0\0/);
     assert.match(read("environ"), /MALLOC_ARENA_MAX=1/);
+    assert.match(read("environ"), /NODE_OPTIONS=--v8-pool-size=[1-4] /);
   });
 
   it("hash passwords, and serve WebSockets and the console, with no package from the disk", async (context) => {
