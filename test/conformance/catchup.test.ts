@@ -2,12 +2,11 @@
 /** A member that needs entries which were removed from the log catches up by snapshot, while the others continue to serve. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Client } from "../../src/client/client.ts";
 import { type Fields, MemberClient, hashes } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { recordTiming, timedSize } from "../support/timings.ts";
 import { percentile, run, tool, until } from "../support/tools.ts";
-import { Writer } from "../support/writer.ts";
+import { WriterProcess } from "../support/writer-process.ts";
 import { withQuorate } from "./support/twins.ts";
 
 const MISSED = timedSize(200_000);
@@ -45,17 +44,17 @@ async function revisionOf(client: MemberClient): Promise<number> {
 
 /** Waits until `behind` has the revision that `ahead` has now. Returns the time and the p99 latency of puts meanwhile. */
 async function catchUp(
-  writer: Writer,
+  writer: WriterProcess,
   ahead: Member,
   behind: Member,
 ): Promise<{ ms: number; p99: number }> {
-  // A new connection for each poll would hold up the writer, which runs in this process.
+  // A new connection for each poll would take processor time from the members.
   using clients = new DisposableStack();
   const connect = ({ endpoint }: Member): MemberClient =>
     clients.adopt(new MemberClient(endpoint), (client) => client.close());
   const target = await revisionOf(connect(ahead));
   const polled = connect(behind);
-  writer.takeLatencies();
+  await writer.takeLatencies();
   const began = performance.now();
   await until(
     `${behind.name} has revision ${target}`,
@@ -66,7 +65,7 @@ async function catchUp(
   const ms = performance.now() - began;
   // A fast catch-up leaves too few puts for a percentile.
   await until("enough puts", 20_000, () => performance.now() - began > 3000);
-  return { ms, p99: percentile(writer.takeLatencies(), 0.99) };
+  return { ms, p99: percentile(await writer.takeLatencies(), 0.99) };
 }
 
 async function addLearner(cluster: Cluster): Promise<Member> {
@@ -90,22 +89,22 @@ describe("catch-up", () => {
       const endpoints = [first.endpoint, second.endpoint];
       await third.stop("SIGKILL");
       await bulkLoad(endpoints, MISSED);
-      await using client = new Client({ endpoints, attemptTimeoutMs: 1_000 });
-      using writer = await Writer.start(client, {
+      const client = { endpoints, attemptTimeoutMs: 1_000 };
+      using writer = await WriterProcess.start(client, {
         lanes: PUTS_PER_SECOND,
         everyMs: 1_000,
         valueBytes: 256,
         patienceMs: 15_000,
       });
       await new Promise((resolve) => setTimeout(resolve, 2000));
-      writer.takeLatencies();
+      await writer.takeLatencies();
       await new Promise((resolve) => setTimeout(resolve, 5000));
-      const before = percentile(writer.takeLatencies(), 0.99);
+      const before = percentile(await writer.takeLatencies(), 0.99);
       cluster.restart(third);
       const returned = await catchUp(writer, first, third);
       const learner = await addLearner(cluster);
       const joined = await catchUp(writer, first, learner);
-      await writer.finish(client, [first, second, third]);
+      await writer.finish([first, second, third]);
       context.diagnostic(
         `${MISSED} writes missed: back after ${returned.ms.toFixed(0)} ms, learner after ${joined.ms.toFixed(0)} ms; ` +
           `p99 of puts ${before.toFixed(1)} ms before, ${returned.p99.toFixed(1)} and ${joined.p99.toFixed(1)} ms meanwhile`,
