@@ -223,7 +223,10 @@ describe("quorate ctl", () => {
       watch: `watch w --rev=2 --prev-kv -w ${format}`,
       during: ["put w 2", "del w", `put w ${format}`],
       // The last value written, which no earlier output contains. JSON contains it in base64.
-      until: format === "json" ? Buffer.from(format).toString("base64") : `${format}`,
+      until:
+        format === "json"
+          ? Buffer.from(format).toString("base64")
+          : /simple|"fields".*"Lease" : 0/s,
     })),
     { watch: "watch '' --prefix --rev=12", during: ["put p 4", "put q 5"], until: "q\n5" },
     { watch: "watch p r --hex --rev=14", during: ["put q 6"], until: "\\x36" },

@@ -191,7 +191,7 @@ describe("etcdctl auth, over mutual TLS", () => {
       "put r2 1 --lease=$one",
       "lease timetolive $one --keys",
       "lease revoke $one",
-      { watch: "watch r --prefix", until: "PUT", during: [{ waitMs: 500 }, "put r3 1"] },
+      { watch: "watch r --prefix", until: "r3\n1", during: [{ waitMs: 500 }, "put r3 1"] },
       "watch w1",
       "endpoint health",
       "auth disable",

@@ -39,7 +39,7 @@ describe("etcdctl lease", () => {
     {
       watch: "watch '' --prefix --rev=8",
       during: ["lease revoke $one"],
-      until: "DELETE",
+      until: "DELETE\na\n",
     },
     "get '' --prefix -w json",
     "lease timetolive $one",
@@ -53,7 +53,7 @@ describe("etcdctl lease", () => {
     grant("brief", 2),
     "put gone soon --lease=$brief",
     "put kept 1",
-    { watch: "watch gone --rev=4", during: [], until: "DELETE" },
+    { watch: "watch gone --rev=4", during: [], until: "DELETE\ngone\n" },
     "get '' --prefix -w json",
     "lease timetolive $brief",
     "lease list",

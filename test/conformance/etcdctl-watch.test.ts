@@ -18,8 +18,8 @@ describe("etcdctl watch", () => {
       {
         watch: `watch a --prefix --rev=2 -w ${format}`,
         during: ["put a 4", "put b 2", "del ab", "put a-end 1"],
-        // The key as each format prints it.
-        until: format === "json" ? "YS1lbmQ=" : "a-end",
+        // The last event as each format prints it.
+        until: format === "json" ? "YS1lbmQ=" : /a-end\n1|"a-end".*"Lease" : 0/s,
       },
     ]);
   }

@@ -31,8 +31,8 @@ export type Step =
       /** Input of `watch -i`, which stays open until the watch ends. */
       readonly stdin?: string;
       readonly during: readonly Step[];
-      /** Ends the watch once its output contains this text. */
-      readonly until: string;
+      /** Ends the watch once its output contains this. It must reach the end of an event, which etcdctl prints line by line. */
+      readonly until: string | RegExp;
     };
 
 export const FORMATS = ["simple", "json", "fields"] as const;
@@ -137,9 +137,10 @@ class Session {
     });
     if (step.stdin !== undefined) running.child.stdin?.write(step.stdin);
     for (const each of step.during) await this.#step(each);
+    const end = step.until;
     try {
-      await until(`"${step.until}" in the output of ${step.watch}`, 10_000, () =>
-        running.stdout.includes(step.until),
+      await until(`"${String(end)}" in the output of ${step.watch}`, 10_000, () =>
+        typeof end === "string" ? running.stdout.includes(end) : end.test(running.stdout),
       );
     } catch (thrown) {
       this.#blocks.push(String(thrown));
