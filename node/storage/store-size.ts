@@ -91,8 +91,9 @@ export class StoreSpace {
 
   #isWorthRewriting(disk: DiskSpace): boolean {
     const { buffer, store } = this.#machine();
-    if (this.#compacting !== null || store.counts.compactedRecords === this.#removedBefore)
-      return false;
+    // During a compaction of the history, a rewrite would copy records that are about to be removed.
+    if (store.isCompacting || this.#compacting !== null) return false;
+    if (store.counts.compactedRecords === this.#removedBefore) return false;
     const unused = this.#sample.fileBytes - buffer.liveBytes;
     const least = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
     const worth = disk.isFull

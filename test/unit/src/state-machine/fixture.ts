@@ -165,6 +165,13 @@ export class MachineFixture implements StateMachineEvents {
     return this.apply({ kind: "compaction", value: compactionRequest({ revision }) });
   }
 
+  /** Deletes a range, and begins a compaction that removes its records. */
+  purge(key: string, end: string): void {
+    const reply = this.deleteRange(key, end);
+    if (reply.kind === "op") reply.pin?.release();
+    this.compact(this.machine.store.revision);
+  }
+
   /** Returns all current keys as `key=value`. */
   async live(): Promise<string[]> {
     return await this.liveAt(this.machine.store.revision);
