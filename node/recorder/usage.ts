@@ -49,7 +49,7 @@ const HURRIED_FACTOR = 20;
 const IDLE_SECONDS = 3;
 const IDLE_READS_MAX = 1_000;
 const NEARLY_FULL = 0.8;
-/** A count is misleading once the size of all keys has changed by this share, and by this size. */
+/** A count is misleading once the size of all keys has changed by this share and by this size, or new keys take that much. */
 const CHANGED_SHARE = 1 / 16;
 const CHANGED_BYTES_MIN = 1024 * 1024;
 /** A periodic count sleeps this multiple of each slice, unless a client waits for it. */
@@ -69,8 +69,8 @@ export class Usage {
   #revisions: { readonly atMs: number; readonly revision: number; readonly reads: number }[] = [];
   #store: Store | null = null;
   #forecast: QuotaForecast | null = null;
-  /** The end of the last periodic count, or the start; what it took; and the size of all records at its beginning. */
-  #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0 };
+  /** The end of the last periodic count, or the start; what it took; and the store's totals at its beginning. */
+  #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0, createdBytes: 0 };
   #isCounting = false;
   #isWanted = false;
   #saving: Promise<void> = Promise.resolve();
@@ -123,9 +123,13 @@ export class Usage {
     if (this.#revisions.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
       this.#revisions.shift();
     if (this.#isCounting) return;
-    const { atMs, workMs, recordBytes } = this.#counted;
+    const { atMs, workMs, recordBytes, createdBytes } = this.#counted;
     const costMs = Math.max(workMs, store.keyCount * KEY_MS);
-    const changed = Math.abs(machine.buffer.totals(Bucket.keys).bytes - recordBytes);
+    const changed = Math.max(
+      Math.abs(machine.buffer.totals(Bucket.keys).bytes - recordBytes),
+      // New keys may have taken the place of deleted ones.
+      store.counts.createdBytes - createdBytes,
+    );
     const isMisleading = changed >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
     const before = this.#revisions.at(-1 - IDLE_SECONDS);
     const isIdle = before?.revision === store.revision && reads - before.reads < IDLE_READS_MAX;
@@ -226,6 +230,7 @@ export class Usage {
   async #countAll(isNews: boolean): Promise<void> {
     const { machine, logger } = this.#context;
     const recordBytes = machine.buffer.totals(Bucket.keys).bytes;
+    const { createdBytes } = machine.store.counts;
     let workMs = 0;
     let beganMs = performance.now();
     const pause = async (): Promise<void> => {
@@ -246,7 +251,7 @@ export class Usage {
       if (!this.#isStopped && machine === this.#context.machine)
         logger.warn({ reason }, "cannot count what fills the store");
     } finally {
-      this.#counted = { atMs: performance.now(), workMs, recordBytes };
+      this.#counted = { atMs: performance.now(), workMs, recordBytes, createdBytes };
       this.#isCounting = this.#isWanted = false;
     }
   }
