@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
+import { awaitHealthyAt } from "./support/listeners.ts";
 
 const WAIT_MS = 30_000;
 /** Each peer URL with its text in the member list, or with null if it is rejected. */
@@ -92,6 +93,8 @@ for (const product of ["etcd", "quorate"] as const) {
           `--listen-metrics-urls=${both(metrics)}`,
         ]);
         await member.awaitHealthy();
+        // The metrics URLs report a healthy member only after all client URLs are open.
+        await awaitHealthyAt(metrics);
         for (const url of [member.clientUrl, metrics]) {
           for (const host of ["127.0.0.1", "127.0.0.2"])
             assert.ok((await fetch(`${url.replace("127.0.0.1", host)}/health`)).ok, host);

@@ -13,6 +13,7 @@ import type { KeyPair } from "../../../src/x509/authority.ts";
 import { Cluster, freePorts, type Product } from "../../support/cluster.ts";
 import { issue, type Pki } from "../../support/tls.ts";
 import { BARE_LEASE, LEASE } from "../../unit/node/auth/matrix-rows.ts";
+import { awaitHealthyAt } from "./listeners.ts";
 import { bytesOf, type Fields, metadataOf, Wire } from "./twin-client.ts";
 
 export interface Caller {
@@ -65,6 +66,7 @@ export class GuardedMember implements AsyncDisposable {
     try {
       cluster.restart(cluster.member(0));
       await cluster.awaitHealthy();
+      await awaitHealthyAt(`http://${plain}`);
       await member.#addUsers();
     } catch (thrown) {
       await member[Symbol.asyncDispose]();
