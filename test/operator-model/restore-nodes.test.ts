@@ -376,6 +376,28 @@ describe("a restore stops no member", () => {
         assert.ok(!sandbox.actions.some((each) => each.kind === "scale" && each.replicas === 0));
       });
     });
+
+  for (const [what, on, minutes] of [
+    ["its Jobs", { verb: "create", resource: "jobs" }, 3],
+    ["the policy of its relay", { verb: "create", resource: "networkpolicies" }, 3],
+    ["to delete its Jobs", { verb: "delete", resource: "jobs" }, 6],
+  ] as const)
+    it(`and lets repairs continue after ${minutes} minutes if Kubernetes refuses ${what}`, async () => {
+      await settled(6, async (sandbox) => {
+        const { api, time, world } = sandbox;
+        api.faults.plan({ on, times: Infinity, error: new KubeError("forbidden", "denied") });
+        begin(sandbox);
+        await time.run((minutes - 1) * MINUTE);
+        assert.equal(sandbox.journal?.operation?.type, "Restore");
+        const oldId = idOf(sandbox, "kv-1");
+        api.store.delete(PERSISTENT_VOLUME_CLAIM, at("data-kv-1"));
+        api.store.delete(POD, at("kv-1"));
+        assert.match(await ended(sandbox, "Failed"), /refuses a request: denied.*No member was/);
+        await time.until("kv-1 is back", 5 * MINUTE, () => world.isWhole(3));
+        assert.notEqual(idOf(sandbox, "kv-1"), oldId);
+        assert.deepEqual(lineageOf(sandbox).writes, [LATER]);
+      });
+    });
 });
 
 describe("a restore that has stopped the members", () => {

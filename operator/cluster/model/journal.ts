@@ -266,6 +266,8 @@ export interface Surge {
   readonly displaced: string | null;
 }
 
+export type AbandonedReplacement = OperationStates["ReplaceMember"];
+
 export interface Journal {
   readonly version: 1;
   /** Increases with every write. An older journal never overwrites the boot ConfigMap of a newer one. */
@@ -289,6 +291,8 @@ export interface Journal {
   /** Boot files by member. The boot ConfigMap is rendered from them. */
   readonly boot: Readonly<Record<string, BootFile>>;
   readonly operation: Operation | null;
+  /** Replacements that may have removed their member and left its claim. Absent if there are none. */
+  readonly abandonedReplacements?: readonly AbandonedReplacement[] | undefined;
   /** Number of operations so far. */
   readonly counter: number;
   readonly recreates: Readonly<Record<string, { readonly count: number; readonly since: string }>>;

@@ -56,6 +56,10 @@ import { planAddMemberStep } from "./add-member.ts";
 import { planRecreatePodStep } from "./recreate-pod.ts";
 import { planRemoveMemberStep } from "./remove-member.ts";
 import { planRecreateCountReset, planMemberRepair } from "./member-repair.ts";
+import {
+  planAbandonedReplacementCleanup,
+  planUnfinishedReplacement,
+} from "./abandoned-replacement.ts";
 import { planReplaceMemberStep } from "./replace-member.ts";
 import {
   planFailedPodRollback,
@@ -97,6 +101,7 @@ import { belongsTo } from "../model/drift.ts";
 import { planUpgradedMembers } from "./version-skew.ts";
 import { type ClusterView, buildView, mayServe, slotOf } from "../model/cluster-view.ts";
 import { planRestoreTimeout } from "./restore-cancel.ts";
+import { planStuckCheck } from "./restore-check.ts";
 import { planImageFallback } from "./restore-fallback.ts";
 import { planHeldJob, planLeftoverJobs } from "./restore-job.ts";
 
@@ -142,6 +147,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planLeftoverJobs, holdsUp: "nothing" },
   { decide: planUpgradedMembers, holdsUp: "nothing" },
   { decide: planPasswordRecord, holdsUp: "nothing" },
+  { decide: planAbandonedReplacementCleanup, holdsUp: "nothing" },
   { decide: planEarlyRolloutFailure, holdsUp: "nothing" },
   { decide: planUnfencing, holdsUp: "nothing" },
   { decide: planStuckPodDeletion, holdsUp: "nothing" },
@@ -172,6 +178,8 @@ const BETWEEN_OPERATIONS: readonly Decision[] = [
   planRootPassword,
   planTask,
   planScalingWithAbsentMembers,
+  // It comes last, because it may have been abandoned to make room for one of the others.
+  planUnfinishedReplacement,
 ];
 
 /** Asked when none of the above acts or waits. These need a cluster at rest, so one that waits holds up the next ones. */
@@ -290,6 +298,7 @@ function planStep(walk: Walk, operation: Operation): Action {
         : null,
     () => (isOvertaken(view, operation, next) ? abort(view, operation, why) : null),
     () => planImageFallback(view, operation, next),
+    () => (isStuck ? planStuckCheck(view, operation, next) : null),
     () => planRestoreTimeout(view, operation, next),
     () => planRecoveryPreemption(view, operation, next),
     () => planRepairPreemption(view, operation, next),

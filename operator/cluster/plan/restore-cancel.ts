@@ -10,8 +10,8 @@ import { finish, stepMs } from "../model/step.ts";
 import { describePod, isOnSilentNode } from "./pod-diagnosis.ts";
 import { recordOf } from "./task-records.ts";
 
-/** How long the members stay stopped while no Job works. Attaching a volume to another node can take two minutes. */
-const IDLE_MS_MAX = 180_000;
+/** How long a restore waits while no Job works. Attaching a volume to another node can take two minutes. */
+export const IDLE_MS_MAX = 180_000;
 
 export const TASK_DELETED = "its QuorateTask was deleted";
 

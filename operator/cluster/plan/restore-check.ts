@@ -1,12 +1,13 @@
 /** The first part of a restore in place: a Job verifies the snapshot while the members run. */
 import { unreachable } from "../../../src/base/assert.ts";
-import { type Action, wait } from "../model/action.ts";
-import type { RestoreCheckResult, Operation } from "../model/journal.ts";
+import { type Action, type Wait, wait } from "../model/action.ts";
+import { type RestoreCheckResult, type Operation, isBeforeStop } from "../model/journal.ts";
 import { finish, proceed, stepMs } from "../model/step.ts";
 import type { SnapshotLocation } from "../model/backup-port.ts";
 import { type ClusterView, slotOf } from "../model/cluster-view.ts";
 import { isOnSilentNode } from "./pod-diagnosis.ts";
 import {
+  IDLE_MS_MAX,
   TASK_DELETED,
   firstMemberOf,
   isCanceled,
@@ -79,6 +80,20 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
     default:
       return unreachable(check);
   }
+}
+
+/** Fails a check whose step has taken minutes and whose next action does not work, since no repair can begin during a restore. */
+export function planStuckCheck(
+  view: ClusterView,
+  operation: Operation,
+  { message, stalled }: Wait,
+): Action | null {
+  if (operation.type !== "Restore" || !isBeforeStop(view.journal, operation)) return null;
+  if (!stalled || stepMs(view, operation) < IDLE_MS_MAX) return null;
+  const { verdict } = operation;
+  if (verdict === null) return recordResult(view, operation, message);
+  // The Job cannot be deleted. If it has succeeded, Kubernetes removes it after its TTL, and the restore continues.
+  return verdict.refusal === null ? null : applyResult(view, operation, verdict);
 }
 
 /** A check that mounts a claim runs where the first member's volume can be mounted, because the restore needs both. */

@@ -5,6 +5,7 @@ import { unreadySince } from "../model/kube-types.ts";
 import { neededMembers, unsafeWithout } from "../model/safe-copies.ts";
 import { begin, write } from "../model/step.ts";
 import { isInTheWay, isSurge } from "../model/surge.ts";
+import { isPartlyReplaced } from "./abandoned-replacement.ts";
 import { planAnnouncement } from "./add-member.ts";
 import { alarmAgainstRemoval } from "./remove-member.ts";
 import {
@@ -33,7 +34,9 @@ export function planJoinStart(view: ClusterView): Action | null {
   const learner = view.slots.find(({ member }) => member?.isLearner === true);
   if (learner !== undefined) return beginJoin(view, learner);
   const size = Math.min(view.journal.size, neededMembers(view));
-  const idle = view.slots.filter(({ member, ordinal }) => member === null && ordinal < size);
+  const idle = view.slots.filter(
+    (slot) => slot.member === null && slot.ordinal < size && !isPartlyReplaced(view, slot),
+  );
   let waiting: Action | null = null;
   for (const slot of idle) {
     const first = planAnnouncement(view, slot);

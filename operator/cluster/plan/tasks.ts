@@ -11,6 +11,7 @@ import { begin, finish } from "../model/step.ts";
 import { isOver } from "../model/task-status.ts";
 import { type MemberSlot, type ClusterView, canRemove, slotOf } from "../model/cluster-view.ts";
 import { isTerminating } from "../model/kube-types.ts";
+import { withAbandonedReplacement } from "./abandoned-replacement.ts";
 import { nextRotationPhase } from "./ca-rotation.ts";
 import { endOf, saysDamage } from "./pod-diagnosis.ts";
 import { beginQuorumRecovery } from "./quorum-recovery.ts";
@@ -150,6 +151,7 @@ export function abort(view: ClusterView, operation: Operation, why: string): Act
 
 /** What else changes in the journal when the operation is abandoned. */
 export function besideAbort(view: ClusterView, operation: Operation): Partial<Journal> {
+  if (operation.type === "ReplaceMember") return withAbandonedReplacement(view.journal, operation);
   // A requested CA rotation that has not created a new CA yet is started again later.
   const isAsked = operation.type === "RotateAuthority" && nextRotationPhase(view) === null;
   return isAsked ? { rotated: null } : {};
