@@ -1,7 +1,7 @@
 /** Decides which jobs a commit or a shard runs. */
 import type { Job } from "./jobs.ts";
 
-export const SHARES = 6;
+export const SHARES = 9;
 /** The first shards are the shares. This one has what runs on every commit, and the rest have the long forms. */
 export const ALWAYS_SHARD: number = SHARES + 1;
 const LONG_SHARDS = 3;
@@ -40,7 +40,7 @@ function shardsFor({ when }: Job): number[] {
 }
 
 /**
- * Gives each job a shard. A recorded job keeps its own, since one that moved between commits could miss six shares in a row.
+ * Gives each job a shard. A recorded job keeps its own, since one that moved between commits could miss every share in turn.
  * Any other job joins the lightest shard.
  */
 export function planShards(

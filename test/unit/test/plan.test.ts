@@ -16,7 +16,7 @@ describe("the tests of this repository", () => {
     .flatMap((file) => jobsOf(file, kept));
   const planned = planShards(jobs, readRecords());
 
-  it("all run within any six consecutive commits", () => {
+  it("all run within one round of shares, wherever it begins", () => {
     for (let first = 100; first < 100 + SHARES; first++) {
       const heights = Array.from({ length: SHARES }, (_, at) => first + at);
       const ran = heights.flatMap((height) => planCommit(planned, shareOf(height), []));
