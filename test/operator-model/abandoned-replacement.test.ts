@@ -1,8 +1,9 @@
 /** A replacement that is abandoned after its member was removed still ends with a new member on a new disk (operator-7). */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { journalText } from "../../operator/cluster/model/stored-journal.ts";
 import { KubeError } from "../../operator/kube/api.ts";
-import { PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
+import { CONFIG_MAP, PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
 import { at } from "./problems.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { MINUTE, idOf, lineageOf, settled } from "./settled.ts";
@@ -125,4 +126,21 @@ describe("a replacement that is abandoned before it has removed its member", () 
       };
       await settled(3, act, spec);
     });
+
+  it("deletes no claim that an older operator, which keeps the record, has retained in a scale-in", async () => {
+    const act = async (sandbox: Sandbox): Promise<void> => {
+      const { api, time } = sandbox;
+      const claimUid = () => api.store.get(PERSISTENT_VOLUME_CLAIM, at("data-kv-2"))?.metadata.uid;
+      const record = { member: "kv-2", memberId: idOf(sandbox, "kv-2"), claimUid: claimUid() };
+      sandbox.edit({ replicas: 1 });
+      await time.until("it has shrunk", 5 * MINUTE, () => sandbox.isSettled(1));
+      const abandonedReplacements = [{ ...record, reason: "Asked", podUid: null }];
+      const journal = journalText({ ...sandbox.journal, abandonedReplacements });
+      api.store.mergePatch(CONFIG_MAP, at("kv-journal"), { data: { journal } }, "person");
+      await time.run(MINUTE);
+      assert.equal(claimUid(), record.claimUid);
+      assert.equal(sandbox.journal?.abandonedReplacements, undefined);
+    };
+    await settled(4, act, spec);
+  });
 });

@@ -41,6 +41,8 @@ export function isPartlyReplaced(view: ClusterView, { name }: MemberSlot): boole
 function isUnfinished(view: ClusterView, record: AbandonedReplacement): boolean {
   const slot = slotOf(view, record.member);
   if (view.memberList === null || slot === null || slot.member !== null) return false;
+  // After a scale-in, the retention policy decides about the claim.
+  if (slot.ordinal >= view.journal.size) return false;
   // A member whose peer URL was changed is still in the list, although no slot has it.
   if (view.memberList.some(({ id }) => id === record.memberId)) return false;
   return slot.claim !== null && slot.claim.metadata.uid === record.claimUid;
