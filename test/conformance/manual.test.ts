@@ -101,7 +101,7 @@ async function typeInto(shell: Shell, command: string): Promise<void> {
   if (!announced.startsWith("Error")) assert.doesNotMatch(shell.shown, FAILED, command);
 }
 
-describe("the commands of the manual", { timeout: 1_200_000 }, () => {
+describe("the commands of the manual", () => {
   const home = mkdtempSync(join(tmpdir(), "quorate-manual-"));
   const checkout = join(home, "quorate");
   let namespace: Namespace;

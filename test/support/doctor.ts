@@ -1,5 +1,9 @@
 /** Runs `quorate ctl doctor` in this process. */
 import assert from "node:assert/strict";
+// The first call would otherwise load these, which can block this process for seconds, and with it the links that it proxies.
+import "../../node/cli/ctl/commands.ts";
+import "../../node/cli/ctl/ctl.ts";
+import "../../src/reports/doctor.ts";
 import type { Diagnosis, Finding, FindingKind } from "../../src/reports/doctor-report.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 

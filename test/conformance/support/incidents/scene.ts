@@ -82,10 +82,14 @@ export class Scene {
   /** Repeats the command until it succeeds, as an administrator would. */
   async ctl(...words: readonly string[]): Promise<string> {
     const endMs = performance.now() + WAIT_MS;
+    // A command that times out may still take effect, and then one such as `user add` can never succeed.
+    const timeout = `--command-timeout=${WAIT_MS / 2}ms`;
+    const errors = new Set<string>();
     for (;;) {
-      const { code, stdout, stderr } = await command(["ctl", ...this.args, ...words]);
+      const { code, stdout, stderr } = await command(["ctl", timeout, ...this.args, ...words]);
       if (code === 0) return stdout;
-      assert.ok(performance.now() < endMs, `${words.join(" ")}: ${stderr}`);
+      errors.add(stderr);
+      assert.ok(performance.now() < endMs, `${words.join(" ")}: ${[...errors].join("")}`);
       await sleep(500);
     }
   }
