@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { it } from "node:test";
 import { ROOT } from "../conventions/scan.ts";
+import { unmetNeeds } from "../runner/needs.ts";
 import { run, succeed, until } from "../support/tools.ts";
 
 const COPIED = [
@@ -125,6 +126,16 @@ it("a file that needs a quiet machine starts when the others have ended", async 
   });
   await runner("test/new");
   assert.equal(read("order"), "other quiet ");
+});
+
+it("a file that starts kubelets runs after the other quiet files, even if it is longer", async (context) => {
+  if (unmetNeeds().includes("kubelets")) return context.skip("this machine cannot run kubelets");
+  const { runner, read } = repositoryWith(context, {
+    long: `// @needs quiet, kubelets\n// @parts 1\nfs.appendFileSync("order", "kubelets "); it("a", () => {});`,
+    short: `// @needs quiet\nfs.appendFileSync("order", "quiet "); it("a", () => {});`,
+  });
+  await runner("test/new");
+  assert.equal(read("order"), "quiet kubelets ");
 });
 
 it("the commit selects the share and the seed, and a seed that has failed runs again later", async (context) => {

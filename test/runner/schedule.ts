@@ -71,6 +71,8 @@ export class Schedule {
       await this.#work(others);
     };
     await Promise.all(Array.from({ length: SLOTS }, (_, slot) => fill(slot)));
+    // The disk can stall for minutes after a job with kubelets, which would spoil the timings of the next job.
+    await this.#work(quiet, ({ needs }) => !needs.includes("kubelets"));
     await this.#work(quiet);
   }
 
