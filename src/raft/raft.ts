@@ -287,7 +287,13 @@ export class Raft {
       case "preVote":
         // A member that hears a live leader ignores other candidates (thesis, section 4.2.3), unless the leader requested the
         // election.
-        if (!message.transfer && this.#hearsLeader()) return false;
+        if (!message.transfer && this.#hearsLeader()) {
+          // A pre-vote names the term after its sender's. If the sender's term is newer than ours, the leader is being
+          // replaced, and what we hear may be only its backlog on a thin link.
+          const begun = (message.term - 1) as Term;
+          if (message.kind === "vote" || begun === core.term) return false;
+          becomeFollower(core, begun, NO_MEMBER);
+        }
         if (message.kind === "vote") becomeFollower(core, message.term, NO_MEMBER);
         return true;
       case "preVoteReply":
