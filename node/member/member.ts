@@ -26,7 +26,7 @@ import { Usage } from "../recorder/usage.ts";
 import { Writers } from "../recorder/writers.ts";
 import type { Member as StoredMember } from "../../src/state-machine/members.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
-import { savePeers } from "../storage/peers-file.ts";
+import { peersText, savePeers } from "../storage/peers-file.ts";
 import { PrefixLimits } from "../rpc/prefix-limits.ts";
 import { SpaceQuota } from "./space-quota.ts";
 import { catchUp } from "../rpc/fresh-reads.ts";
@@ -137,6 +137,8 @@ export class Member implements Replica {
   #machine: StateMachine;
   /** The directory of `#machine`. Asking `dataDir` would wait for the disk. */
   #storePath: string;
+  /** What this member last saved of its peers. Reading the file at each change of a name would wait for the disk. */
+  #savedPeers: string | null = null;
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
   /** Once this entry is applied, a single voter starts its election; null otherwise. */
   #campaignAt: Index | null = null;
@@ -480,8 +482,12 @@ export class Member implements Replica {
 
   /** On a full disk the member goes on: it needs the file only if its store is damaged. The next change or start saves it. */
   #savePeers(members: readonly StoredMember[]): void {
+    const text = peersText(members, this.identity.memberId);
+    if (text === this.#savedPeers) return;
+    this.#savedPeers = null;
     try {
       savePeers(this.dataDir, members, this.identity.memberId);
+      this.#savedPeers = text;
     } catch (error) {
       if (!isDiskFull(error)) throw error;
       this.logger.warn({ reason: String(error) }, "cannot save the peer URLs: the disk is full");

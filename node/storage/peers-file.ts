@@ -15,13 +15,18 @@ export function isAlone(dataDir: DataDir): boolean {
   return dataDir.readText("PEERS") === "\n";
 }
 
-/** Saves the URLs of all `members` except `self`, one a line. Writes only if they have changed. */
-export function savePeers(dataDir: DataDir, members: readonly Member[], self: bigint): void {
-  const others = members.filter(({ id }) => id !== self);
-  const text = others
+/** The URLs of all `members` except `self`, one a line. */
+export function peersText(members: readonly Member[], self: bigint): string {
+  return members
+    .filter(({ id }) => id !== self)
     .flatMap(({ peerUrls }) => peerUrls)
     .toSorted()
     .join("\n");
+}
+
+/** Writes only if the URLs have changed, but always waits for the disk. */
+export function savePeers(dataDir: DataDir, members: readonly Member[], self: bigint): void {
+  const text = peersText(members, self);
   if (dataDir.readText("PEERS")?.trim() === text) return;
   dataDir.writeText("PEERS", text);
 }

@@ -52,13 +52,6 @@ it("members with peers make no blocking call on their data directories to write 
   });
   const files = cluster.members.map(({ dataDir }) => `${dataDir}.blocking`);
   await withClient(cluster.member(0), async (client) => {
-    // A change of the member list reads the file PEERS.
-    await until("the members have published their URLs", 30_000, async () => {
-      const { members } = await client.call("Cluster/MemberList", {}, 10_000);
-      return (members as { clientURLs: string[] }[]).every(
-        ({ clientURLs }) => clientURLs.length > 0,
-      );
-    });
     for (const member of cluster.members) await withClient(member, readAll);
     for (const file of files) writeFileSync(file, "");
     // Long enough for the tasks of each second, and for several commits of the store.
@@ -68,4 +61,28 @@ it("members with peers make no blocking call on their data directories to write 
     }
   });
   for (const file of files) assert.equal(readFileSync(file, "utf8"), "");
+});
+
+it("members make no blocking call on their data directories when a peer publishes its name", async () => {
+  const command = preloaded("blocking-calls-preload.ts");
+  await using cluster = await Cluster.prepare({
+    product: "quorate",
+    members: 3,
+    command,
+    flags: STABLE,
+  });
+  const early = [cluster.member(0), cluster.member(1)];
+  for (const member of early) cluster.restart(member);
+  for (const member of early) await member.awaitHealthy();
+  for (const { dataDir } of early) writeFileSync(`${dataDir}.blocking`, "");
+  cluster.restart(cluster.member(2));
+  for (const member of early) {
+    await until(`${member.name} knows the name of m2`, 60_000, async () => {
+      const { members } = await withClient(member, (client) =>
+        client.call("Cluster/MemberList", {}, 10_000),
+      );
+      return JSON.stringify(members).includes(cluster.member(2).clientUrl);
+    });
+    assert.equal(readFileSync(`${member.dataDir}.blocking`, "utf8"), "");
+  }
 });
