@@ -55,7 +55,9 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
     (spell) => isMember(spell) && !near(spell).some((fault) => explainsDelay(fault, spell)),
   );
   return [
-    ...runsOf(cut, 0).map((run) => partition(run, evidence)),
+    ...runsOf(cut, 0)
+      .flatMap(splitOffRecovered)
+      .map((run) => partition(run, evidence)),
     ...runsOf(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
   ];
 }
@@ -128,6 +130,14 @@ function slowSpells(evidence: Evidence): Spell[] {
   };
   const dated = episodes.map((one) => ({ ...one, isOngoing: one.isOngoing && isStillSlow(one) }));
   return [...dated, ...present];
+}
+
+/** Links that have recovered are no part of a partition that lasts, and form runs of their own. */
+function splitOffRecovered(run: readonly Spell[]): Spell[][] {
+  const linkOf = ({ observer, peer }: Spell): string => JSON.stringify([observer, peer].toSorted());
+  const down = new Set(run.filter(({ isOngoing }) => isOngoing).map(linkOf));
+  const parts = Map.groupBy(run, (spell) => down.has(linkOf(spell)));
+  return [...parts.values()].flatMap((spells) => runsOf(spells, 0));
 }
 
 /** The members that every link of the run ends at: one, the two of a single link, or none. */

@@ -2,88 +2,28 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { findingsText } from "../../../../node/cli/ctl/doctor.ts";
-import {
-  diskVitals,
-  limitVitals,
-  memberEvent,
-  memberVitals,
-  processVitals,
-  trafficVitals,
-} from "../../../../src/api/gen/events.ts";
+import { diskVitals } from "../../../../src/api/gen/events.ts";
 import { type DiskFigures, judgeDisk } from "../../../../src/reports/doctor/disk.ts";
-import type {
-  Evidence,
-  MemberEvidence,
-  Readings,
-  Status,
-} from "../../../../src/reports/doctor/evidence.ts";
+import type { Evidence, MemberEvidence, Status } from "../../../../src/reports/doctor/evidence.ts";
 import { byCallersClock } from "../../../../src/reports/doctor/gather.ts";
 import { judge } from "../../../../src/reports/doctor/judge.ts";
 import { readingsOf } from "../../../../src/reports/doctor/metrics.ts";
-import type { ShownEvent, ShownVitals } from "../../../../src/reports/events-report.ts";
+import type { ShownEvent } from "../../../../src/reports/events-report.ts";
 import { assertUnchecked, named } from "../../../support/doctor.ts";
-
-const HOUR_MS = 3_600_000;
-const NOW = 1_800_000_000_000;
-/** When the faults of these tests begin. */
-const THEN = NOW - 10 * HOUR_MS;
-const NAMES = ["a", "b", "c"];
-
-function vitalsOf(member: string): ShownVitals {
-  const parts = { disk: diskVitals({}), process: processVitals({}), traffic: trafficVitals({}) };
-  const times = { askedUnixMs: NOW, answeredUnixMs: NOW, oldestUnixMs: 0 };
-  const own = memberVitals({ unixMs: NOW, electionMs: 1_000, limits: limitVitals({}) });
-  return { ...own, ...parts, ...times, member, memberId: member, peers: [] };
-}
-
-function healthy(name: string, readings: Partial<Readings> = {}): MemberEvidence {
-  const sizes = { storeBytes: 10, usedBytes: 10, quotaBytes: 100 };
-  const status = {
-    version: "",
-    hasLeader: true,
-    isLeader: name === "a",
-    appliedIndex: 5,
-    ...sizes,
-  };
-  const clock = { aheadMs: 0, errorMs: 1 };
-  const usual = { clock, links: [], certificates: [], isDiskFull: false, totals: null };
-  const usualWrite = { ms: 1, samples: 32 };
-  const parts = { status, readings: { ...usual, usualWrite, ...readings }, vitals: vitalsOf(name) };
-  return { name, isLearner: false, silence: null, ...parts };
-}
-
-function evidence(events: readonly ShownEvent[], more: Partial<Evidence> = {}): Evidence {
-  const members = NAMES.map((name) => healthy(name));
-  const times = { unixMs: NOW, sinceUnixMs: NOW - 24 * HOUR_MS };
-  const growth = { isComplete: true, fullInMs: null, limits: [] };
-  return { ...times, members, alarms: [], hashes: null, uncompared: null, growth, events, ...more };
-}
-
-/** `what` is the kind and the cause. `second` counts from `THEN`. */
-function event(
-  member: string,
-  second: number,
-  what: string,
-  fields: Partial<ShownEvent> = {},
-): ShownEvent {
-  const [kind = "", cause = ""] = what.split(" ");
-  const names = { peer: "", peerId: "", formerLeader: "", formerLeaderId: "", leaseId: "" };
-  const own = memberEvent({ kind, cause, unixMs: THEN + second * 1000 });
-  return { ...own, ...names, member, memberId: member, severity: "info", text: "", ...fields };
-}
-
-const wait = (ms: number) => ({ count: 1, worstMs: ms, totalMs: ms, durationMs: ms });
-const election = (second: number, cause = "leaderSilent"): ShownEvent =>
-  event("b", second, `election ${cause}`, {
-    peer: "b",
-    formerLeader: "a",
-    term: second,
-    totalMs: 40,
-  });
-const cut = (member: string, peer: string, second: number, seconds: number, cause = "silent") =>
-  event(member, second, `peerUnreachable ${cause}`, { peer, durationMs: seconds * 1000 });
-const found = (events: readonly ShownEvent[], more: Partial<Evidence> = {}): string[] =>
-  named(judge(evidence(events, more)));
+import {
+  cut,
+  election,
+  event,
+  evidence,
+  found,
+  healthy,
+  HOUR_MS,
+  NAMES,
+  NOW,
+  THEN,
+  vitalsOf,
+  wait,
+} from "./doctor-evidence.ts";
 
 it("the quota is compared with what a member counts toward it, or else with its files", () => {
   const withUsed = (quotaUsedBytes: number): string[] => {
@@ -197,109 +137,6 @@ describe("an election", () => {
     const diagnosis = judge(evidence([election(2), ...absent, start]));
     assert.deepEqual(named(diagnosis), ["problem crashed a"]);
     assert.equal(diagnosis.findings[0]?.unixMs, THEN);
-  });
-});
-
-describe("the network", () => {
-  const withTrips = (tripMs: (pair: string) => number): Partial<Evidence> => ({
-    members: NAMES.map((name) => {
-      const links = NAMES.filter((peer) => peer !== name).map((peer) => {
-        const roundTripMs = tripMs([name, peer].toSorted().join(""));
-        return { peer, isConnected: true, stateMs: HOUR_MS, roundTripMs };
-      });
-      return healthy(name, { links });
-    }),
-  });
-
-  it("is blamed on the member that all slow links share, or on the link", () => {
-    assert.deepEqual(
-      found(
-        [],
-        withTrips((pair) => (pair.includes("b") ? 38 : 1)),
-      ),
-      ["warning slowNetwork b"],
-    );
-    assert.deepEqual(
-      found(
-        [],
-        withTrips((pair) => (pair === "ac" ? 38 : 1)),
-      ),
-      ["warning slowNetwork -"],
-    );
-  });
-
-  it("may be slow everywhere, as between distant sites, up to a limit", () => {
-    assert.deepEqual(
-      found(
-        [],
-        withTrips(() => 60),
-      ),
-      [],
-    );
-    assert.deepEqual(
-      found(
-        [],
-        withTrips(() => 200),
-      ),
-      ["warning slowNetwork -"],
-    );
-  });
-
-  it("is not to blame for what a throttled observer sees", () => {
-    const slow = { count: 30, totalMs: 9_000, durationMs: 30_000 };
-    const seen = ["a", "c"].map((peer) => event("b", 0, "slowPeer", { peer, ...slow }));
-    const throttled = event("b", 0, "cpuThrottled", { ...slow, percent: 90 });
-    assert.deepEqual(found(seen), ["warning slowNetwork b"]);
-    assert.deepEqual(found([throttled, ...seen]), ["warning throttled b"]);
-  });
-
-  it("is not to blame for the late event loops of a loaded machine", () => {
-    const slow = { count: 30, totalMs: 9_000, durationMs: 30_000 };
-    const seen = ["a", "c"].map((peer) => event("b", 0, "slowPeer", { peer, ...slow }));
-    const stalls = event("b", 0, "stall starved", { ...slow, worstMs: 1_200, totalMs: 2_500 });
-    assert.deepEqual(found([stalls, ...seen]), []);
-    const { members = [] } = withTrips((pair) => (pair.includes("b") ? 38 : 1));
-    const late = members.map((one) => ({
-      ...one,
-      vitals: { ...vitalsOf(one.name), loopDelayMs: 90 },
-    }));
-    assert.deepEqual(found([], { members: late }), []);
-  });
-
-  it("is not to blame for a member that was down for hours", () => {
-    const pieces = Array.from({ length: 30 }, (_, at) => cut("b", "c", at * 600, 600, "gone"));
-    const start = event("c", 18_000, "start unclean", { lastSeenUnixMs: THEN - 60_000 });
-    assert.deepEqual(found([...pieces, start]), ["warning crashed c"]);
-  });
-
-  it("is not to blame for the restart of an older release, which records none", () => {
-    const members = [
-      healthy("a"),
-      ...["b", "c"].map((name) => ({ ...healthy(name), vitals: null })),
-    ];
-    assert.deepEqual(found([cut("a", "c", 0, 18, "gone")], { members }), ["warning down c"]);
-  });
-
-  it("is to blame for a long cut, although a member paused briefly within it", () => {
-    const cuts = [cut("a", "c", 0, 300), cut("b", "c", 0, 300), cut("c", "a", 0, 300)];
-    const paused = event("c", 100, "stall paused", wait(2_000));
-    assert.deepEqual(found([...cuts, paused]), ["warning partition c", "warning paused c"]);
-  });
-
-  it("between the caller and a member does not make that member down", () => {
-    const lost = {
-      ...healthy("c"),
-      silence: "timeout",
-      status: null,
-      readings: null,
-      vitals: null,
-    };
-    const seeing = (isConnected: boolean): Partial<Evidence> => {
-      const links = [{ peer: "c", isConnected, stateMs: 9_000, roundTripMs: 1 }];
-      return { members: [healthy("a", { links }), healthy("b", { links }), lost] };
-    };
-    assert.deepEqual(found([], seeing(true)), ["warning unreachable c"]);
-    assert.deepEqual(found([], seeing(false)), ["problem down c"]);
   });
 });
 
