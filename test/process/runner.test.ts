@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { it } from "node:test";
 import { ROOT } from "../conventions/scan.ts";
 import { unmetNeeds } from "../runner/needs.ts";
+import { SHARES } from "../runner/plan.ts";
 import { run, succeed, until } from "../support/tools.ts";
 
 const COPIED = [
@@ -146,13 +147,14 @@ it("the commit selects the share and the seed, and a seed that has failed runs a
   await git("commit", "--allow-empty", "--message=first");
   const first = await runner();
   const [, seed] =
-    /^== share 2 of \d+, SEED=(\d+)/.exec(first.stdout) ?? assert.fail(first.stdout + first.stderr);
+    new RegExp(`^== share 2 of ${SHARES}, SEED=(\\d+)`).exec(first.stdout) ??
+    assert.fail(first.stdout + first.stderr);
   assert.equal(first.code, 1);
   assert.ok(first.stdout.includes(`with ${seed}`));
 
   await git("commit", "--allow-empty", "--message=second");
   const second = await runner();
-  assert.match(second.stdout, /^== share 3 of /);
+  assert.match(second.stdout, new RegExp(`^== share 3 of ${SHARES},`));
   assert.match(second.stdout, /^jobs left out: 1 not selected/m);
   assert.ok(!second.stdout.includes(seed));
   assert.ok((await runner("all", "1")).stdout.includes(`with ${seed}`));
