@@ -14,6 +14,8 @@ export interface Period {
 export interface Fault extends Period {
   readonly kind: FaultKind;
   readonly member: string | null;
+  /** The ends of the links that it affects, if it has no member. Faults of different links are separate findings. */
+  readonly between?: string;
   /** Null if it is too small to be reported, unless it explains something. */
   readonly severity: "problem" | "warning" | null;
   readonly cause: string;

@@ -18,7 +18,7 @@ import { counted } from "./words.ts";
 
 /** Repetitions of a fault with shorter pauses between them are one finding. */
 const REPETITION_MS = 600_000;
-/** Of one kind and member. */
+/** Of one kind, about the same member or links. */
 const FINDINGS_MAX = 5;
 /** A few calls fail at every restart, and for clients with short timeouts. */
 const FAILED_CALLS = 20;
@@ -60,7 +60,11 @@ export function judge(evidence: Evidence): Diagnosis {
     .filter((one) => one.severity !== null && (one.isOngoing || lastMs(one) >= sinceUnixMs));
   const ranked: Ranked[] = [];
   const gaps: string[] = [];
-  for (const alike of Map.groupBy(incidents, ({ kind, member }) => `${kind} ${member}`).values()) {
+  const groups = Map.groupBy(
+    incidents,
+    ({ kind, member, between }) => `${kind} ${member ?? between}`,
+  );
+  for (const alike of groups.values()) {
     const merged = runsOf(alike, REPETITION_MS).map(rankedOf).toReversed().toSorted(byUrgency);
     ranked.push(...merged.slice(0, FINDINGS_MAX));
     const left = merged[FINDINGS_MAX]?.finding;

@@ -56,7 +56,7 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
   );
   return [
     ...runsOf(cut, 0)
-      .flatMap(splitOffRecovered)
+      .flatMap(splitByLink)
       .map((run) => partition(run, evidence)),
     ...runsOf(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
   ];
@@ -132,12 +132,19 @@ function slowSpells(evidence: Evidence): Spell[] {
   return [...dated, ...present];
 }
 
-/** Links that have recovered are no part of a partition that lasts, and form runs of their own. */
-function splitOffRecovered(run: readonly Spell[]): Spell[][] {
-  const linkOf = ({ observer, peer }: Spell): string => JSON.stringify([observer, peer].toSorted());
-  const down = new Set(run.filter(({ isOngoing }) => isOngoing).map(linkOf));
-  const parts = Map.groupBy(run, (spell) => down.has(linkOf(spell)));
-  return [...parts.values()].flatMap((spells) => runsOf(spells, 0));
+/** Separates the links that are still cut from those that have recovered. If all have, it separates long cuts from brief ones. */
+function splitByLink(run: readonly Spell[]): Spell[][] {
+  const whole = joined(run);
+  const links = Map.groupBy(run, ({ observer, peer }) => [observer, peer].toSorted().join());
+  const parts = Map.groupBy(links.values(), (spells) => {
+    const own = joined(spells);
+    return whole.isOngoing ? own.isOngoing : isMuchShorter(own, whole);
+  });
+  return [...parts.values()].flatMap((part) => runsOf(part.flat(), 0));
+}
+
+function isMuchShorter(one: Period, other: Period): boolean {
+  return one.untilMs - one.fromMs + RECONNECT_MS < (other.untilMs - other.fromMs) / 2;
 }
 
 /** The members that every link of the run ends at: one, the two of a single link, or none. */
@@ -161,7 +168,8 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
   const member = common.length === 1 ? (common[0] ?? null) : null;
   const isBrief = !period.isUndated && lastedMs < CUT_MS;
   const grave = period.isOngoing && common.length < 2 ? "problem" : "warning";
-  const fault = { ...period, kind: "partition", member, weight: lastedMs } as const;
+  const between = member === null ? list([...common, ...others]) : "";
+  const fault = { ...period, kind: "partition", member, between, weight: lastedMs } as const;
   const severity = isBrief ? null : grave;
   const was = period.isOngoing ? "has been" : "was";
   const unlinked =
@@ -235,7 +243,9 @@ function tlsFailure(
       event.kind === "rejectedConnections" &&
       event.cause === "peerTls" &&
       event.count >= TLS_FAILURES &&
-      coversHalf(periodOf(event, evidence)),
+      coversHalf(periodOf(event, evidence)) &&
+      // A link that worked during most of the failures was not cut by them.
+      (period.isOngoing || !isMuchShorter(period, periodOf(event, evidence))),
   );
   const named = failures.find(({ reason }) => reason);
   if (named === undefined) return failures.length === 0 ? null : "";
