@@ -137,7 +137,7 @@ export class Member implements Replica {
   #machine: StateMachine;
   /** The directory of `#machine`. Asking `dataDir` would wait for the disk. */
   #storePath: string;
-  /** What this member last saved of its peers. Reading the file at each change of a name would wait for the disk. */
+  /** The text of the file PEERS; null if it is unknown. Reading it would block whenever a member publishes its name. */
   #savedPeers: string | null = null;
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
   /** Once this entry is applied, a single voter starts its election; null otherwise. */

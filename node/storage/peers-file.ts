@@ -24,7 +24,7 @@ export function peersText(members: readonly Member[], self: bigint): string {
     .join("\n");
 }
 
-/** Writes only if the URLs have changed, but always waits for the disk. */
+/** Saves `peersText`. Always reads the file, and writes only if it differs. */
 export function savePeers(dataDir: DataDir, members: readonly Member[], self: bigint): void {
   const text = peersText(members, self);
   if (dataDir.readText("PEERS")?.trim() === text) return;
