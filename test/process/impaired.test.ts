@@ -203,7 +203,8 @@ it("a follower is impaired while its link to the leader is cut, and doctor names
     const all = await Promise.all([leader, sick, other].map(impairmentOf));
     assert.deepEqual(all, [null, "leaderLink", null]);
     const args = [`--endpoints=${cluster.endpoints}`];
-    await awaitFinding(args, "slowNetwork", sick.name, ({ effect }) => /impaired/.test(effect));
+    const named = `${sick.name} counts as impaired`;
+    await awaitFinding(args, "partition", null, ({ effect }) => effect.startsWith(named));
     bout.end();
     await awaitAllReady(cluster);
   });

@@ -8,6 +8,7 @@ import type { Evidence } from "./evidence.ts";
 import {
   type Fault,
   type FaultKind,
+  involves,
   joined,
   overlaps,
   type Period,
@@ -90,8 +91,6 @@ const CAUSES_OF_ERRORS: ReadonlyMap<string, readonly FaultKind[]> = new Map([
 ]);
 
 export function correlate(evidence: Evidence, faults: readonly Fault[]): Incident[] {
-  const rankOf = ({ kind, severity }: Fault): number =>
-    SUSPECTS.indexOf(kind) + (severity === null && kind !== "restarted" ? SUSPECTS.length : 0);
   const incidents = faults.toSorted((a, b) => rankOf(a) - rankOf(b)).map(incidentOf);
   const add = (fault: Fault): Incident => {
     const incident = incidentOf(fault);
@@ -112,16 +111,31 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
     .filter(mayHarm)
     .toSorted((a, b) => Math.sign(b.elections.length) - Math.sign(a.elections.length));
   const suspectsNear = indexByTime(suspects, (one) => joined([one, ...one.elections]));
+  const leaderAt = leadersOf(evidence);
   for (const event of evidence.events.filter(isHarm)) {
     const period = periodOf(event, evidence);
     // A lease has waited since its last renewal.
     const waited = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
-    const found = suspectsNear(waited).find((one) => harms(one, event, waited));
+    const leader = leaderAt(period.untilMs);
+    const found = suspectsNear(waited).find((one) => harms(one, event, waited, leader));
     if (found !== undefined) found.harms.push(event);
     else if (event.kind !== "slowCalls" || isWidespread(event))
       add(byItself(event, period)).harms.push(event);
   }
   return incidents;
+}
+
+/** The most likely cause has the lowest. A member that was cut off comes before its links. */
+function rankOf({ kind, severity, member }: Fault): number {
+  const rank = SUSPECTS.indexOf(kind) + (kind === "partition" && member === null ? 0.5 : 0);
+  return rank + (severity === null && kind !== "restarted" ? SUSPECTS.length : 0);
+}
+
+/** Returns who led last before a time, as far as the members have recorded it. */
+function leadersOf({ events, members }: Evidence): (unixMs: number) => string | undefined {
+  const elections = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
+  const first = elections[0]?.formerLeader ?? members.find(({ status }) => status?.isLeader)?.name;
+  return (unixMs) => elections.findLast((one) => one.unixMs <= unixMs)?.peer ?? first;
 }
 
 /** On a busy machine, one stall makes all calls in progress slow. So they must be many, for a while, and a part of all calls. */
@@ -167,8 +181,8 @@ function electionsOf({ events, members }: Evidence): Election[] {
 
 function explains(fault: Fault, election: Election): boolean {
   if (!SUSPECTS.includes(fault.kind) || fault.kind === "noQuorum") return false;
-  const isNetwork = fault.kind === "partition" || fault.kind === "slowNetwork";
-  if (fault.member !== election.former && !(isNetwork && fault.member === null)) return false;
+  const isWholeNetwork = fault.kind === "slowNetwork" && fault.member === null;
+  if (!isWholeNetwork && !involves(fault, election.former)) return false;
   // A member that had not started yet has not led.
   if (fault.fromMs === 0 || fault.kind === "election") return false;
   const isEnd = fault.kind === "down" || fault.kind === "crashed" || fault.kind === "restarted";
@@ -216,7 +230,12 @@ function unexplained({ former, cause: loss, untilMs, leaderlessMs }: Election): 
   return { ...period, kind: "election", member: former, severity: "warning", cause };
 }
 
-function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
+function harms(
+  incident: Incident,
+  event: ShownEvent,
+  period: Period,
+  leader: string | undefined,
+): boolean {
   const { kind, member, severity, elections } = incident;
   const only = event.kind === "failedCalls" ? CAUSES_OF_ERRORS.get(event.cause) : undefined;
   if (only !== undefined) {
@@ -242,6 +261,10 @@ function harms(incident: Incident, event: ShownEvent, period: Period): boolean {
     return member === event.member && event.cause !== "log" && event.cause !== "replicate";
   if (severity === null && kind !== "heavyCaller" && kind !== "restarted") return false;
   if (member === event.member) return true;
+  // Of all its links, a member needs only the one to the leader.
+  const isFollower = leader !== undefined && leader !== event.member;
+  if (isFollower && incident.ends?.includes(leader) && involves(incident, event.member))
+    return true;
   if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENT.includes(kind);
   // A follower that is away harms only its own clients.
   return (

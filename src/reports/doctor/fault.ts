@@ -15,7 +15,7 @@ export interface Fault extends Period {
   readonly kind: FaultKind;
   readonly member: string | null;
   /** The ends of the links that it affects, if it has no member. Faults of different links are separate findings. */
-  readonly between?: string;
+  readonly ends?: readonly string[];
   /** Null if it is too small to be reported, unless it explains something. */
   readonly severity: "problem" | "warning" | null;
   readonly cause: string;
@@ -79,6 +79,11 @@ export function runsOf<Item extends Period>(items: readonly Item[], gapMs: numbe
     untilMs = Math.max(untilMs, item.untilMs);
   }
   return runs;
+}
+
+/** Whether it is a fault of the member, or of a link that ends there. */
+export function involves({ member, ends = [] }: Fault, name: string): boolean {
+  return member === name || ends.includes(name);
 }
 
 export function quorumOf({ members }: Evidence): { voters: string[]; needed: number } {

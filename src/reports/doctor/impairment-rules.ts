@@ -1,7 +1,7 @@
 /** Adds the members' own judgment that they are impaired. The other rules usually know more about the cause. */
 import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, type FaultKind, now } from "./fault.ts";
+import { type Fault, type FaultKind, involves, now } from "./fault.ts";
 
 /** The faults that explain each impairment. The first is reported if none was found. */
 const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> = {
@@ -11,7 +11,7 @@ const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> 
   leaderLink: ["slowNetwork", "partition", "behind"],
 };
 const EFFECT =
-  "It counts as impaired, so it is not ready, does not lead, and sends Go clients to its peers. The cluster tolerates one failure less.";
+  "counts as impaired, so it is not ready, does not lead, and sends Go clients to its peers. The cluster tolerates one failure less.";
 
 export function withImpairments(evidence: Evidence, faults: readonly Fault[]): Fault[] {
   const all = [...faults];
@@ -19,15 +19,16 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
     if (vitals === null || !Object.hasOwn(IMPAIRMENTS, vitals.impairment)) continue;
     const impairment = vitals.impairment as Impairment;
     const kinds = KINDS[impairment];
-    const at = all.findIndex(
+    const causes = all.filter(
       (fault) =>
-        fault.member === member &&
+        involves(fault, member) &&
         fault.isOngoing &&
         fault.severity !== null &&
         kinds.includes(fault.kind),
     );
-    const known = all[at];
-    if (known !== undefined) all[at] = { ...known, effect: known.effect ?? EFFECT };
+    const known = causes.find((fault) => fault.member === member) ?? causes[0];
+    const effect = `${known?.member === null ? member : "It"} ${EFFECT}`;
+    if (known !== undefined) all[all.indexOf(known)] = { ...known, effect: known.effect ?? effect };
     else {
       const cause = `${member} is impaired: ${IMPAIRMENTS[impairment]}.`;
       all.push({
@@ -36,7 +37,7 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
         member,
         severity: "warning",
         cause,
-        effect: EFFECT,
+        effect,
       });
     }
   }

@@ -14,7 +14,7 @@ import { linkFaults } from "./link-rules.ts";
 import { spaceFaults } from "./space-rules.ts";
 import { standingFaults } from "./standing-rules.ts";
 import { stateFaults } from "./state-rules.ts";
-import { counted } from "./words.ts";
+import { counted, list } from "./words.ts";
 
 /** Repetitions of a fault with shorter pauses between them are one finding. */
 const REPETITION_MS = 600_000;
@@ -60,17 +60,14 @@ export function judge(evidence: Evidence): Diagnosis {
     .filter((one) => one.severity !== null && (one.isOngoing || lastMs(one) >= sinceUnixMs));
   const ranked: Ranked[] = [];
   const gaps: string[] = [];
-  const groups = Map.groupBy(
-    incidents,
-    ({ kind, member, between }) => `${kind} ${member ?? between}`,
-  );
+  const groups = Map.groupBy(incidents, (one) => `${one.kind} ${subjectOf(one)}`);
   for (const alike of groups.values()) {
     const merged = runsOf(alike, REPETITION_MS).map(rankedOf).toReversed().toSorted(byUrgency);
     ranked.push(...merged.slice(0, FINDINGS_MAX));
-    const left = merged[FINDINGS_MAX]?.finding;
-    if (left !== undefined)
+    const [first] = alike;
+    if (first !== undefined && merged.length > FINDINGS_MAX)
       gaps.push(
-        `Left out: ${counted(merged.length - FINDINGS_MAX, "more finding")} of the kind ${left.kind} about ${left.member ?? "the cluster"}.`,
+        `Left out: ${counted(merged.length - FINDINGS_MAX, "more finding")} of the kind ${first.kind} about ${subjectOf(first)}.`,
       );
   }
   const findings = ranked
@@ -82,6 +79,10 @@ export function judge(evidence: Evidence): Diagnosis {
     ? [...findings, inOrder(summary)]
     : [nobodyAnswers(evidence)];
   return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
+}
+
+function subjectOf({ member, ends }: Incident): string {
+  return member ?? (ends === undefined ? "the cluster" : list(ends));
 }
 
 function byUrgency(a: Ranked, b: Ranked): number {

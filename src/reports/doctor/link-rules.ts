@@ -3,14 +3,15 @@
  * links that a fault at either end explains, and blames the member that all remaining ones have in common.
  */
 import { span } from "../../base/time-text.ts";
+import type { ShownEvent } from "../events-report.ts";
+import { type Cut, CUT_MS, cutsOf, datedPeriod, endsOf, linkOf, type Spell } from "./cuts.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, joined, now, overlaps, type Period, periodOf, runsOf } from "./fault.ts";
-import { indexByTime } from "./time-index.ts";
+import { type Fault, joined, now, overlaps, type Period, periodOf, runsOf, sum } from "./fault.ts";
+import { indexByTime, type Near } from "./time-index.ts";
 import { list } from "./words.ts";
 
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;
-const CUT_MS = 2_000;
 const TLS_FAILURES = 3;
 /** For the fastest of the recent round trips. Load does not raise that one. */
 const SLOW_TRIP_MS = 20;
@@ -32,15 +33,11 @@ export const LOOKUP_FAULTS = {
   },
 } as const;
 
-/** A period in which `observer` had trouble with `peer`. */
-interface Spell extends Period {
-  readonly observer: string;
-  readonly peer: string;
-  readonly cause: string;
-  /** Why the link or the certificate was rejected, if that is known. */
-  readonly reason?: string;
-  readonly tripMs: number;
-  readonly isUndated?: boolean;
+/** The records from about the time of a cut. */
+interface Nearby {
+  /** Also those that a fault of a member explains. */
+  readonly unreachable: Near<Spell>;
+  readonly tlsFailures: Near<ShownEvent & Period>;
 }
 
 /** `faults` are those of the members themselves. */
@@ -48,16 +45,19 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
   const isMember = ({ peer }: Spell): boolean => evidence.members.some(({ name }) => name === peer);
   const near = indexByTime(faults, (fault) => fault);
 
-  const cut = cutSpells(evidence).filter(
+  const unreachable = cutSpells(evidence);
+  const nearby = {
+    unreachable: indexByTime(unreachable, (spell) => spell),
+    tlsFailures: indexByTime(tlsFailures(evidence), (failure) => failure),
+  };
+  const unexplained = unreachable.filter(
     (spell) => isMember(spell) && !near(spell).some((fault) => explainsCut(fault, spell)),
   );
   const slow = slowSpells(evidence).filter(
     (spell) => isMember(spell) && !near(spell).some((fault) => explainsDelay(fault, spell)),
   );
   return [
-    ...runsOf(cut, 0)
-      .flatMap(splitByLink)
-      .map((run) => partition(run, evidence)),
+    ...cutsOf(unexplained).map((cut) => partition(cut, nearby, evidence)),
     ...runsOf(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
   ];
 }
@@ -132,49 +132,37 @@ function slowSpells(evidence: Evidence): Spell[] {
   return [...dated, ...present];
 }
 
-/** Separates the links that are still cut from those that have recovered. If all have, it separates long cuts from brief ones. */
-function splitByLink(run: readonly Spell[]): Spell[][] {
-  const whole = joined(run);
-  const links = Map.groupBy(run, ({ observer, peer }) => [observer, peer].toSorted().join());
-  const parts = Map.groupBy(links.values(), (spells) => {
-    const own = joined(spells);
-    return whole.isOngoing ? own.isOngoing : isMuchShorter(own, whole);
-  });
-  return [...parts.values()].flatMap((part) => runsOf(part.flat(), 0));
-}
-
-function isMuchShorter(one: Period, other: Period): boolean {
-  return one.untilMs - one.fromMs + RECONNECT_MS < (other.untilMs - other.fromMs) / 2;
-}
-
-/** The members that every link of the run ends at: one, the two of a single link, or none. */
-function endsOf(run: readonly Spell[]): { common: string[]; others: string[] } {
-  const all = [...new Set(run.flatMap(({ observer, peer }) => [observer, peer]))];
-  const common = all.filter((name) =>
-    run.every((spell) => [spell.observer, spell.peer].includes(name)),
+/** Whether the parts together lasted for half of the whole, less `slackMs`. They may overlap. */
+function coverHalf(parts: readonly Period[], whole: Period, slackMs: number = 0): boolean {
+  const within = parts.filter((part) => overlaps(part, whole, 0));
+  const sharedMs = sum(
+    runsOf(within, 0).map(joined),
+    ({ fromMs, untilMs }) => Math.min(untilMs, whole.untilMs) - Math.max(fromMs, whole.fromMs),
   );
-  return { common, others: all.filter((name) => !common.includes(name)) };
+  return within.length > 0 && sharedMs + slackMs >= (whole.untilMs - whole.fromMs) / 2;
 }
 
-function datedPeriod(run: readonly Spell[]): Period & { readonly isUndated: boolean } {
-  return { ...joined(run), isUndated: run.every(({ isUndated }) => isUndated) };
-}
-
-function partition(run: readonly Spell[], evidence: Evidence): Fault {
-  const period = datedPeriod(run);
+function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
+  const { spells: run, period, extent, common, others } = cut;
   const lastedMs = period.untilMs - period.fromMs;
   const lasted = period.isUndated ? "" : ` for ${span(lastedMs)}`;
-  const { common, others } = endsOf(run);
   const member = common.length === 1 ? (common[0] ?? null) : null;
   const isBrief = !period.isUndated && lastedMs < CUT_MS;
   const grave = period.isOngoing && common.length < 2 ? "problem" : "warning";
-  const between = member === null ? list([...common, ...others]) : "";
-  const fault = { ...period, kind: "partition", member, between, weight: lastedMs } as const;
+  const ends = member === null ? [...common, ...others] : [];
+  const fault = {
+    ...period,
+    ...extent,
+    kind: "partition",
+    member,
+    ends,
+    weight: lastedMs,
+  } as const;
   const severity = isBrief ? null : grave;
   const was = period.isOngoing ? "has been" : "was";
   const unlinked =
     member === null
-      ? `The link between ${list([...common, ...others])} ${was} down`
+      ? `The link between ${list(ends)} ${was} down`
       : `${member} ${was} cut off from ${list(others)}`;
   const rejected = run.filter(({ cause }) => cause === "rejecting");
   if (rejected.length > 0) {
@@ -185,7 +173,7 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
       "Their logs say more. If a member has another cluster's data or an old copy of its disk, give it the right disk or replace it (docs/recovery.md).";
     return { ...fault, severity, cause, remedy };
   }
-  const tls = tlsFailure(run, member, evidence);
+  const tls = tlsFailure(cut, member, nearby);
   if (tls !== null) {
     const cause = `${unlinked}${lasted}, because TLS failed.${tls && ` ${tls}`}`;
     const remedy = `${tls ? "Replace that certificate" : "Their logs say which certificate is rejected, and why. Replace it"}, or correct --peer-trusted-ca-file (docs/tls.md).`;
@@ -195,19 +183,14 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
   if (peer !== null && !period.isOngoing) {
     const cause = `${list(run.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It has no record of why.`;
     const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
-    return { ...fault, ...advice, kind: "down", member: peer, severity, cause };
+    return { ...fault, ...advice, kind: "down", member: peer, ends: [], severity, cause };
   }
   for (const [name, { what, remedy }] of Object.entries(LOOKUP_FAULTS)) {
     const spells = run.filter(
       ({ cause, isOngoing }) => cause === name && isOngoing === period.isOngoing,
     );
     // The name of a pod is gone for a moment at each restart, which does not explain a long cut.
-    if (
-      !spells.some(
-        ({ fromMs, untilMs, isOngoing }) => isOngoing || untilMs - fromMs >= lastedMs / 2,
-      )
-    )
-      continue;
+    if (period.isOngoing ? spells.length === 0 : !coverHalf(spells, period)) continue;
     const [observers, peers] = [
       spells.map((spell) => spell.observer),
       spells.map((spell) => spell.peer),
@@ -217,38 +200,42 @@ function partition(run: readonly Spell[], evidence: Evidence): Fault {
     return { ...fault, severity, cause, remedy };
   }
   if (member === null) {
-    const cause = `The network between ${list([...common, ...others])} ${was} cut${lasted}.`;
+    const cause = `The network between ${list(ends)} ${was} cut${lasted}.`;
     return { ...fault, severity, cause };
   }
   const cause = `${member} ${was} cut off from ${list(others)}${lasted}, while its process was running.`;
   return { ...fault, severity, cause };
 }
 
+function tlsFailures(evidence: Evidence): (ShownEvent & Period)[] {
+  // Peers try again and again, unlike a port scanner.
+  const isOfPeer = ({ kind, cause, count }: ShownEvent): boolean =>
+    kind === "rejectedConnections" && cause === "peerTls" && count >= TLS_FAILURES;
+  return evidence.events
+    .filter(isOfPeer)
+    .map((event) => ({ ...event, ...periodOf(event, evidence) }));
+}
+
 /** A sentence about the rejected certificate. Empty if no member has recorded which it is, and null if TLS did not fail. */
 function tlsFailure(
-  run: readonly Spell[],
+  { spells: run, period }: Cut,
   member: string | null,
-  evidence: Evidence,
+  nearby: Nearby,
 ): string | null {
-  const period = joined(run);
-  const coversHalf = ({ fromMs, untilMs }: Period): boolean =>
-    Math.min(untilMs, period.untilMs) - Math.max(fromMs, period.fromMs) >=
-    (period.untilMs - period.fromMs) / 2;
-  const told = run.filter((spell) => spell.reason && coversHalf(spell));
+  const told = run.filter(({ reason }) => reason);
   const spell = told.find(({ peer }) => peer === member) ?? told[0];
-  if (spell) return `${spell.observer} rejects the certificate of ${spell.peer}: ${spell.reason}.`;
-  // Peers try again and again, unlike a port scanner.
-  const failures = evidence.events.filter(
-    (event) =>
-      event.kind === "rejectedConnections" &&
-      event.cause === "peerTls" &&
-      event.count >= TLS_FAILURES &&
-      coversHalf(periodOf(event, evidence)) &&
-      // A link that worked during most of the failures was not cut by them.
-      (period.isOngoing || !isMuchShorter(period, periodOf(event, evidence))),
-  );
+  if (spell && coverHalf(told, period))
+    return `${spell.observer} rejects the certificate of ${spell.peer}: ${spell.reason}.`;
+  const links = new Set(run.map(linkOf));
+  const failures = nearby.tlsFailures(period).filter((failure) => {
+    if (!overlaps(failure, period, 0)) return false;
+    // A link that worked during most of the failures was not cut by them.
+    const down = nearby.unreachable(failure).filter((one) => links.has(linkOf(one)));
+    return period.isOngoing || coverHalf(down, failure, RECONNECT_MS);
+  });
+  if (!coverHalf(failures, period)) return null;
   const named = failures.find(({ reason }) => reason);
-  if (named === undefined) return failures.length === 0 ? null : "";
+  if (named === undefined) return "";
   return `${named.member} rejects a certificate${named.address && ` from ${named.address}`}: ${named.reason}.`;
 }
 

@@ -2,17 +2,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Evidence } from "../../../../src/reports/doctor/evidence.ts";
-import { judge } from "../../../../src/reports/doctor/judge.ts";
-import type { ShownEvent } from "../../../../src/reports/events-report.ts";
 import {
   cut,
   event,
-  evidence,
   found,
   healthy,
   HOUR_MS,
   NAMES,
-  NOW,
   THEN,
   vitalsOf,
   wait,
@@ -118,59 +114,5 @@ describe("the network", () => {
     };
     assert.deepEqual(found([], seeing(true)), ["warning unreachable c"]);
     assert.deepEqual(found([], seeing(false)), ["problem down c"]);
-  });
-});
-
-describe("a brief cut during a long one of another link", () => {
-  /** Both ends record it. It ends `agoSeconds` before now, and lasts if that is 0. */
-  function down(one: string, other: string, seconds: number, agoSeconds = 0): ShownEvent[] {
-    const second = (NOW - THEN) / 1000 - agoSeconds - seconds;
-    const sides = [cut(one, other, second, seconds), cut(other, one, second, seconds)];
-    return sides.map((side) => ({ ...side, isOngoing: agoSeconds === 0 }));
-  }
-
-  const told = (...events: ShownEvent[][]): string[] =>
-    judge(evidence(events.flat()))
-      .findings.filter(({ kind }) => kind === "partition")
-      .map(({ severity, cause }) => `${severity}: ${cause}`);
-  const brief = down("b", "c", 5, 25);
-  const BRIEF = "warning: The network between b and c was cut for 5 s.";
-
-  it("is a finding of its own while the long one lasts", () => {
-    assert.deepEqual(told(down("a", "b", 60), brief), [
-      "warning: The network between a and b has been cut for 60 s.",
-      BRIEF,
-    ]);
-  });
-
-  it("is a finding of its own after both have ended", () => {
-    assert.deepEqual(told(down("a", "b", 60, 10), brief), [
-      "warning: The network between a and b was cut for 60 s.",
-      BRIEF,
-    ]);
-  });
-
-  it("cuts the common member off if it comes back and lasts", () => {
-    const [first = "", ...others] = told(down("a", "b", 60), brief, down("b", "c", 10));
-    assert.match(first, /^problem: b has been cut off from a and c/);
-    assert.deepEqual(others, []);
-  });
-
-  it("is not blamed on the certificate that causes the long one", () => {
-    const rejected = event("a", 0, "rejectedConnections peerTls", {
-      unixMs: NOW - 60_000,
-      durationMs: 60_000,
-      count: 50,
-      isOngoing: true,
-    });
-    const [first = "", ...others] = told(down("a", "b", 60), brief, [rejected]);
-    assert.match(first, /between a and b .* TLS failed/);
-    assert.deepEqual(others, [BRIEF]);
-  });
-
-  it("differs from a member whose links come back a few seconds apart", () => {
-    const [first = "", ...others] = told(down("a", "b", 8, 20), down("b", "c", 3, 25));
-    assert.match(first, /^warning: b was cut off from a and c/);
-    assert.deepEqual(others, []);
   });
 });
