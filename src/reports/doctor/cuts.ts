@@ -45,6 +45,8 @@ interface Outage extends DatedPeriod {
   readonly spells: readonly Spell[];
 }
 
+type GroupTest = (outages: readonly Outage[]) => boolean;
+
 /**
  * A member is cut off when it loses its last link, which is usually the shortest outage. So this begins with the shortest ones,
  * and joins each with those around it. An outage that lasted much longer than such a cut is also a cut of its own.
@@ -54,21 +56,46 @@ export function cutsOf(spells: readonly Spell[]): Cut[] {
     (a, b) => Number(a.isOngoing) - Number(b.isOngoing) || lengthOf(a) - lengthOf(b),
   );
   const near = indexByTime(outages, (outage) => outage);
-  const left = new Set(outages);
+  /** For each outage that a cut covers: the outages of that cut. */
+  const coveredWith = new Map<Outage, readonly Outage[]>();
+  const begun = new Set<Outage>();
   const cuts: Cut[] = [];
-  for (const outage of left) {
-    left.delete(outage);
-    const around = near(outage).filter((other) => left.has(other));
-    const together = downWith(outage, around);
-    const period = sharedPeriod(together);
-    const isCovered = (one: Outage): boolean =>
-      one.isOngoing === period.isOngoing && lengthOf(period) >= lengthOf(one) / 2;
-    const covered = together.filter(isCovered);
-    for (const other of covered) left.delete(other);
-    cuts.push(cutOf(together, covered));
-    if (!isCovered(outage)) cuts.push(cutOf([outage], [outage]));
+  for (const outage of outages) {
+    if (coveredWith.has(outage)) continue;
+    begun.add(outage);
+    const around = near(outage).filter(
+      (other) => !begun.has(other) && mayJoin(outage, other, coveredWith.get(other)),
+    );
+    for (const together of groupsOf(outage, around)) {
+      const covered = together.filter((one) => covers(together, one));
+      for (const one of covered)
+        coveredWith.set(one, [...(coveredWith.get(one) ?? []), ...together]);
+      cuts.push(cutOf(together, covered));
+    }
   }
   return cuts;
+}
+
+/** An outage that is covered already joins another cut only if that has something new and lasting to tell. */
+function mayJoin(outage: Outage, other: Outage, coveredWith?: readonly Outage[]): boolean {
+  if (coveredWith === undefined) return true;
+  const pair = [outage, other];
+  return !coveredWith.includes(outage) && pair.some((one) => covers(pair, one));
+}
+
+/** The most links that were down with the outage. If that was brief, also those that each end lost for most of it. */
+function groupsOf(outage: Outage, around: readonly Outage[]): Outage[][] {
+  const most = downWith(outage, around);
+  if (most.some((group) => covers(group, outage))) return most;
+  const isLasting: GroupTest = (group) => areAtOnce(group) && covers(group, outage);
+  const lasting = lostByEnds(outage, around, isLasting).filter((lost) => lost.length > 0);
+  return [...most, ...(lasting.length > 0 ? lasting.map((lost) => [outage, ...lost]) : [[outage]])];
+}
+
+/** Whether the time that they share is at least half of the outage. */
+function covers(together: readonly Outage[], outage: Outage): boolean {
+  const period = sharedPeriod(together);
+  return outage.isOngoing === period.isOngoing && lengthOf(period) >= lengthOf(outage) / 2;
 }
 
 /** `covered` are the outages that get no cut of their own. */
@@ -89,21 +116,30 @@ function outagesOf(all: readonly Spell[]): Outage[] {
     });
 }
 
-/** The outage, and the most links that one of its ends lost at the same time. If both lost as many, it takes those of both. */
-function downWith(outage: Outage, around: readonly Outage[]): Outage[] {
-  const [one = [], other = []] = [outage.observer, outage.peer].map((end) => {
-    const adjoining = around.filter(({ observer, peer }) => observer === end || peer === end);
-    return mostAtOnce(outage, adjoining);
-  });
+/**
+ * The outage, and the most links that one of its ends lost at the same time. If both lost as many, it takes those of both: as
+ * one group if they were down together, and otherwise as two.
+ */
+function downWith(outage: Outage, around: readonly Outage[]): Outage[][] {
+  const [one = [], other = []] = lostByEnds(outage, around, areAtOnce);
+  if (one.length !== other.length) return [[outage, ...(one.length > other.length ? one : other)]];
   const both = [outage, ...one, ...other];
-  if (one.length === other.length && areAtOnce(both)) return both;
-  return [outage, ...(one.length >= other.length ? one : other)];
+  return one.length === 0 || areAtOnce(both)
+    ? [both]
+    : [one, other].map((lost) => [outage, ...lost]);
 }
 
-function mostAtOnce(outage: Outage, others: readonly Outage[]): Outage[] {
-  const sharing = others.filter((other) => areAtOnce([outage, other]));
+function lostByEnds(outage: Outage, around: readonly Outage[], isCut: GroupTest): Outage[][] {
+  return [outage.observer, outage.peer].map((end) => {
+    const adjoining = around.filter(({ observer, peer }) => observer === end || peer === end);
+    return mostAtOnce(outage, adjoining, isCut);
+  });
+}
+
+function mostAtOnce(outage: Outage, others: readonly Outage[], isCut: GroupTest): Outage[] {
+  const sharing = others.filter((other) => isCut([outage, other]));
   const choices = sharing.map((last) =>
-    sharing.filter((other) => other.fromMs <= last.fromMs && areAtOnce([outage, last, other])),
+    sharing.filter((other) => other.fromMs <= last.fromMs && isCut([outage, last, other])),
   );
   return choices.toSorted((a, b) => b.length - a.length)[0] ?? [];
 }

@@ -13,6 +13,8 @@ import { list } from "./words.ts";
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;
 const TLS_FAILURES = 3;
+/** Only the failures of this last period explain a cut that lasts. */
+const TLS_RECENT_MS = 60_000;
 /** For the fastest of the recent round trips. Load does not raise that one. */
 const SLOW_TRIP_MS = 20;
 /** For the mean of an episode, which load does raise. */
@@ -142,6 +144,13 @@ function coverHalf(parts: readonly Period[], whole: Period, slackMs: number = 0)
   return within.length > 0 && sharedMs + slackMs >= (whole.untilMs - whole.fromMs) / 2;
 }
 
+/** Returns the spells that explain the cut. While it lasts, its present cause counts, and afterward the one for most of it. */
+function explaining({ spells, period }: Cut, hasCause: (spell: Spell) => boolean): Spell[] {
+  const found = spells.filter((spell) => hasCause(spell) && spell.isOngoing === period.isOngoing);
+  // For example, the name of a pod is gone for a moment at each restart, which does not explain a long cut.
+  return period.isOngoing || coverHalf(found, period) ? found : [];
+}
+
 function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
   const { spells: run, period, extent, common, others } = cut;
   const lastedMs = period.untilMs - period.fromMs;
@@ -164,7 +173,7 @@ function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
     member === null
       ? `The link between ${list(ends)} ${was} down`
       : `${member} ${was} cut off from ${list(others)}`;
-  const rejected = run.filter(({ cause }) => cause === "rejecting");
+  const rejected = explaining(cut, ({ cause }) => cause === "rejecting");
   if (rejected.length > 0) {
     const told = rejected.find(({ reason }) => reason);
     const why = told ? ` ${told.peer} says of ${told.observer}: ${told.reason}.` : "";
@@ -186,11 +195,8 @@ function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
     return { ...fault, ...advice, kind: "down", member: peer, ends: [], severity, cause };
   }
   for (const [name, { what, remedy }] of Object.entries(LOOKUP_FAULTS)) {
-    const spells = run.filter(
-      ({ cause, isOngoing }) => cause === name && isOngoing === period.isOngoing,
-    );
-    // The name of a pod is gone for a moment at each restart, which does not explain a long cut.
-    if (period.isOngoing ? spells.length === 0 : !coverHalf(spells, period)) continue;
+    const spells = explaining(cut, ({ cause }) => cause === name);
+    if (spells.length === 0) continue;
     const [observers, peers] = [
       spells.map((spell) => spell.observer),
       spells.map((spell) => spell.peer),
@@ -217,21 +223,21 @@ function tlsFailures(evidence: Evidence): (ShownEvent & Period)[] {
 }
 
 /** A sentence about the rejected certificate. Empty if no member has recorded which it is, and null if TLS did not fail. */
-function tlsFailure(
-  { spells: run, period }: Cut,
-  member: string | null,
-  nearby: Nearby,
-): string | null {
-  const told = run.filter(({ reason }) => reason);
+function tlsFailure(cut: Cut, member: string | null, nearby: Nearby): string | null {
+  const told = explaining(cut, ({ cause, reason }) => cause !== "rejecting" && Boolean(reason));
   const spell = told.find(({ peer }) => peer === member) ?? told[0];
-  if (spell && coverHalf(told, period))
-    return `${spell.observer} rejects the certificate of ${spell.peer}: ${spell.reason}.`;
-  const links = new Set(run.map(linkOf));
+  if (spell) return `${spell.observer} rejects the certificate of ${spell.peer}: ${spell.reason}.`;
+  const links = new Set(cut.spells.map(linkOf));
+  const { fromMs, untilMs, isOngoing } = cut.period;
+  const period = {
+    ...cut.period,
+    fromMs: isOngoing ? Math.max(fromMs, untilMs - TLS_RECENT_MS) : fromMs,
+  };
   const failures = nearby.tlsFailures(period).filter((failure) => {
     if (!overlaps(failure, period, 0)) return false;
     // A link that worked during most of the failures was not cut by them.
     const down = nearby.unreachable(failure).filter((one) => links.has(linkOf(one)));
-    return period.isOngoing || coverHalf(down, failure, RECONNECT_MS);
+    return isOngoing || coverHalf(down, failure, RECONNECT_MS);
   });
   if (!coverHalf(failures, period)) return null;
   const named = failures.find(({ reason }) => reason);

@@ -42,6 +42,9 @@ function record({ link, from, until }: Outage): ShownEvent[] {
   return events;
 }
 
+const sharedSeconds = (...all: Outage[]): number =>
+  Math.min(...all.map(({ from }) => from)) - Math.max(...all.map(({ until }) => until));
+
 it("a member is reported as cut off only if it was, and whenever it lost its last link", () => {
   const property = fc.property(outages, (all) => {
     const { findings } = judge(evidence(all.flatMap(record)));
@@ -58,9 +61,7 @@ it("a member is reported as cut off only if it was, and whenever it lost its las
       );
       if (!was) assert.ok(!cuts.some(({ member }) => member === name), name);
       const wasForLong = own.some((a) =>
-        own.some(
-          (b) => a.link !== b.link && Math.min(a.from, b.from) - Math.max(a.until, b.until) >= 2,
-        ),
+        own.some((b) => a.link !== b.link && sharedSeconds(a, b) >= 2),
       );
       if (wasForLong && own.length === all.length)
         assert.ok(
@@ -73,6 +74,28 @@ it("a member is reported as cut off only if it was, and whenever it lost its las
         assert.equal(
           current.some(({ member }) => member === name),
           is,
+          name,
+        );
+    }
+  });
+  fc.assert(property, { numRuns: runs(500) });
+});
+
+it("a member that lost both links at about the same time is named, also if the third failed briefly with them", () => {
+  const time = fc.tuple(fc.nat(20), fc.integer({ min: 4, max: 20 }));
+  const property = fc.property(fc.tuple(time, time, time), (times) => {
+    const all = times.map(([until, length], at) => ({
+      link: LINKS[at],
+      from: until + length,
+      until,
+    }));
+    const { findings } = judge(evidence(all.flatMap(record)));
+    for (const name of NAMES) {
+      const own = all.filter(({ link }) => link.includes(name));
+      const isLong = own.every((one) => sharedSeconds(...own) > sharedSeconds(one) / 2);
+      if (isLong && sharedSeconds(...all) < sharedSeconds(...own) / 2)
+        assert.ok(
+          findings.some(({ member }) => member === name),
           name,
         );
     }

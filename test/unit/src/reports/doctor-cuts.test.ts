@@ -89,6 +89,13 @@ describe("a brief cut during a long one of another link", () => {
     ]);
   });
 
+  it("is told apart from a link that was down for more than twice as long", () => {
+    assert.deepEqual(told(down("ab", 8, 20), down("bc", 3, 25)).toSorted(), [
+      "warning: The network between a and b was cut for 8 s.",
+      `warning: b was cut off from a and c for 3 s, ${RUNNING}`,
+    ]);
+  });
+
   it("is not merged with a cut of the third link", () => {
     assert.deepEqual(told(down("ab", 100, 10), down("bc", 40, 30), down("ac", 5, 50)), [
       "warning: The network between a and b was cut for 100 s.",
@@ -150,6 +157,56 @@ describe("a member whose links fail one after the other", () => {
       ["ok"],
     );
   });
+});
+
+describe("a member that was cut off", () => {
+  it("is named although the third link failed just before it came back", () => {
+    assert.deepEqual(told(down("ab", 60, 20), down("bc", 60, 20), down("ac", 25)), [
+      "warning: The network between a and c has been cut for 25 s.",
+      `warning: b was cut off from a and c for 60 s, ${RUNNING}`,
+      "warning: The network between a, b, and c was cut for 5 s.",
+    ]);
+  });
+
+  it("is named, and so is the next one, if they overlap", () => {
+    assert.deepEqual(told(down("ab", 60, 70), down("bc", 120, 10), down("ac", 65, 10)), [
+      `warning: b was cut off from a and c for 60 s, ${RUNNING}`,
+      `warning: c was cut off from a and b for 65 s, ${RUNNING}`,
+      "warning: The network between a, b, and c was cut for 5 s.",
+    ]);
+  });
+});
+
+describe("a cut whose cause changes", () => {
+  const reason = "the certificate has expired";
+  const isolated = (seconds: number, ago: number, cause = "silent"): ShownEvent[] =>
+    ["ab", "bc"].flatMap((link) => down(link, seconds, ago, cause));
+  const CAUSES: Record<string, (seconds: number, ago: number) => ShownEvent[]> = {
+    [reason]: (...time) => isolated(...time).map((one) => ({ ...one, reason })),
+    "TLS failed": (...time) => [...isolated(...time), ...episode("a", REJECTED, ...time)],
+    "reject each other": (...time) =>
+      isolated(...time, "rejecting").map((one) => ({ ...one, reason: "another cluster" })),
+    "DNS did not answer": (...time) => isolated(...time, "dnsFailing"),
+  };
+
+  const cuts = (...events: ShownEvent[][]): string[] =>
+    told(...events).filter((line) => !line.includes("rejected 500 connections"));
+
+  for (const [words, caused] of Object.entries(CAUSES)) {
+    it(`has its present cause while it lasts: ${words}`, () => {
+      assert.match(cuts(isolated(500, 101), caused(100, 0)).join(), new RegExp(words));
+      assert.deepEqual(cuts(caused(500, 101), isolated(100, 0)), [
+        `problem: b has been cut off from a and c for 10 min, ${RUNNING}`,
+      ]);
+    });
+
+    it(`has its longest cause once it has ended: ${words}`, () => {
+      assert.match(cuts(caused(500, 111), isolated(100, 10)).join(), new RegExp(words));
+      assert.deepEqual(cuts(isolated(500, 111), caused(100, 10)), [
+        `warning: b was cut off from a and c for 10 min, ${RUNNING}`,
+      ]);
+    });
+  }
 });
 
 describe("the cut of one link", () => {
