@@ -215,8 +215,10 @@ function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
 
 function tlsFailures(evidence: Evidence): (ShownEvent & Period)[] {
   // Peers try again and again, unlike a port scanner.
-  const isOfPeer = ({ kind, cause, count }: ShownEvent): boolean =>
-    kind === "rejectedConnections" && cause === "peerTls" && count >= TLS_FAILURES;
+  const isOfPeer = ({ kind, cause, count, durationMs }: ShownEvent): boolean =>
+    kind === "rejectedConnections" &&
+    cause === "peerTls" &&
+    count >= Math.max(TLS_FAILURES, durationMs / RECONNECT_MS);
   return evidence.events
     .filter(isOfPeer)
     .map((event) => ({ ...event, ...periodOf(event, evidence) }));

@@ -192,6 +192,12 @@ describe("a cut whose cause changes", () => {
   const cuts = (...events: ShownEvent[][]): string[] =>
     told(...events).filter((line) => !line.includes("rejected 500 connections"));
 
+  it("is not blamed on a few handshakes of a port scanner", () => {
+    const scans = episode("a", REJECTED, 40, 10).map((one) => ({ ...one, count: 4 }));
+    const [first = ""] = told(isolated(500, 0), scans);
+    assert.equal(first, `problem: b has been cut off from a and c for 8 min, ${RUNNING}`);
+  });
+
   for (const [words, caused] of Object.entries(CAUSES)) {
     it(`has its present cause while it lasts: ${words}`, () => {
       assert.match(cuts(isolated(500, 101), caused(100, 0)).join(), new RegExp(words));
