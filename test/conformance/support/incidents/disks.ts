@@ -48,6 +48,22 @@ async function makeDiffer(scene: Scene, member: Member, key: string): Promise<vo
 
 export const DAMAGE: Series = series("damaged data", plain({}), [
   {
+    title: "a member with a damaged log was rebuilt",
+    alerts: ["MemberRebuilt"],
+    async stage(scene) {
+      const member = scene.cluster.member(2);
+      await putSome(scene);
+      await member.stop("SIGTERM");
+      damageLog(member);
+      await scene.restart(member, "--corruption-repair");
+      const said = {
+        cause: /damaged, and was rebuilt/,
+        remedy: /Replace the disk if it happens again/,
+      };
+      return { kind: "damaged", member: "m2", ...said, follow: null };
+    },
+  },
+  {
     title: "a member exits because its log is damaged",
     async stage(scene) {
       const member = scene.cluster.member(1);
@@ -67,21 +83,6 @@ export const DAMAGE: Series = series("damaged data", plain({}), [
         remedy: /last log line/,
         follow,
       };
-    },
-  },
-  {
-    title: "a member with a damaged log was rebuilt",
-    alerts: ["MemberRebuilt"],
-    async stage(scene) {
-      const member = scene.cluster.member(2);
-      await member.stop("SIGTERM");
-      damageLog(member);
-      await scene.restart(member, "--corruption-repair");
-      const said = {
-        cause: /damaged, and was rebuilt/,
-        remedy: /Replace the disk if it happens again/,
-      };
-      return { kind: "damaged", member: "m2", ...said, follow: null };
     },
   },
   {

@@ -2,6 +2,7 @@
 import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { assertDefined } from "../../../../src/base/assert.ts";
 import { mountSmall } from "../../../process/small-disk.ts";
 import { commandOf } from "../../../support/cluster.ts";
@@ -10,6 +11,20 @@ import { ControlGroup } from "../control-groups.ts";
 import { plain, prepare, type Series, series, type Setting, WAIT_MS } from "./scene.ts";
 
 export const PROCESSES: Series = series("processes that end or hang", plain({}), [
+  {
+    title: "the leader crashed, and its supervisor started it again",
+    async stage(scene) {
+      const [leader, ...followers] = await scene.roles();
+      await leader.stop("SIGKILL");
+      await scene.restart(leader);
+      // A harmless pause, as on a busy machine, must not displace the crash.
+      for (const member of followers) member.signal("SIGSTOP");
+      await sleep(350);
+      for (const member of followers) member.signal("SIGCONT");
+      const said = { cause: /killed or crashed/, effect: /took over from/, remedy: /previous log/ };
+      return { kind: "crashed", member: leader.name, ...said, follow: null };
+    },
+  },
   {
     title: "the leader is killed while a client renews a lease there",
     alerts: ["MembersDown", "LeasesLost"],
@@ -48,36 +63,6 @@ export const PROCESSES: Series = series("processes that end or hang", plain({}),
     },
   },
   {
-    title: "the leader was paused until another one took over",
-    alerts: ["HighNumberOfLeaderChanges"],
-    async stage(scene) {
-      const [leader, follower, other] = await scene.roles();
-      const client = scene.clientOf(follower, other);
-      leader.signal("SIGSTOP");
-      scene.cleanup.defer(() => leader.signal("SIGCONT"));
-      await until("another member leads", WAIT_MS, () =>
-        client.maintenance.leader().then(Boolean, () => false),
-      );
-      leader.signal("SIGCONT");
-      const said = {
-        cause: /paused or blocked/,
-        effect: /took over from/,
-        remedy: /what froze it/,
-      };
-      return { kind: "paused", member: leader.name, ...said, follow: null };
-    },
-  },
-  {
-    title: "the leader crashed, and its supervisor started it again",
-    async stage(scene) {
-      const [leader] = await scene.roles();
-      await leader.stop("SIGKILL");
-      await scene.restart(leader);
-      const said = { cause: /killed or crashed/, effect: /took over from/, remedy: /previous log/ };
-      return { kind: "crashed", member: leader.name, ...said, follow: null };
-    },
-  },
-  {
     title: "a member was added and never started",
     alerts: ["TargetsMissing"],
     async stage(scene) {
@@ -102,6 +87,29 @@ export const PROCESSES: Series = series("processes that end or hang", plain({}),
         remedy: /Start the missing members/,
         follow: () => Promise.all(lost.map((member) => scene.start(member))),
       };
+    },
+  },
+]);
+
+export const PAUSES: Series = series("a pause", plain({}), [
+  {
+    title: "the leader was paused until another one took over",
+    alerts: ["HighNumberOfLeaderChanges"],
+    async stage(scene) {
+      const [leader, follower, other] = await scene.roles();
+      const client = scene.clientOf(follower, other);
+      leader.signal("SIGSTOP");
+      scene.cleanup.defer(() => leader.signal("SIGCONT"));
+      await until("another member leads", WAIT_MS, () =>
+        client.maintenance.leader().then(Boolean, () => false),
+      );
+      leader.signal("SIGCONT");
+      const said = {
+        cause: /paused or blocked/,
+        effect: /took over from/,
+        remedy: /what froze it/,
+      };
+      return { kind: "paused", member: leader.name, ...said, follow: null };
     },
   },
 ]);

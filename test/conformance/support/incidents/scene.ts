@@ -53,8 +53,13 @@ export function series<Props>(
 ): Series {
   const play: Series["play"] = (parent, check) =>
     setting(parent, async (scene, props) => {
-      for (const { title, stage } of incidents)
-        await check(title, scene, async () => await stage(scene, props));
+      for (const [at, { title, stage }] of incidents.entries())
+        await check(title, scene, async () => {
+          const staged = await stage(scene, props);
+          // Past findings are listed oldest first, and a brief stall can extend an earlier incident beyond `--since`.
+          assert.ok(at === 0 || staged.follow !== null, "a past incident must begin its series");
+          return staged;
+        });
     });
   return { name, incidents, play };
 }

@@ -104,6 +104,23 @@ export const SICK_READS: Series = series("slow reads", sick(ON_DISK), [
 
 export const SICK_LINKS: Series = series("sick links", sick({}), [
   {
+    title: "a follower that had lost one link lost the other for a while",
+    async stage(scene, sickness) {
+      const [leader, follower, other] = await scene.roles();
+      const endLong = begin(scene, sickness, [follower], { kind: "cut", peer: other });
+      await sleep(20_000);
+      const client = scene.clientOf(follower);
+      const endBrief = begin(scene, sickness, [follower], { kind: "cut", peer: leader });
+      const stopWriting = scene.repeat(40, () => client.kv.put("k", "v"), 250);
+      await sleep(8_000);
+      endBrief();
+      endLong();
+      stopWriting();
+      const cause = /was cut off from m\d and m\d for 1?\d(\.\d)? s/;
+      return { ...CUT, member: follower.name, cause, effect: /calls failed/, follow: null };
+    },
+  },
+  {
     title: "a follower's peer traffic is 200 ms late",
     alerts: ["MemberCommunicationSlow"],
     stage: on(
@@ -145,23 +162,6 @@ export const SICK_LINKS: Series = series("sick links", sick({}), [
       const ends = [leader.name, follower.name].toSorted().join(" and ");
       const cause = new RegExp(`between ${ends} has been cut`);
       return { ...CUT, member: null, cause, effect: /m\d counts as impaired/, follow };
-    },
-  },
-  {
-    title: "a follower that had lost one link lost the other for a while",
-    async stage(scene, sickness) {
-      const [leader, follower, other] = await scene.roles();
-      const endLong = begin(scene, sickness, [follower], { kind: "cut", peer: other });
-      await sleep(20_000);
-      const client = scene.clientOf(follower);
-      const endBrief = begin(scene, sickness, [follower], { kind: "cut", peer: leader });
-      const stopWriting = scene.repeat(40, () => client.kv.put("k", "v"), 250);
-      await sleep(8_000);
-      endBrief();
-      endLong();
-      stopWriting();
-      const cause = /was cut off from m\d and m\d for 1?\d(\.\d)? s/;
-      return { ...CUT, member: follower.name, cause, effect: /calls failed/, follow: null };
     },
   },
   {

@@ -1,7 +1,7 @@
 /** All staged incidents. */
 import { CONNECTIONS, ETCD, FLOODS, READERS } from "./clients.ts";
 import { DAMAGE, FOUNDER, LOST_DISKS, ONLY_MEMBER } from "./disks.ts";
-import { MEMORY, PROCESSES, RESOURCES } from "./machines.ts";
+import { MEMORY, PAUSES, PROCESSES, RESOURCES } from "./machines.ts";
 import { CERTIFICATES, NAMES } from "./names-and-certificates.ts";
 import type { Series } from "./scene.ts";
 import { SICK_DISKS, SICK_LINKS, SICK_READS } from "./sick-members.ts";
@@ -13,7 +13,7 @@ import { STANDBYS, TAKEOVERS } from "./standbys.ts";
  */
 export const GROUPS: Readonly<Record<string, readonly Series[]>> = {
   "links and standbys": [SICK_LINKS, STANDBYS, TAKEOVERS, SICK_READS, NAMES, MEMORY, ONLY_MEMBER],
-  "disks and processes": [SICK_DISKS, PROCESSES, DAMAGE, LOST_DISKS, FOUNDER],
+  "disks and processes": [SICK_DISKS, PROCESSES, DAMAGE, LOST_DISKS, FOUNDER, PAUSES],
   "clients and resources": [READERS, FLOODS, CERTIFICATES, RESOURCES, CONNECTIONS, ETCD],
 };
 
