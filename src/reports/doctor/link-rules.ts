@@ -214,11 +214,12 @@ function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
 }
 
 function tlsFailures(evidence: Evidence): (ShownEvent & Period)[] {
-  // Peers try again and again, unlike a port scanner.
-  const isOfPeer = ({ kind, cause, count, durationMs }: ShownEvent): boolean =>
+  // A port scanner tries less often than a peer, and shows no certificate, so its failures have no reason.
+  const isOfPeer = ({ kind, cause, count, durationMs, reason }: ShownEvent): boolean =>
     kind === "rejectedConnections" &&
     cause === "peerTls" &&
-    count >= Math.max(TLS_FAILURES, durationMs / RECONNECT_MS);
+    count >= TLS_FAILURES &&
+    (reason !== "" || count >= durationMs / RECONNECT_MS);
   return evidence.events
     .filter(isOfPeer)
     .map((event) => ({ ...event, ...periodOf(event, evidence) }));

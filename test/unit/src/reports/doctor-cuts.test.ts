@@ -198,6 +198,13 @@ describe("a cut whose cause changes", () => {
     assert.equal(first, `problem: b has been cut off from a and c for 8 min, ${RUNNING}`);
   });
 
+  it("is blamed on a certificate whose rejections are rare because they wait for DNS", () => {
+    for (const ago of [0, 10]) {
+      const rare = episode("a", REJECTED, 100, ago).map((one) => ({ ...one, count: 15, reason }));
+      assert.match(told(down("ab", 100, ago), rare).join(), /because TLS failed.* has expired/);
+    }
+  });
+
   for (const [words, caused] of Object.entries(CAUSES)) {
     it(`has its present cause while it lasts: ${words}`, () => {
       assert.match(cuts(isolated(500, 101), caused(100, 0)).join(), new RegExp(words));
