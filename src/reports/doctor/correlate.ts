@@ -208,7 +208,7 @@ function lostQuorum(
         fault.member === name &&
         ABSENT.includes(fault.kind) &&
         (fault.severity !== null || fault.kind === "restarted") &&
-        overlaps(fault, middle, election.leaderlessMs / 4),
+        overlaps(absenceOf(fault, election), middle, election.leaderlessMs / 4),
     ),
   );
   if (away.length < 2 || voters.length - away.length >= needed) return null;
@@ -218,6 +218,13 @@ function lostQuorum(
   const remedy =
     "Take only one member away at a time, and put members in different failure domains.";
   return { ...period, kind: "noQuorum", member: null, severity: "problem", cause, remedy };
+}
+
+/** A member votes between its pauses. The shorter ones count only if they can have delayed the election by a timeout. */
+function absenceOf(fault: Fault, { leaderlessMs, timeoutMs }: Election): Period {
+  if (fault.pauses === undefined) return fault;
+  const { longest, othersMs } = fault.pauses;
+  return Math.min(othersMs, leaderlessMs) < timeoutMs ? longest : fault;
 }
 
 function unexplained({ former, cause: loss, untilMs, leaderlessMs }: Election): Fault {

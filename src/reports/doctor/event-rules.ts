@@ -164,7 +164,10 @@ function stall(event: ShownEvent, evidence: Indexed): Found {
       const cause = `${member} was paused or blocked ${howLong(event)}.`;
       // It answers, so a single pause is over.
       const isOngoing = event.count >= REPEATED_PAUSES && periodOf(event, evidence).isOngoing;
-      return { ...base, kind: "paused", isOngoing, cause };
+      const { totalMs, worstMs, worstUnixMs } = event;
+      const longest = { fromMs: worstUnixMs - worstMs, untilMs: worstUnixMs, isOngoing: false };
+      const pauses = { longest, othersMs: totalMs - worstMs };
+      return { ...base, kind: "paused", isOngoing, cause, pauses };
     }
     default: {
       const callers = during(evidence, member, "heavyCaller", periodOf(event, evidence));

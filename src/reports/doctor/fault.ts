@@ -26,6 +26,8 @@ export interface Fault extends Period {
   readonly weight?: number;
   /** Of an episode of waits: the longest one. */
   readonly worstMs?: number;
+  /** Of an episode of pauses: the longest one, and the total of the others, whose times are not recorded. */
+  readonly pauses?: { readonly longest: Period; readonly othersMs: number };
   /** It was seen just now, and may have begun long before `fromMs`. */
   readonly isUndated?: boolean;
   /** Whether another fault probably causes it. Without this, its kind decides. */
