@@ -14,6 +14,8 @@ const SLOW_MS = 20;
 const PROBES_IN_A_ROW = 3;
 /** For a peer that has not answered yet. The members of a cluster do not start at the same moment. */
 const FIRST_PROBES = 5;
+/** A reason outlasts so many probes without it, because an attempt can time out or go to another URL of the peer. */
+const REASON_PROBES = 10;
 
 export class PeerEvents {
   readonly #context: RecorderContext;
@@ -65,6 +67,7 @@ class Peer {
   #seen = { count: 0, sum: 0 };
   #answeredMs = performance.now();
   #missed = 0;
+  #missedWithoutReason = 0;
   #slow = 0;
 
   constructor(link: Link, record: EventRecord) {
@@ -96,6 +99,7 @@ class Peer {
   #onAnswer(ms: number): void {
     this.#answeredMs = performance.now();
     this.#missed = 0;
+    this.#missedWithoutReason = 0;
     this.unreachable.end();
     this.#roundTrips.push(ms);
     this.#slow = ms >= SLOW_MS ? this.#slow + 1 : 0;
@@ -112,9 +116,15 @@ class Peer {
     this.#slow = 0;
     const unanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
     const cause = refusal === "" ? unanswered : "rejecting";
-    const sinceMs = performance.now() - this.#answeredMs;
-    const episode = this.unreachable.holds({ kind: "peerUnreachable", cause, peer }, sinceMs);
     const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
+    const fields = { kind: "peerUnreachable", cause, peer, reason } as const;
+    let episode = this.unreachable.holds(fields, performance.now() - this.#answeredMs);
+    // A reason applies to its whole episode, so a long time without one needs an episode of its own.
+    if (this.#missedWithoutReason >= REASON_PROBES && (reason === "") !== (episode.reason === "")) {
+      this.unreachable.end();
+      episode = this.unreachable.holds(fields);
+    }
+    this.#missedWithoutReason = reason === "" ? this.#missedWithoutReason + 1 : 0;
     if (reason !== "") episode.reason = reason.slice(0, REASON_LENGTH_MAX);
   }
 }

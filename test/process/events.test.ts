@@ -9,7 +9,8 @@ import type { ShownEvent } from "../../src/reports/events-report.ts";
 import { readEvents } from "../../src/reports/events.ts";
 import { type Survey, surveyMembers } from "../../src/reports/members.ts";
 import { PATIENT } from "../released/programs.ts";
-import { commandOf, type Cluster, type Member } from "../support/cluster.ts";
+import { commandOf, Cluster, type Member } from "../support/cluster.ts";
+import { Pki } from "../support/tls.ts";
 import { succeed, until } from "../support/tools.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
 import { awaitLeader, withMembers } from "./support.ts";
@@ -191,5 +192,43 @@ describe("the members' events", () => {
       assert.match(file, /rita/);
       assert.doesNotMatch(file + printed, /secret/);
     });
+  });
+});
+
+it("a rejected certificate is the reason for an unreachable peer only while it is rejected", async () => {
+  const cluster = await Cluster.prepare({ product: "quorate", members: 2 });
+  await cluster.use(async ({ folder, initialCluster, members }) => {
+    const [observer, peer] = [cluster.member(0), cluster.member(1)];
+    const secure = (urls: string): string => urls.replaceAll("http:", "https:");
+    // Each member has a CA of its own.
+    for (const member of members)
+      member.start(secure(initialCluster), "new", [
+        ...new Pki(join(folder, `pki-${member.name}`)).flags.filter((flag) =>
+          flag.startsWith("--peer-"),
+        ),
+        `--listen-peer-urls=${secure(member.peerUrl)}`,
+        `--initial-advertise-peer-urls=${secure(member.peerUrl)}`,
+      ]);
+    await using client = new Client({ endpoints: [observer.endpoint] });
+    const awaitReasons = (last: string): Promise<void> =>
+      until(
+        `the last episodes are: ${last}`,
+        90_000,
+        async () => {
+          const { events } = await readEvents(client, {}).catch(() => ({ events: [] }));
+          return events
+            .filter(({ member, kind }) => member === observer.name && kind === "peerUnreachable")
+            .map(({ reason }) => (reason.includes("not a trusted CA") ? "certificate" : "silence"))
+            .join(", ")
+            .endsWith(last);
+        },
+        500,
+      );
+
+    await awaitReasons("certificate");
+    peer.signal("SIGSTOP");
+    await awaitReasons("certificate, silence");
+    peer.signal("SIGCONT");
+    await awaitReasons("certificate, silence, certificate");
   });
 });
