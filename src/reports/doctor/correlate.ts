@@ -222,7 +222,8 @@ function lostQuorum(
 
 /** A member votes between its pauses. The shorter ones count only if they can have delayed the election by a timeout. */
 function absenceOf(fault: Fault, { leaderlessMs, timeoutMs }: Election): Period {
-  if (fault.pauses === undefined) return fault;
+  // If the clock was set during the episode, the longest pause can appear outside of it.
+  if (fault.pauses === undefined || !overlaps(fault.pauses.longest, fault, 0)) return fault;
   const { longest, othersMs } = fault.pauses;
   return Math.min(othersMs, leaderlessMs) < timeoutMs ? longest : fault;
 }

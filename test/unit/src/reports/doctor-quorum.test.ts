@@ -42,4 +42,10 @@ describe("a follower that was paused more than once", () => {
       assert.equal(first, "problem noQuorum -");
     }
   });
+
+  it("was away although its clock was set before the longest pause", () => {
+    const pauses = paused("c", [0, 350], [9, 5_000]);
+    const shifted = { ...pauses, worstUnixMs: pauses.worstUnixMs + 60_000 };
+    assert.equal(found([shifted, elected(4_200), crash])[0], "problem noQuorum -");
+  });
 });
