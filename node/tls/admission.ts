@@ -1,6 +1,7 @@
 /** The checks of a certificate that OpenSSL does not make: revocation, allowed names, and the address of a peer. */
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
+import { WRONG_SOURCE_ADDRESS } from "../../src/api/event-kinds.ts";
 import { withoutZone } from "../../src/base/urls.ts";
 import { plainAddress } from "../../src/grpc/peer.ts";
 import type { SecureSocket } from "../../src/grpc/tls.ts";
@@ -67,7 +68,7 @@ async function addressError(certificate: X509Certificate, address: string): Prom
   const bare = withoutZone(plainAddress(address));
   if (certificate.checkIP(bare) !== undefined) return null;
   if (names.hosts.length > 0 && (await comesFrom(bare, names.hosts))) return null;
-  return `its certificate is not valid for its source address ${bare}`;
+  return `${WRONG_SOURCE_ADDRESS} ${bare}`;
 }
 
 function alternativeNames(certificate: X509Certificate): { hosts: string[]; addresses: number } {

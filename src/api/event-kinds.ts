@@ -106,3 +106,6 @@ export type EventKind = keyof EventCauses;
 export type LeaderLoss = "leaderGone" | "leaderSilent" | "quorumLost" | "deposed" | "impaired";
 
 export type AlarmCause = "nospace" | "corrupt" | "freeze" | "other";
+
+/** Begins the `reason` of `rejectedConnections` if a peer's certificate does not name the address that it connects from. */
+export const WRONG_SOURCE_ADDRESS = "its certificate is not valid for its source address";

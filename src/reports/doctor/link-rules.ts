@@ -2,6 +2,7 @@
  * Faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So this leaves out the
  * links that a fault at either end explains, and blames the member that all remaining ones have in common.
  */
+import { WRONG_SOURCE_ADDRESS } from "../../api/event-kinds.ts";
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import { type Cut, CUT_MS, cutsOf, datedPeriod, endsOf, linkOf, type Spell } from "./cuts.ts";
@@ -214,12 +215,12 @@ function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
 }
 
 function tlsFailures(evidence: Evidence): (ShownEvent & Period)[] {
-  // A port scanner tries less often than a peer, and shows no certificate, so its failures have no reason.
+  // A peer tries more often than a port scanner or a monitor, unless the check of its address waits for DNS.
   const isOfPeer = ({ kind, cause, count, durationMs, reason }: ShownEvent): boolean =>
     kind === "rejectedConnections" &&
     cause === "peerTls" &&
     count >= TLS_FAILURES &&
-    (reason !== "" || count >= durationMs / RECONNECT_MS);
+    (reason.startsWith(WRONG_SOURCE_ADDRESS) || count >= durationMs / RECONNECT_MS);
   return evidence.events
     .filter(isOfPeer)
     .map((event) => ({ ...event, ...periodOf(event, evidence) }));

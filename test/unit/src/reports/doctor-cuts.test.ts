@@ -198,10 +198,21 @@ describe("a cut whose cause changes", () => {
     assert.equal(first, `problem: b has been cut off from a and c for 8 min, ${RUNNING}`);
   });
 
-  it("is blamed on a certificate whose rejections are rare because they wait for DNS", () => {
+  it("is blamed on rare rejections of a certificate only if they can have waited for DNS", () => {
     for (const ago of [0, 10]) {
-      const rare = episode("a", REJECTED, 100, ago).map((one) => ({ ...one, count: 15, reason }));
-      assert.match(told(down("ab", 100, ago), rare).join(), /because TLS failed.* has expired/);
+      const besideRare = (why: string): string => {
+        const rare = episode("a", REJECTED, 100, ago).map((one) => ({
+          ...one,
+          count: 15,
+          reason: why,
+        }));
+        return told(down("ab", 100, ago), rare).join();
+      };
+      assert.match(
+        besideRare("its certificate is not valid for its source address ::1"),
+        /because TLS failed.* source address/,
+      );
+      assert.match(besideRare(reason), /The network between a and b/);
     }
   });
 
