@@ -165,6 +165,7 @@ describe("transfer restore", { timeout: 600_000 }, () => {
         world.s3.environment,
       );
       assert.deepEqual([failure(refused), refused.code], ["VolumeInUse", 2]);
+      const marker = `${seed.dataDir}.restored`;
       let finished: Transferred | null = null;
       for (let afterMs = 200; finished === null; afterMs = Math.ceil(afterMs * 1.4)) {
         const run = startTransfer(args, world.s3.environment);
@@ -172,7 +173,11 @@ describe("transfer restore", { timeout: 600_000 }, () => {
         const ended = await run.done;
         clearTimeout(timer);
         if (ended.code !== null) finished = ended;
-        else assert.equal(ended.result, null, "a killed process writes no result");
+        else if (ended.result !== null) {
+          // The kill can arrive between the result and the exit. The restore must be complete by then.
+          const { phase, result } = JSON.parse(readFileSync(marker, "utf8"));
+          assert.deepEqual([phase, result], ["done", ended.result]);
+        }
       }
       const first = succeeded<RestoreResult>(finished);
       const again = succeeded<RestoreResult>(await transfer(args, world.s3.environment));
@@ -189,7 +194,6 @@ describe("transfer restore", { timeout: 600_000 }, () => {
         mkdirSync(work);
         renameSync(seed.dataDir, join(work, "data"));
         leave();
-        const marker = `${seed.dataDir}.restored`;
         writeFileSync(marker, readFileSync(marker, "utf8").replace('"done"', '"built"'));
         // The snapshot was fetched before, so the restore completes even if the store is gone.
         using refusing = await refusingEndpoint();
