@@ -247,6 +247,10 @@ describe("a directory that Quorate has created", () => {
 });
 
 describe("data that were restored into DIR/quorate, as release 743dfa22 advised", () => {
+  /** A member looks at etcd's files only once it serves, so that a failed start leaves etcd usable. */
+  const awaitLogged = (site: Site, pattern: RegExp): Promise<void> =>
+    until(`the member logs ${pattern}`, 120_000, () => pattern.test(site.log));
+
   it("are served, and etcd's older ones no longer, with a warning if etcd has run since", async () => {
     await using site = await copyOfOriginal();
     const inner = `--data-dir=${join(site.member.dataDir, "quorate")}`;
@@ -258,6 +262,7 @@ describe("data that were restored into DIR/quorate, as release 743dfa22 advised"
     );
     await site.start("quorate", inner);
     assert.equal(await etcdctl(site.member, "get", "kept"), "kept\nyes\n");
+    await awaitLogged(site, /"fence"/);
     assert.doesNotMatch(site.log, /etcd's files have changed/);
     const fence = /"fence":"(.*?)"/.exec(site.log)?.[1] ?? assert.fail(site.log);
     await site.member.stop("SIGTERM");
@@ -267,8 +272,8 @@ describe("data that were restored into DIR/quorate, as release 743dfa22 advised"
     await site.put("later", "yes");
     await site.member.stop("SIGTERM");
     await site.start("quorate", inner);
+    await awaitLogged(site, /may have accepted writes that this member lacks.*"fence"/s);
     await site.member.stop("SIGTERM");
-    assert.match(site.log, /may have accepted writes that this member lacks/);
     assert.equal(await site.tryStart("etcd"), false);
   });
 
@@ -279,10 +284,10 @@ describe("data that were restored into DIR/quorate, as release 743dfa22 advised"
     const inner = `--data-dir=${join(production.member.dataDir, "quorate")}`;
     await quorate("snapshot", "restore", backup, ...restoreFlags(site.member), inner);
     await site.start("quorate", inner);
+    await awaitLogged(site, /etcd is running/);
     await site.member.stop("SIGTERM");
     await production.member.stop("SIGTERM");
     assert.equal(await production.tryStart("etcd"), true);
-    assert.match(site.log, /etcd is running/);
   });
 
   it("leave etcd alone while they follow it", async () => {
