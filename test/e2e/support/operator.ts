@@ -37,29 +37,24 @@ export async function installOperator(...values: string[]): Promise<void> {
 
 /** Removes the operator and its definitions, however they were installed. */
 export async function uninstallOperator(): Promise<void> {
+  const { objects } = operatorObjects();
   if (await api.serves(QUORATE_CLUSTER)) {
-    // The namespace of an earlier test may still be terminating.
+    const kinds = objects.filter(isDefinition).map(({ metadata }) => metadata.name);
+    const list = ["get", kinds.join(","), "--all-namespaces", "--output=name"];
+    // The namespace of an earlier test may still be terminating, and the operator needs all definitions to remove finalizers.
     await until(
-      "no cluster is left that would go with its definition",
+      "no Quorate resource is left",
       120_000,
-      async () => {
-        const { items } = await api.list(QUORATE_CLUSTER, { namespace: null });
-        return items.length === 0;
-      },
+      async () => (await kubectl(list)) === "",
       500,
     );
   }
-  const { objects } = operatorObjects();
-  const remove = (items: readonly KubeObject[]): Promise<string> =>
-    kubectl(["delete", "--ignore-not-found", "--filename=-"], {
-      apiVersion: "v1",
-      kind: "List",
-      items,
-    });
-  // The definitions go first, while the operator still removes finalizers.
-  await remove(objects.filter(isDefinition));
   await helm("uninstall", RELEASE, "--namespace", OPERATOR_NAMESPACE, "--ignore-not-found");
-  await remove(objects);
+  await kubectl(["delete", "--ignore-not-found", "--filename=-"], {
+    apiVersion: "v1",
+    kind: "List",
+    items: objects,
+  });
 }
 
 export async function helm(...args: string[]): Promise<Finished> {
