@@ -2,6 +2,7 @@
 /** A member that needs entries which were removed from the log catches up by snapshot, while the others continue to serve. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Fields, MemberClient, hashes } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { recordTiming, timedSize } from "../support/timings.ts";
@@ -42,6 +43,26 @@ async function revisionOf(client: MemberClient): Promise<number> {
   }
 }
 
+/** The median of three periods, so that one stall cannot raise the latency that a catch-up is allowed. */
+async function steadyP99(writer: WriterProcess): Promise<number> {
+  await sleep(2000);
+  await writer.takeLatencies();
+  const periods: number[] = [];
+  while (periods.length < 3) {
+    await sleep(timedSize(3000));
+    periods.push(percentile(await writer.takeLatencies(), 0.99));
+  }
+  return percentile(periods, 0.5);
+}
+
+/**
+ * On a machine of its own, a receiver would not take CPUs from the serving members and the client while it starts and opens its
+ * snapshot. The lowest priority stands in for that machine. It applies from the next start to the end of the test.
+ */
+function lowerPriority(receiver: Member): void {
+  receiver.command = ["nice", "-n", "19", ...receiver.command];
+}
+
 /** Waits until `behind` has the revision that `ahead` has now. Returns the time and the p99 latency of puts meanwhile. */
 async function catchUp(
   writer: WriterProcess,
@@ -77,6 +98,7 @@ async function addLearner(cluster: Cluster): Promise<Member> {
     const { code } = await run([tool("etcdctl"), `--endpoints=${first?.endpoint}`, ...words]);
     return code === 0;
   });
+  lowerPriority(learner);
   cluster.join(learner);
   return learner;
 }
@@ -96,10 +118,8 @@ describe("catch-up", () => {
         valueBytes: 256,
         patienceMs: 15_000,
       });
-      await new Promise((resolve) => setTimeout(resolve, 2000));
-      await writer.takeLatencies();
-      await new Promise((resolve) => setTimeout(resolve, 5000));
-      const before = percentile(await writer.takeLatencies(), 0.99);
+      const before = await steadyP99(writer);
+      lowerPriority(third);
       cluster.restart(third);
       const returned = await catchUp(writer, first, third);
       const learner = await addLearner(cluster);

@@ -4,9 +4,11 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { Client, type ClientOptions } from "../../src/client/client.ts";
+import { Client } from "../../src/client/client.ts";
+import { lightPut } from "./light-put.ts";
 import { Writer, type WriterOptions } from "./writer.ts";
 
+type Target = { readonly endpoints: readonly string[]; readonly attemptTimeoutMs: number };
 type Endpoints = readonly { readonly endpoint: string }[];
 type Request = { readonly finishAt?: Endpoints };
 
@@ -14,10 +16,7 @@ export class WriterProcess implements Disposable {
   readonly #child: ChildProcess;
   readonly #exited: Promise<never>;
 
-  static async start(
-    client: ClientOptions,
-    options: Omit<WriterOptions, "put">,
-  ): Promise<WriterProcess> {
+  static async start(client: Target, options: Omit<WriterOptions, "put">): Promise<WriterProcess> {
     const execArgv = process.execArgv.filter((flag) => !flag.startsWith("--test"));
     const child = fork(import.meta.filename, [JSON.stringify([client, options])], {
       execArgv,
@@ -58,9 +57,10 @@ export class WriterProcess implements Disposable {
 }
 
 if (import.meta.main) {
-  const [settings, options] = JSON.parse(process.argv[2] ?? "") as [ClientOptions, WriterOptions];
+  const [settings, options] = JSON.parse(process.argv[2] ?? "") as [Target, WriterOptions];
   const client = new Client(settings);
-  const writer = await Writer.start(client, options);
+  const put = lightPut(settings.endpoints, settings.attemptTimeoutMs);
+  const writer = await Writer.start(client, { ...options, put });
   const reply = async ({ finishAt }: Request): Promise<void> => {
     if (finishAt !== undefined) await writer.finish(client, finishAt);
     process.send?.(writer.takeLatencies());
