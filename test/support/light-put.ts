@@ -1,13 +1,16 @@
-/** Puts over plain HTTP/2, for tests that time them. With grpc-js, the client takes more CPU than a member, and its delays hide theirs. */
+/**
+ * Puts over plain HTTP/2, for tests that time them. With grpc-js, the client takes more CPU than a member, and its delays hide
+ * those of the members.
+ */
 import assert from "node:assert/strict";
 import { type ClientHttp2Session, type IncomingHttpHeaders, connect } from "node:http2";
 import { decodePutResponse, encodePutRequest, putRequest } from "../../src/api/gen/kv.ts";
 import { codeOfStatus } from "../../src/api/api-errors.ts";
 import { isOutcomeUnknown } from "../../src/client/retry.ts";
+import { MESSAGE_PREFIX_BYTES } from "../../src/grpc/frame.ts";
+import { message } from "../unit/src/grpc/support/raw-client.ts";
 import type { WriterOptions } from "./writer.ts";
 
-/** A gRPC message begins with a flag for compression, and its length. */
-const PREFIX_BYTES = 5;
 const HEADERS = {
   ":method": "POST",
   ":path": "/etcdserverpb.KV/Put",
@@ -38,11 +41,9 @@ export function lightPut(
 
 function call(
   session: ClientHttp2Session,
-  message: Uint8Array,
+  request: Uint8Array,
   timeoutMs: number,
 ): Promise<Buffer> {
-  const body = Buffer.concat([Buffer.alloc(PREFIX_BYTES), message]);
-  body.writeUInt32BE(message.length, 1);
   return new Promise((resolve, reject) => {
     const stream = session.request(HEADERS);
     const timer = setTimeout(() => stream.destroy(new Error("the put timed out")), timeoutMs);
@@ -55,10 +56,11 @@ function call(
     stream.on("error", (error: Error) => reject(Object.assign(error, { outcomeUnknown: true })));
     stream.on("close", () => {
       clearTimeout(timer);
-      if (last["grpc-status"] === "0") resolve(Buffer.concat(chunks).subarray(PREFIX_BYTES));
+      if (last["grpc-status"] === "0")
+        resolve(Buffer.concat(chunks).subarray(MESSAGE_PREFIX_BYTES));
       else reject(errorOf(last));
     });
-    stream.end(body);
+    stream.end(message(request));
   });
 }
 
