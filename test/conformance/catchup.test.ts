@@ -152,4 +152,10 @@ async function promote(cluster: Cluster, learner: Member): Promise<void> {
     const { code } = await run([tool("etcdctl"), endpoint, "member", "promote", id]);
     return code === 0;
   });
+  // The learner applies its promotion later than the member that replied, and refuses most calls until then.
+  await until("the learner has applied its promotion", 20_000, async () => {
+    const words = [`--endpoints=${learner.endpoint}`, "endpoint", "status", "--write-out=fields"];
+    const status = await run([tool("etcdctl"), ...words]);
+    return status.stdout.includes('"IsLearner" : false');
+  });
 }
