@@ -87,6 +87,8 @@ export class MemoryLog implements RaftStorage {
     if (ready.snapshot !== null) {
       this.origin = ready.snapshot;
       this.entriesHeld = [];
+      // The installed snapshot replaces the store, so an older one can no longer be offered.
+      if (this.offered !== null) this.offered = ready.snapshot;
     }
     const first = ready.append[0];
     if (first !== undefined) {
