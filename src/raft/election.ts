@@ -154,7 +154,7 @@ function becomeCandidate(core: Core, kind: CandidateRole["kind"], isEarly: boole
 
 /**
  * Vote requests are sent only after this term and vote are durable; pre-vote requests are sent at once. So a member that wins has
- * a durable vote for itself, and no term can have two leaders.
+ * a durable vote for itself, and no term can have two leaders. A sole voter requests no votes: see `voteDurable`.
  */
 function requestVotes(
   core: Core,

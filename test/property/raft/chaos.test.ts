@@ -16,6 +16,11 @@ import { SEED } from "../../support/seed.ts";
 
 setVerifying(true);
 
+/** Whether a restart would leave the member unable to vote for another one in this term. */
+function hasDurableVote({ id: self, log: { hardState } }: Member, at: number): boolean {
+  return hardState.term > at || (hardState.term === at && hardState.vote === self);
+}
+
 class Cluster {
   readonly random: Random;
   readonly members: Member[] = [];
@@ -25,6 +30,8 @@ class Cluster {
   readonly checked: Map<Member, number> = new Map();
   /** By term: its leader. */
   readonly leaders: Map<number, bigint> = new Map();
+  /** By term: the commit index of its leader, and how many reads that member had answered. */
+  readonly atElection: Map<number, { commit: number; reads: number }> = new Map();
   /** By waiting read: the highest commit index of any member when the read arrived. */
   readonly reads: Map<number, number> = new Map();
   readonly readsSeen: Map<Member, number> = new Map();
@@ -96,6 +103,11 @@ class Cluster {
 
   collect(member: Member): void {
     for (const message of member.outbox.splice(0)) {
+      // A pre-vote that is requested or granted names a term that has not begun.
+      const isAhead =
+        message.kind === "preVote" || (message.kind === "preVoteReply" && !message.rejected);
+      if (this.leaders.get(message.term) === member.id && !isAhead)
+        assert.ok(hasDurableVote(member, message.term), `${message.kind} waits for the vote`);
       if (this.side.get(message.from) === this.side.get(message.to)) this.inFlight.push(message);
     }
   }
@@ -152,6 +164,10 @@ class Cluster {
   }
 
   crash(member: Member): void {
+    // A sole voter leads before its vote is durable. If the crash erases its vote, the term is free again. `collect` and
+    // `checkLeader` show that such a leader has sent, committed, and answered nothing.
+    for (const [at, leader] of this.leaders)
+      if (leader === member.id && !hasDurableVote(member, at)) this.leaders.delete(at);
     // The process forgets its reads.
     member.restart();
     this.readsSeen.set(member, member.reads.length);
@@ -169,12 +185,8 @@ class Cluster {
 
   check(): void {
     for (const member of this.members) {
-      const { role, term: at, commit, persisted, applied } = member.status;
-      if (role === "leader") {
-        const known = this.leaders.get(at) ?? member.id;
-        assert.equal(known, member.id, `term ${at} has one leader`);
-        this.leaders.set(at, member.id);
-      }
+      const { role, commit, persisted, applied } = member.status;
+      if (role === "leader") this.checkLeader(member);
       assert.ok(applied <= commit && applied <= persisted, "only what is durable is applied");
       for (let from = this.checked.get(member) ?? 0; from < member.history.length; from++) {
         this.checkApplied(member.history[from]);
@@ -193,6 +205,19 @@ class Cluster {
         assert.ok(this.reads.delete(request), `read ${request} is answered once`);
       }
     }
+  }
+
+  checkLeader(member: Member): void {
+    const { term: at, commit, membership } = member.status;
+    if (!this.leaders.has(at)) {
+      this.leaders.set(at, member.id);
+      this.atElection.set(at, { commit, reads: member.reads.length });
+    }
+    assert.equal(this.leaders.get(at), member.id, `term ${at} has one leader`);
+    if (hasDurableVote(member, at)) return;
+    assert.deepEqual(membership.voters, [member.id], "only a sole voter leads before its vote");
+    const now = { commit, reads: member.reads.length };
+    assert.deepEqual(now, this.atElection.get(at), "commits and reads wait for the vote");
   }
 
   checkApplied(entry: Entry | undefined): void {
