@@ -17,7 +17,7 @@ import { mountSmall } from "../process/small-disk.ts";
 import { assertUnchecked, doctor, isAbout, type Verdict } from "../support/doctor.ts";
 import { partOf } from "../support/parts.ts";
 import { until } from "../support/tools.ts";
-import { plain, type Scene, type Staged, WAIT_MS } from "./support/incidents/scene.ts";
+import { type Scene, STABLE, type Staged, WAIT_MS } from "./support/incidents/scene.ts";
 import { GROUPS } from "./support/incidents/table.ts";
 
 // The members get a network, a resolver, and disks that only this process sees.
@@ -116,9 +116,6 @@ async function checkHealthy(scene: Scene): Promise<void> {
   assert.match(verdict.findings[0]?.cause ?? "", /m0, m1, and m2 have the same data/);
 }
 
-/** Other tests may take the CPUs for so long that a default timeout would cause a real election. */
-const HEALTHY = plain({ flags: ["--election-timeout=5000"] });
-
 for (const [group, all] of partOf(Object.entries(GROUPS)))
   describe(`doctor names incidents of ${group}`, { concurrency: 3 }, () => {
     for (const { name, play } of all)
@@ -130,6 +127,6 @@ for (const [group, all] of partOf(Object.entries(GROUPS)))
   });
 
 // In the first job only.
-for (const setting of partOf([HEALTHY]))
+for (const setting of partOf([STABLE]))
   it("doctor says nothing of a healthy cluster that is idle, or busy on a loaded machine", () =>
     setting(parent, checkHealthy));

@@ -8,14 +8,16 @@ import { mountSmall } from "../../../process/small-disk.ts";
 import { commandOf } from "../../../support/cluster.ts";
 import { until } from "../../../support/tools.ts";
 import { ControlGroup } from "../control-groups.ts";
-import { plain, prepare, type Series, series, type Setting, WAIT_MS } from "./scene.ts";
+import { plain, prepare, type Series, series, type Setting, STABLE, WAIT_MS } from "./scene.ts";
 
-export const PROCESSES: Series = series("processes that end or hang", plain({}), [
+export const PROCESSES: Series = series("processes that end or hang", STABLE, [
   {
     title: "the leader crashed, and its supervisor started it again",
     async stage(scene) {
       const [leader, ...followers] = await scene.roles();
       await leader.stop("SIGKILL");
+      // A leader that returns quickly can be elected again.
+      await scene.awaitLeaderAmong(...followers);
       await scene.restart(leader);
       // A harmless pause, as on a busy machine, must not displace the crash.
       for (const member of followers) member.signal("SIGSTOP");
@@ -91,18 +93,15 @@ export const PROCESSES: Series = series("processes that end or hang", plain({}),
   },
 ]);
 
-export const PAUSES: Series = series("a pause", plain({}), [
+export const PAUSES: Series = series("a pause", STABLE, [
   {
     title: "the leader was paused until another one took over",
     alerts: ["HighNumberOfLeaderChanges"],
     async stage(scene) {
-      const [leader, follower, other] = await scene.roles();
-      const client = scene.clientOf(follower, other);
+      const [leader, ...followers] = await scene.roles();
       leader.signal("SIGSTOP");
       scene.cleanup.defer(() => leader.signal("SIGCONT"));
-      await until("another member leads", WAIT_MS, () =>
-        client.maintenance.leader().then(Boolean, () => false),
-      );
+      await scene.awaitLeaderAmong(...followers);
       leader.signal("SIGCONT");
       const said = {
         cause: /paused or blocked/,

@@ -134,15 +134,21 @@ export class Scene {
     }
   }
 
-  /** The leader, and then the others. */
-  async roles(): Promise<[leader: Member, follower: Member, other: Member]> {
-    const { members } = this.cluster;
+  /** Returns the leader's URL. All of these members must be running. */
+  async awaitLeaderAmong(...members: readonly Member[]): Promise<string> {
     const client = this.clientOf(...members);
     let leading = "";
     await until("a member leads", WAIT_MS, async () => {
       leading = await client.maintenance.leader().catch(() => "");
       return leading !== "";
     });
+    return leading;
+  }
+
+  /** The leader, and then the others. */
+  async roles(): Promise<[leader: Member, follower: Member, other: Member]> {
+    const { members } = this.cluster;
+    const leading = await this.awaitLeaderAmong(...members);
     const isLeader = ({ endpoint }: Member): number => Number(leading.endsWith(endpoint));
     const [leader, follower, other] = members.toSorted((a, b) => isLeader(b) - isLeader(a));
     assert.ok(leader && follower && other);
@@ -200,6 +206,9 @@ export function plain(options: Options): Setting<null> {
     });
   };
 }
+
+/** Other tests may take the CPUs for so long that the default timeout would cause an election that nobody staged. */
+export const STABLE: Setting<null> = plain({ flags: ["--election-timeout=5000"] });
 
 export function sick(options: Options): Setting<Sickness> {
   return (parent, body) => {
