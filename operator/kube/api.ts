@@ -1,4 +1,4 @@
-/** Interface to the Kubernetes API. `client.ts` implements it over HTTPS, `test/operator-model/fake-api` in memory. */
+/** Interface to the Kubernetes API. `client.ts` implements it over HTTPS, `test/model/operator/fake-api` in memory. */
 import type { Duplex } from "node:stream";
 
 /** A kind of object and its API path. `group` is "" for the core API. */

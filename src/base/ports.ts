@@ -1,4 +1,7 @@
-/** Interfaces to time, randomness and logging. `node/runtime` implements them for production, `test/simulation` with a seed. */
+/**
+ * Interfaces to time, randomness and logging. `node/runtime` implements them for production, `test/model/simulation` with
+ * a seed.
+ */
 
 /** Monotonic time. */
 export interface Clock {

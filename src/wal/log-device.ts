@@ -1,6 +1,6 @@
 /**
  * The disk as the WAL sees it. `node/storage/log-device.ts` implements it with a thread that writes to O_DSYNC descriptors,
- * `test/simulation/log-device.ts` in memory with simulated crashes.
+ * `test/model/simulation/log-device.ts` in memory with simulated crashes.
  */
 
 /** See `LogDevice.create`. */

@@ -20,4 +20,4 @@ it("no timing exceeds its limit", () => assertTimings(IS_LONG ? [] : ["process/c
 
 if (IS_LONG)
   it("an excessive client delays no other with network threads", () =>
-    assertTimings(["excess/*"], ["QUORATE_NETWORK_THREADS=2"]));
+    assertTimings(["process/excess/*"], ["QUORATE_NETWORK_THREADS=2"]));

@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { TIMINGS } from "../support/timings.ts";
 
 const known: readonly string[] = [...new Set(Object.values(TIMINGS).map(({ test }) => test))];
@@ -25,7 +25,7 @@ const options = [
   ...SHORT_PAUSES,
   "--test",
   "--test-concurrency=1",
-  "--test-reporter=./test/reporter.ts",
+  "--test-reporter=./test/support/runner/reporter.ts",
 ];
 const paths = tests.map((test) => `test/${test}.test.ts`);
 const QUORATE_COMMAND = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;

@@ -10,7 +10,7 @@ import {
   templateArguments,
 } from "../../operator/deploy/install-manifest.ts";
 import { RESOURCE_SCHEMAS } from "../../operator/api/schema/catalog.ts";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { refusalsOf } from "../support/openshift.ts";
 import { CHART, type Rendered, helm, objectsOf, render, renderRelease } from "./support/helm.ts";
 
@@ -86,8 +86,8 @@ describe("helm", () => {
     everything: [NO_CRDS, ...EVERYTHING],
   };
   for (const [name, values] of Object.entries(goldens)) {
-    it(`renders the same as test/fixtures/chart/${name}.yaml`, async () => {
-      const path = join(ROOT, "test/fixtures/chart", `${name}.yaml`);
+    it(`renders the same as test/support/fixtures/chart/${name}.yaml`, async () => {
+      const path = join(ROOT, "test/support/fixtures/chart", `${name}.yaml`);
       const rendered = await render(...values);
       if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(path, rendered);
       assert.equal(rendered, readFileSync(path, "utf8"));

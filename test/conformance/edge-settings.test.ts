@@ -26,7 +26,7 @@ describe("a setting at zero, empty or negative", () => {
         if (serves !== etcdServesWith(setting)) differing.push(setting.title);
       }
       if (IS_RECORDING) {
-        const file = new URL("../fixtures/etcd/edge-settings.json", import.meta.url);
+        const file = new URL("../support/fixtures/etcd/edge-settings.json", import.meta.url);
         writeFileSync(file, JSON.stringify(recording));
       }
       assert.deepEqual(differing, []);

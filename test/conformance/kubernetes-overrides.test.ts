@@ -18,7 +18,7 @@ import { refusedCertificate } from "../../operator/cluster/model/external-certif
 import type { Secret } from "../../operator/cluster/model/kube-types.ts";
 import { CLIENT_PORT, clusterNames } from "../../operator/cluster/model/names.ts";
 import { buildArguments } from "../../operator/cluster/objects/arguments.ts";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { Cluster } from "../support/cluster.ts";
 import { codeBlocks, sectionOf } from "../support/markdown.ts";
 import { Pki } from "../support/tls.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parse } from "yaml";
 import type { QuorateUser } from "../../operator/api/gen/types.ts";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { Cluster } from "../support/cluster.ts";
 import { codeBlocks, sectionOf } from "../support/markdown.ts";
 import { issue, Pki } from "../support/tls.ts";

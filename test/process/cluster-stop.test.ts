@@ -1,14 +1,14 @@
 // @needs root
-/** The process IDs that test/cluster records can outlive their processes, if a run is interrupted. */
+/** The process IDs that test/support/cluster records can outlive their processes, if a run is interrupted. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { succeed } from "../support/tools.ts";
 
-const SCRIPT = `. test/cluster/lib.sh
+const SCRIPT = `. test/support/cluster/lib.sh
   mount -t tmpfs tmpfs /run; ip netns add own
   start own program sleep 60; own=$!
   sleep 0.1; sleep 60 & other=$!

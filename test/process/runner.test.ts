@@ -4,19 +4,12 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { it } from "node:test";
-import { ROOT } from "../conventions/scan.ts";
-import { unmetNeeds } from "../runner/needs.ts";
-import { SHARES } from "../runner/plan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
+import { unmetNeeds } from "../support/runner/needs.ts";
+import { SHARES } from "../support/runner/plan.ts";
 import { run, succeed, until } from "../support/tools.ts";
 
-const COPIED = [
-  "runner",
-  "reporter.ts",
-  "time-limit.ts",
-  "selection.ts",
-  "conventions/scan.ts",
-  "support",
-];
+const COPIED = ["unit/conventions/scan.ts", "support"];
 const IMPORTS = `import { describe, it } from "node:test"; import { spawn } from "node:child_process"; import fs from "node:fs";`;
 
 function repositoryWith(context, tests) {
@@ -33,7 +26,7 @@ function repositoryWith(context, tests) {
     JSON.stringify({ type: "module", scripts: { build: "true", test: "true", check: "true" } }),
   );
   write("test/support/seed.ts", "");
-  write("test/runner/failed-seeds.tsv", "job\tseed\n");
+  write("test/support/runner/failed-seeds.tsv", "job\tseed\n");
   for (const [name, text] of Object.entries<string>(tests))
     write(`test/new/${name}.test.ts`, `${IMPORTS}\n${text}`);
   // With that variable, `node --test` would take itself for a test file.
@@ -44,7 +37,7 @@ function repositoryWith(context, tests) {
     "-u",
     "SEED",
     process.execPath,
-    "test/runner/main.ts",
+    "test/support/runner/main.ts",
   ];
   return {
     git: (...words) =>
@@ -108,7 +101,7 @@ it("the seed of a job that crashes is kept with the job's variables", async (con
   });
   await runner("--long", "test/new");
   assert.equal(
-    read("test/runner/failed-seeds.tsv"),
+    read("test/support/runner/failed-seeds.tsv"),
     "job\tseed\ntest/new/a.test.ts TEST_LONG=1 TEST_PART=1/1\t1\n",
   );
 });

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { type Finished, run, until } from "../support/tools.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "time-limit-"));
@@ -37,8 +37,8 @@ describe("a test file that runs out of time", () => {
       writeFileSync(join(folder, `${name}.test.js`), `${imports}\n${body}`);
     const options = [
       "--test-concurrency=4",
-      `--test-global-setup=${join(ROOT, "test/time-limit.ts")}`,
-      `--test-reporter=${join(ROOT, "test/reporter.ts")}`,
+      `--test-global-setup=${join(ROOT, "test/support/runner/time-limit.ts")}`,
+      `--test-reporter=${join(ROOT, "test/support/runner/reporter.ts")}`,
     ];
     // With that variable, the runner would take itself for a test file.
     const command = ["env", "-u", "NODE_TEST_CONTEXT", process.execPath, "--test", ...options];

@@ -25,7 +25,7 @@ import {
   type ReleasedBuild,
   unpackReleasedBuild,
 } from "../process/released-build.ts";
-import { anyCommand } from "../property/state-machine/commands.ts";
+import { anyCommand } from "../unit/property/state-machine/commands.ts";
 import { deadline } from "../support/deadline.ts";
 import { MemoryBackend } from "../support/memory-backend.ts";
 import { runs } from "../support/runs.ts";

@@ -6,7 +6,7 @@ import { PROTOCOL_MAX } from "../../node/peer/handshake.ts";
 import { releasesOf } from "../../src/base/releases.ts";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
-import { readTree } from "../conventions/scan.ts";
+import { readTree } from "../unit/conventions/scan.ts";
 
 /** Never edit an entry. Raise the minor version, and add one. */
 const RECORDED: Readonly<Record<string, readonly string[]>> = {

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { parseAllDocuments } from "yaml";
 import type { Journal } from "../../operator/cluster/model/journal.ts";
-import { Watches } from "../operator-model/fake-api/watches.ts";
-import { runSchedule } from "../operator-model/schedule.ts";
+import { Watches } from "../model/operator/fake-api/watches.ts";
+import { runSchedule } from "../model/operator/schedule.ts";
 import { invalidFields, type Resource } from "./validation.ts";
 
 const RUNS = 66;

@@ -2,7 +2,7 @@
 import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { recordCopies } from "./copies.ts";
 import { recordMembers } from "./members.ts";
 import { recordOperatorObjects } from "./operator-objects.ts";

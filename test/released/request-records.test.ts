@@ -9,7 +9,7 @@ import {
   QUORATE_TASK,
   VOLUME_SNAPSHOT,
 } from "../../operator/kube/resources.ts";
-import { MINUTE, settled } from "../operator-model/settled.ts";
+import { MINUTE, settled } from "../model/operator/settled.ts";
 import { jsonOf, releasesSince } from "./releases.ts";
 import { at, type RequestRecords, runBackup } from "./request-records.ts";
 

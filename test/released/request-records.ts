@@ -12,10 +12,10 @@ import {
   QUORATE_TASK,
   VOLUME_SNAPSHOT,
 } from "../../operator/kube/resources.ts";
-import { ModelAdmins } from "../operator-model/model-admin.ts";
-import { CLUSTER, type Sandbox } from "../operator-model/sandbox.ts";
-import { MINUTE, settled } from "../operator-model/settled.ts";
-import { NAMESPACE } from "../operator-model/world.ts";
+import { ModelAdmins } from "../model/operator/model-admin.ts";
+import { CLUSTER, type Sandbox } from "../model/operator/sandbox.ts";
+import { MINUTE, settled } from "../model/operator/settled.ts";
+import { NAMESPACE } from "../model/operator/world.ts";
 
 export interface RequestRecords {
   readonly task: QuorateTask;

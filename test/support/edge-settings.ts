@@ -122,5 +122,5 @@ function edgeSetting(source: Source, name: string, value: string): EdgeSetting {
 }
 
 function fixture(name: string): unknown {
-  return JSON.parse(readFileSync(new URL(`../fixtures/etcd/${name}`, import.meta.url), "utf8"));
+  return JSON.parse(readFileSync(new URL(`./fixtures/etcd/${name}`, import.meta.url), "utf8"));
 }

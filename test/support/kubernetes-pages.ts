@@ -1,7 +1,7 @@
 /** The pages with commands for Kubernetes, in reading order. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../conventions/scan.ts";
+import { ROOT } from "../unit/conventions/scan.ts";
 import { codeBlocks, sectionOf } from "./markdown.ts";
 
 /** A whole page, or one section of a page whose other commands are for machines. */
@@ -21,7 +21,7 @@ export const PAGES: readonly string[] = PARTS.flatMap(([page, section]) =>
   section === undefined ? [page] : [],
 );
 
-/** test/kubeadm types this one. */
+/** test/kubernetes/kubeadm types this one. */
 export const KUBEADM_PAGE = "docs/kubeadm.md";
 
 export const TEXT: string = PARTS.map(([page, section]) => {

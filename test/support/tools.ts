@@ -1,9 +1,9 @@
-/** Finds and runs programs that tests need, such as etcd, etcdctl and kubectl. `test/cluster/build` builds them. */
+/** Finds and runs programs that tests need, such as etcd, etcdctl and kubectl. `test/support/cluster/build` builds them. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
-import { assertDeclared } from "../runner/needs.ts";
+import { assertDeclared } from "./runner/needs.ts";
 import { killChildrenAtEnd } from "./children.ts";
 import { killTree } from "./process-tree.ts";
 
@@ -16,7 +16,7 @@ export function tool(name: string): string {
   assertDeclared(name);
   const folders = [join(CACHE, "bin"), ...(process.env["PATH"] ?? "").split(delimiter)];
   const found = folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
-  if (found === undefined) throw new Error(`${name} is missing: run test/cluster/build`);
+  if (found === undefined) throw new Error(`${name} is missing: run test/support/cluster/build`);
   return found;
 }
 

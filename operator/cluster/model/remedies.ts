@@ -1,6 +1,6 @@
 /**
  * Everything that the status and the events of a cluster advise a person to do. Messages take their advice from here, and
- * test/operator-model/remedies.test.ts follows each entry from its problem to a healthy cluster.
+ * test/model/operator/remedies.test.ts follows each entry from its problem to a healthy cluster.
  */
 import { CONTAINER } from "./names.ts";
 

@@ -14,10 +14,10 @@ import { systemTime } from "../../../src/process/time.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";
-import { contract } from "../../operator-model/contract/contract.ts";
-import { DEFINED } from "../../operator-model/contract/defaulting.ts";
-import { type Subject, configMap } from "../../operator-model/contract/subject.ts";
-import { WIDGETS, WIDGET_DEFINITION } from "../../operator-model/contract/widgets.ts";
+import { contract } from "../../model/operator/contract/contract.ts";
+import { DEFINED } from "../../model/operator/contract/defaulting.ts";
+import { type Subject, configMap } from "../../model/operator/contract/subject.ts";
+import { WIDGETS, WIDGET_DEFINITION } from "../../model/operator/contract/widgets.ts";
 
 const DEFINITIONS = {
   group: "apiextensions.k8s.io",

@@ -1,7 +1,7 @@
 // @needs control-plane
 /**
  * `npm run deploy` and `undeploy` with kubectl and a real API server, and stand-ins for the programs that build and load images.
- * No pod runs here: test/e2e/install.test.ts goes the whole way.
+ * No pod runs here: test/packaging/deploy.test.ts goes the whole way.
  */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { parse, stringify } from "yaml";
 import { buildTag } from "../../../operator/deploy/tag.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
 import { QUORATE_VERSION } from "../../../src/base/version.ts";
-import { ROOT } from "../../conventions/scan.ts";
+import { ROOT } from "../../unit/conventions/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { StandIns } from "../../support/stand-ins.ts";
 import { Running, succeed, tool, until } from "../../support/tools.ts";

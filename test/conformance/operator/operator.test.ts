@@ -14,7 +14,7 @@ import { silentLogger } from "../../../src/base/ports.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";
-import { configMap, present } from "../../operator-model/contract/subject.ts";
+import { configMap, present } from "../../model/operator/contract/subject.ts";
 import { recordTiming } from "../../support/timings.ts";
 import { OperatorProcess } from "./process.ts";
 

@@ -15,8 +15,8 @@ import { Prng } from "../../../src/base/prng.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { ControlPlane } from "../support/kubernetes.ts";
 import { until } from "../../support/tools.ts";
-import { configMap } from "../../operator-model/contract/subject.ts";
-import { WIDGETS, WIDGET_DEFINITION } from "../../operator-model/contract/widgets.ts";
+import { configMap } from "../../model/operator/contract/subject.ts";
+import { WIDGETS, WIDGET_DEFINITION } from "../../model/operator/contract/widgets.ts";
 import { SEED } from "../../support/seed.ts";
 
 const NAMESPACE = "default";

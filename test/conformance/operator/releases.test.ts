@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { ROOT } from "../../conventions/scan.ts";
+import { ROOT } from "../../unit/conventions/scan.ts";
 import { fileOf, RELEASES } from "../../released/releases.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { type Finished, run, tool } from "../../support/tools.ts";

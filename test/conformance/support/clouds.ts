@@ -1,7 +1,7 @@
 /**
- * Google Cloud Storage and Azure Blob Storage on this machine: fake-gcs-server and Azurite, built by `test/cluster/build gcs
- * azure`. Beside each runs what logs a pod in. All addresses and credentials are given, so that no library looks for those of a
- * real cloud.
+ * Google Cloud Storage and Azure Blob Storage on this machine: fake-gcs-server and Azurite, built by
+ * `test/support/cluster/build gcs azure`. Beside each runs what logs a pod in. All addresses and credentials are given, so that
+ * no library looks for those of a real cloud.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
-import { ROOT } from "../../conventions/scan.ts";
+import { ROOT } from "../../unit/conventions/scan.ts";
 import { Cluster, freePorts } from "../../support/cluster.ts";
 import { Running, run, succeed, until } from "../../support/tools.ts";
 import type { ApiServer } from "../operator/crd/server.ts";

@@ -1,4 +1,4 @@
-/** Starts an S3 server that stores objects in a directory: versitygw, built by `test/cluster/build s3`. */
+/** Starts an S3 server that stores objects in a directory: versitygw, built by `test/support/cluster/build s3`. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

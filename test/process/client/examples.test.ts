@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
-import { ROOT } from "../../conventions/scan.ts";
+import { ROOT } from "../../unit/conventions/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { Running, until } from "../../support/tools.ts";
 import { awaitLeader, QUICK } from "../support.ts";

@@ -1,9 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { readTree } from "../../conventions/scan.ts";
-import { jobsOf, QUICK_FOLDERS } from "../../runner/jobs.ts";
-import { NEAREST_SECONDS, planCommit, planShards, SHARES, shareOf } from "../../runner/plan.ts";
-import { readKeptSeeds, readRecords } from "../../runner/records.ts";
+import { readTree } from "../conventions/scan.ts";
+import { jobsOf, QUICK_FOLDERS } from "../../support/runner/jobs.ts";
+import {
+  NEAREST_SECONDS,
+  planCommit,
+  planShards,
+  SHARES,
+  shareOf,
+} from "../../support/runner/plan.ts";
+import { readKeptSeeds, readRecords } from "../../support/runner/records.ts";
 
 const PATH = "test/new-folder/a.test.ts";
 const jobsIn = (text, path = PATH) => jobsOf({ path, text }, []);
@@ -21,7 +27,8 @@ describe("the tests of this repository", () => {
       const heights = Array.from({ length: SHARES }, (_, at) => first + at);
       const ran = heights.flatMap((height) => planCommit(planned, shareOf(height), []));
       const paths = new Set(ran.map(({ path }) => path));
-      const isQuick = (path) => QUICK_FOLDERS.includes(path.split("/")[1]) && path.endsWith(".ts");
+      const isQuick = (path) =>
+        QUICK_FOLDERS.some((each) => path.startsWith(`test/${each}/`)) && path.endsWith(".ts");
       assert.deepEqual(
         files.map(({ path }) => path).filter((path) => !paths.has(path) && !isQuick(path)),
         [],
@@ -35,11 +42,11 @@ describe("the tests of this repository", () => {
 
   it("keep their shares when a file is added", () => {
     const records = new Map(planned.map((job) => [job.name, job]));
-    const later = planShards([...jobsIn("", "test/e2e/a.test.ts"), ...jobs], records);
+    const later = planShards([...jobsIn("", "test/kubernetes/a.test.ts"), ...jobs], records);
     const moved = later.filter(({ name, shard }) => records.get(name)?.shard !== shard);
     assert.deepEqual(
       moved.map(({ name }) => name),
-      ["test/e2e/a.test.ts"],
+      ["test/kubernetes/a.test.ts"],
     );
   });
 

@@ -1,25 +1,25 @@
 import assert from "node:assert/strict";
 import { dirname, relative } from "node:path";
 import { it } from "node:test";
-import { testsFor } from "../../selection.ts";
+import { testsFor } from "../../support/runner/selection.ts";
 
 const IMPORTS: Readonly<Record<string, readonly string[]>> = {
   "src/a/leaf.ts": [],
   "src/a/trunk.ts": ["src/a/leaf.ts"],
   "src/a/lonely.ts": [],
   "src/ab/user.ts": ["src/a/trunk.ts"],
-  "test/property/a/indirect.test.ts": ["src/ab/user.ts"],
+  "test/unit/property/a/indirect.test.ts": ["src/ab/user.ts"],
   "test/unit/src/a/unrelated.test.ts": [],
   "test/unit/src/ab/far.test.ts": ["src/ab/user.ts"],
-  "test/property/near.test.ts": ["src/a/trunk.ts"],
+  "test/unit/property/near.test.ts": ["src/a/trunk.ts"],
   "test/process/leaf.test.ts": [],
-  "test/e2e/leaf.test.ts": ["src/a/leaf.ts"],
+  "test/kubernetes/leaf.test.ts": ["src/a/leaf.ts"],
 };
 const FILES = Object.entries(IMPORTS).map(([path, imports]) => ({
   path,
   text: imports.map((each) => `import "./${relative(dirname(path), each)}";`).join("\n"),
 }));
-const LOADING = ["test/property/a/indirect.test.ts", "test/property/near.test.ts"];
+const LOADING = ["test/unit/property/a/indirect.test.ts", "test/unit/property/near.test.ts"];
 
 it("a source has its nearest tests, those of its folder that load it, and those named after it", () => {
   assert.deepEqual(testsFor("src/a/leaf.ts", FILES), [...LOADING, "test/process/leaf.test.ts"]);
@@ -38,7 +38,7 @@ it("a thread has the tests of the code that starts it, and a program those that 
 });
 
 it("a folder of tests stands for itself", () => {
-  assert.deepEqual(testsFor("test/e2e", FILES), ["test/e2e/leaf.test.ts"]);
+  assert.deepEqual(testsFor("test/kubernetes", FILES), ["test/kubernetes/leaf.test.ts"]);
 });
 
 it("a file that no test loads, or that does not exist, has no tests", () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { alignLogWithStore } from "../../../../node/boot/open-member.ts";
-import { LogDisk } from "../../../simulation/log-device.ts";
+import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { append, openOn, run, state } from "../../src/wal/harness.ts";
 
 describe("aligning the log with the store", () => {

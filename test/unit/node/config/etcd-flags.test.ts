@@ -9,7 +9,7 @@ import { readSettings, type Settings } from "../../../../node/config/sources.ts"
 
 /** The flags of etcd 3.5.21, 3.6.8 and 3.7.4, by the versions that have them, and the keys of their configuration files. */
 const { flags, keys } = JSON.parse(
-  readFileSync(new URL("../../../fixtures/etcd/flags.json", import.meta.url), "utf8"),
+  readFileSync(new URL("../../../support/fixtures/etcd/flags.json", import.meta.url), "utf8"),
 ) as { readonly flags: Readonly<Record<string, string[]>>; readonly keys: string[] };
 
 const SAMPLES: Readonly<Record<string, string>> = {

@@ -21,7 +21,7 @@ import {
   type Term,
 } from "../../../../src/raft/types.ts";
 import type { Wal } from "../../../../src/wal/wal.ts";
-import { LogDisk } from "../../../simulation/log-device.ts";
+import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { entryData, PREFIX, text } from "../../src/state-machine/fixture.ts";
 import { testScheduler } from "../../src/mvcc/fixture.ts";
 import { openOn } from "../../src/wal/harness.ts";

@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { Scrub } from "../../../../node/integrity/scrub.ts";
 import { MemberStats } from "../../../../node/stats/stats.ts";
 import { DataDir } from "../../../../node/storage/data-dir.ts";
-import { LogDisk } from "../../../simulation/log-device.ts";
+import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { MachineFixture } from "../../src/state-machine/fixture.ts";
 import { openOn } from "../../src/wal/harness.ts";
 

@@ -7,7 +7,7 @@ import { LogRetention } from "../../../../node/member/log-retention.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { putRequest } from "../../../../src/api/gen/kv.ts";
 import { until } from "../../../support/tools.ts";
-import { LogDisk } from "../../../simulation/log-device.ts";
+import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { entryData, MachineFixture, text } from "../../src/state-machine/fixture.ts";
 import { append, entry, openOn, SMALL_SEGMENT } from "../../src/wal/harness.ts";
 

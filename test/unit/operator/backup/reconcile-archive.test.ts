@@ -20,8 +20,8 @@ import { restoreTargetOf } from "../../../../src/backup/transfer/options.ts";
 import { observeArchive } from "../../../../operator/backup/observe-archive.ts";
 import { reconcileArchive } from "../../../../operator/backup/reconcile-archive.ts";
 import type { KubeObject } from "../../../../operator/kube/api.ts";
-import { Archives } from "../../../operator-model/archives.ts";
-import { strandPod } from "../../../operator-model/jobs.ts";
+import { Archives } from "../../../model/operator/archives.ts";
+import { strandPod } from "../../../model/operator/jobs.ts";
 import { BackupSandbox, at } from "./sandbox.ts";
 
 const HOUR = 3_600_000;

@@ -28,9 +28,9 @@ import {
 } from "../../../../src/backup/transfer/result.ts";
 import type { KubeObject, ObjectRef, Resource } from "../../../../operator/kube/api.ts";
 import { BackupMetrics } from "../../../../operator/backup-metrics.ts";
-import { FakeApi, type FakeClient } from "../../../operator-model/fake-api/fake-api.ts";
-import { customKind } from "../../../operator-model/fake-api/kinds.ts";
-import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { FakeApi, type FakeClient } from "../../../model/operator/fake-api/fake-api.ts";
+import { customKind } from "../../../model/operator/fake-api/kinds.ts";
+import { VirtualTime } from "../../../model/operator/virtual-time.ts";
 
 export const NAMESPACE = "data";
 export const IMAGE = {

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { KEY_DOCS } from "../../../../operator/api/labels.ts";
 import * as reasons from "../../../../operator/api/reasons.ts";
 import { REFERENCE, renderReference } from "../../../../operator/deploy/reference.ts";
-import { ROOT, readTree } from "../../../conventions/scan.ts";
+import { ROOT, readTree } from "../../conventions/scan.ts";
 
 const CODE = readTree(["operator"], /\.ts$/)
   .filter(({ path }) => !path.startsWith("operator/api/") || path.endsWith("/conditions.ts"))

@@ -4,10 +4,10 @@ import { CONFIG_MAP, EVENT } from "../../../../operator/kube/resources.ts";
 import type { KubeObject } from "../../../../operator/kube/api.ts";
 import { Events } from "../../../../operator/kube/events.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
-import { configMap } from "../../../operator-model/contract/subject.ts";
-import { FakeApi } from "../../../operator-model/fake-api/fake-api.ts";
-import { unreachable } from "../../../operator-model/fake-api/faults.ts";
-import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { configMap } from "../../../model/operator/contract/subject.ts";
+import { FakeApi } from "../../../model/operator/fake-api/fake-api.ts";
+import { unreachable } from "../../../model/operator/fake-api/faults.ts";
+import { VirtualTime } from "../../../model/operator/virtual-time.ts";
 
 type Event = KubeObject & {
   note: string;

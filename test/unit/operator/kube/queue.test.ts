@@ -8,7 +8,7 @@ import {
 } from "../../../../operator/kube/queue.ts";
 import { sleep } from "../../../../src/process/time.ts";
 import { Prng } from "../../../../src/base/prng.ts";
-import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { VirtualTime } from "../../../model/operator/virtual-time.ts";
 
 const DONE: ReconcileResult = { afterMs: null };
 

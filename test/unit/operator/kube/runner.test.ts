@@ -11,9 +11,9 @@ import {
 import { refOfKey } from "../../../../operator/kube/key.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
-import { configMap } from "../../../operator-model/contract/subject.ts";
-import { FakeApi, type FakeClient } from "../../../operator-model/fake-api/fake-api.ts";
-import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { configMap } from "../../../model/operator/contract/subject.ts";
+import { FakeApi, type FakeClient } from "../../../model/operator/fake-api/fake-api.ts";
+import { VirtualTime } from "../../../model/operator/virtual-time.ts";
 
 interface Stage {
   readonly time: VirtualTime;

@@ -10,7 +10,7 @@ import { Credentials } from "../../../../operator/kube/credentials.ts";
 import type { CallReport } from "../../../../operator/kube/transport.ts";
 import { systemTime } from "../../../../src/process/time.ts";
 import { Pki } from "../../../support/tls.ts";
-import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { VirtualTime } from "../../../model/operator/virtual-time.ts";
 
 export interface Asked {
   readonly method: string;

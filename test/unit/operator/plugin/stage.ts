@@ -11,8 +11,8 @@ import type { KubeObject, ObjectRef, Resource } from "../../../../operator/kube/
 import { readArguments } from "../../../../operator/plugin/arguments.ts";
 import { run } from "../../../../operator/plugin/run.ts";
 import { type Time, systemTime } from "../../../../src/process/time.ts";
-import { FakeApi, type FakeClient } from "../../../operator-model/fake-api/fake-api.ts";
-import { customKind } from "../../../operator-model/fake-api/kinds.ts";
+import { FakeApi, type FakeClient } from "../../../model/operator/fake-api/fake-api.ts";
+import { customKind } from "../../../model/operator/fake-api/kinds.ts";
 
 export const NAMESPACE = "data";
 const NOW: number = Date.parse("2026-05-04T03:02:01Z");

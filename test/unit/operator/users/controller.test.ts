@@ -6,9 +6,9 @@ import { QUORATE_CLUSTER, QUORATE_USER, apiVersion } from "../../../../operator/
 import { userController } from "../../../../operator/users/controller.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import { Prng } from "../../../../src/base/prng.ts";
-import { FakeApi } from "../../../operator-model/fake-api/fake-api.ts";
-import { customKind } from "../../../operator-model/fake-api/kinds.ts";
-import { VirtualTime } from "../../../operator-model/virtual-time.ts";
+import { FakeApi } from "../../../model/operator/fake-api/fake-api.ts";
+import { customKind } from "../../../model/operator/fake-api/kinds.ts";
+import { VirtualTime } from "../../../model/operator/virtual-time.ts";
 
 describe("the controller of users", () => {
   it("reconciles the users of a cluster whose certificates change, or that is deleted", async () => {

@@ -26,7 +26,7 @@ interface HashStep {
 
 /** Histories with the hashes of etcd 3.6.8, as `etcdctl endpoint hashkv` prints them. */
 const histories = JSON.parse(
-  readFileSync(new URL("../../../fixtures/hashkv/histories.json", import.meta.url), "utf8"),
+  readFileSync(new URL("../../../support/fixtures/hashkv/histories.json", import.meta.url), "utf8"),
 ) as readonly { readonly name: string; readonly steps: readonly Step[] }[];
 
 async function run(steps: readonly Step[]): Promise<number> {

@@ -7,8 +7,8 @@ import type { Entry, HardState, Index, MemberId, Term } from "../../../../src/ra
 import { EntryKind, makeEntry } from "../../../../src/raft/types.ts";
 import type { WalOptions, WalRecovery } from "../../../../src/wal/wal.ts";
 import { Wal } from "../../../../src/wal/wal.ts";
-import type { LogDisk, MemoryLogDeviceOptions } from "../../../simulation/log-device.ts";
-import { MemoryLogDevice } from "../../../simulation/log-device.ts";
+import type { LogDisk, MemoryLogDeviceOptions } from "../../../model/simulation/log-device.ts";
+import { MemoryLogDevice } from "../../../model/simulation/log-device.ts";
 
 export const METADATA: Uint8Array = new Uint8Array([1, 2, 3, 4, 5, 6, 7, 8]);
 export const SMALL_SEGMENT: number = 32 * 1024;

@@ -5,7 +5,7 @@ import { BLOCK, VOTE_FILE } from "../../../../src/wal/format.ts";
 import { verifyLog } from "../../../../src/wal/verify.ts";
 import { areVotesValid, certainVote } from "../../../../src/wal/vote.ts";
 import type { Wal } from "../../../../src/wal/wal.ts";
-import { LogDisk } from "../../../simulation/log-device.ts";
+import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { append, openOn, run, SMALL_SEGMENT, state } from "./harness.ts";
 
 const FIRST = "0000000000000001.wal";

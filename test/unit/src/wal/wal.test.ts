@@ -4,7 +4,7 @@ import { QuorateError } from "../../../../src/base/errors.ts";
 import type { Index } from "../../../../src/raft/types.ts";
 import { GROUP_BYTES_MAX } from "../../../../src/wal/queue.ts";
 import { EntryMemory } from "../../../../src/wal/reader.ts";
-import { LogDisk } from "../../../simulation/log-device.ts";
+import { LogDisk } from "../../../model/simulation/log-device.ts";
 import { deadline } from "../../../support/deadline.ts";
 import { append, contents, entry, openOn, reset, run, SMALL_SEGMENT, state } from "./harness.ts";
 

@@ -1,10 +1,10 @@
 /** Whether the sweep passes must not depend on the timing of background work. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Coverage } from "../../../sweep/coverage.ts";
-import type { Outcome } from "../../../sweep/job.ts";
-import { nameOf, parseCase, planCases, sitesOf } from "../../../sweep/plan.ts";
-import { type Call, parseTrace } from "../../../sweep/trace.ts";
+import { Coverage } from "../../../process/sweep/coverage.ts";
+import type { Outcome } from "../../../process/sweep/job.ts";
+import { nameOf, parseCase, planCases, sitesOf } from "../../../process/sweep/plan.ts";
+import { type Call, parseTrace } from "../../../process/sweep/trace.ts";
 
 const RENAME = parseCase("log-release:rename:rare:2:EIO");
 const { phase } = RENAME;

@@ -1,7 +1,7 @@
 /** The judge of the sweep rejects what a member must not do, and nothing else. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Found, Ledger } from "../../../sweep/ledger.ts";
+import { type Found, Ledger } from "../../../process/sweep/ledger.ts";
 
 function values(...keys: string[]): Map<string, Buffer> {
   return new Map(keys.map((key) => [key, Buffer.from(key)]));

@@ -7,8 +7,8 @@ import { followArguments, followVolumes } from "../../../../../operator/cluster/
 import type { KubeObject } from "../../../../../operator/kube/api.ts";
 import { QUORATE_CLUSTER, SECRET } from "../../../../../operator/kube/resources.ts";
 import { systemTime } from "../../../../../src/process/time.ts";
-import { FakeApi } from "../../../../operator-model/fake-api/fake-api.ts";
-import { customKind } from "../../../../operator-model/fake-api/kinds.ts";
+import { FakeApi } from "../../../../model/operator/fake-api/fake-api.ts";
+import { customKind } from "../../../../model/operator/fake-api/kinds.ts";
 
 const endpoints = ["https://10.0.0.5:2379", "https://10.0.0.6:2379"];
 

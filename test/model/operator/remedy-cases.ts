@@ -1,0 +1,445 @@
+/** For each remedy that the operator recommends: the problems that lead to it, and what a person who follows it does. */
+import type { QuorateClusterSpec } from "../../../operator/api/gen/types.ts";
+import type { REMEDIES } from "../../../operator/cluster/model/remedies.ts";
+import { RETRY_ANNOTATION } from "../../../operator/cluster/plan/rollout-rollback.ts";
+import {
+  CONFIG_MAP,
+  PERSISTENT_VOLUME_CLAIM,
+  POD,
+  QUORATE_CLUSTER,
+  QUORATE_TASK,
+  SERVICE,
+  STORAGE_CLASS,
+} from "../../../operator/kube/resources.ts";
+import { Company } from "./company.ts";
+import * as problems from "./problems.ts";
+import {
+  type Problem,
+  type Step,
+  at,
+  createAgain,
+  deleteDisks,
+  limited,
+  restartPods,
+  sizeOf,
+} from "./problems.ts";
+import { CLUSTER, type Sandbox } from "./sandbox.ts";
+import { MINUTE, lineageOf } from "./settled.ts";
+
+type Remedies = typeof REMEDIES;
+
+export interface Case<Name extends keyof Remedies = keyof Remedies> {
+  readonly problem: Problem;
+  /** The names that the advice must have. */
+  readonly about?: Parameters<Remedies[Name]>;
+  readonly follow: Step;
+  /** The remedy says that the data are given up. */
+  readonly losesData?: true;
+}
+
+const edit =
+  (spec: object): Step =>
+  (sandbox) =>
+    sandbox.edit(spec as QuorateClusterSpec);
+
+/** Changes the spec in steps, each when the one before is carried out. */
+const edits =
+  (...specs: readonly object[]): Step =>
+  async (sandbox) => {
+    for (const spec of specs) {
+      sandbox.edit(spec as QuorateClusterSpec);
+      await sandbox.time.until("carried out", 10 * MINUTE, () =>
+        sandbox.isSettled(sandbox.cluster.spec.replicas ?? 3),
+      );
+    }
+  };
+
+const replace =
+  (...members: readonly string[]): Step =>
+  async (sandbox) => {
+    for (const member of members) {
+      const name = `replace-${member}`;
+      sandbox.task(name, { replaceMember: { member } });
+      await sandbox.time.until(
+        name,
+        10 * MINUTE,
+        () => sandbox.taskStatus(name)?.phase === "Complete",
+      );
+    }
+  };
+
+const restore: Step = (sandbox) => {
+  problems.shelve(sandbox);
+  sandbox.task("restore", { restore: { from: problems.SHELVED, acknowledgeDataLoss: true } });
+};
+
+const recover =
+  (survivor: string): Step =>
+  (sandbox) =>
+    sandbox.task("recover", { recoverQuorum: { survivor, acknowledgeDataLoss: true } });
+
+/** Kubernetes does the same to the pods of a node that is deleted, or is out of service. */
+const forcePodDeletion: Step = ({ api }) =>
+  void api.store.delete(POD, at("kv-1"), { gracePeriodSeconds: 0 });
+
+const createClass =
+  (name: string): Step =>
+  ({ api }) => {
+    const made = { apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name } };
+    api.store.create(STORAGE_CLASS, made, "person");
+  };
+
+function setSizes({ world }: Sandbox, percent: number): void {
+  for (const id of world.sizes.keys()) world.sizes.set(id, percent);
+}
+
+const deleteJournal: Step = ({ api }) => void api.store.delete(CONFIG_MAP, at("kv-journal"));
+const putSecret: Step = (sandbox) => new Company().put(sandbox, "elsewhere");
+const followEtcd = edit({ follow: { cluster: null, etcd: { endpoints: problems.ENDPOINTS } } });
+
+export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, ...Case<Name>[]] } =
+  {
+    raiseMemory: [
+      { problem: problems.outOfMemory, follow: edit(limited("1Gi")) },
+      { problem: problems.manyKeys, follow: edit(limited("1Gi")) },
+    ],
+    raiseHeap: [
+      {
+        problem: { ...problems.manyKeys, spec: problems.heapOf(256) },
+        follow: edit(problems.heapOf(512)),
+      },
+    ],
+    shrinkKeys: [
+      { problem: problems.manyKeys, follow: ({ world }) => void (world.memoryBytes /= 2) },
+    ],
+    deleteKeys: [
+      {
+        problem: problems.full(),
+        follow: (sandbox) => {
+          setSizes(sandbox, 98);
+          sandbox.time.skip(50 * MINUTE);
+        },
+      },
+    ],
+    raiseVolumeSize: [{ problem: problems.full(), follow: edit(sizeOf("16Gi")) }],
+    raiseQuota: [
+      {
+        problem: problems.full({ server: { quotaBackend: "1Gi" } }),
+        follow: edit({ server: { quotaBackend: "2Gi" } }),
+      },
+    ],
+    repairAutomatically: [
+      {
+        problem: problems.full({ repair: { mode: "Manual" } }, 98),
+        follow: edit({ repair: { mode: "Automatic" } }),
+      },
+    ],
+    createStorageClass: [
+      { problem: problems.unknownClass, about: ["fast"], follow: createClass("fast") },
+    ],
+    createDefaultClass: [{ problem: problems.noDefaultClass, follow: createClass("standard") }],
+    applyWithAnotherClass: [
+      {
+        problem: problems.unknownClass,
+        follow: createAgain({ storage: { size: "8Gi", storageClassName: "standard" } }),
+      },
+    ],
+    taintNode: [{ problem: problems.deadNode, about: ["node-kv-1"], follow: forcePodDeletion }],
+    deleteNode: [{ problem: problems.deadNode, about: ["node-kv-1"], follow: forcePodDeletion }],
+    forcePodDeletion: [{ problem: problems.deadNode, about: ["kv-1"], follow: forcePodDeletion }],
+    replaceMember: [{ problem: problems.deadNode, about: ["kv", "kv-1"], follow: replace("kv-1") }],
+    removeFinalizer: [
+      {
+        problem: problems.keptPod,
+        follow: ({ api }) =>
+          void api.store.mergePatch(POD, at("kv-0"), { metadata: { finalizers: null } }, "person"),
+      },
+    ],
+    createAgain: [{ problem: problems.lostFirstDisk, follow: createAgain({ replicas: 3 }) }],
+    createFromAnotherSource: [
+      {
+        problem: problems.damagedSource,
+        follow: createAgain({ bootstrap: { restoreFrom: problems.SHELVED } }),
+      },
+    ],
+    createWithoutClaims: [
+      {
+        problem: problems.divergedStandby,
+        follow: createAgain(problems.STANDBY, "without claims"),
+        losesData: true,
+      },
+    ],
+    createFromVolumeSnapshot: [
+      {
+        problem: problems.volumeSnapshotInPlace,
+        follow: createAgain(
+          { bootstrap: { restoreFrom: problems.VOLUME_SNAPSHOT_SOURCE } },
+          "without claims",
+        ),
+      },
+    ],
+    restoreIntoNewCluster: [
+      {
+        problem: problems.edited({ version: "2.0.0" }),
+        follow: async (sandbox) => {
+          problems.shelve(sandbox);
+          await createAgain(
+            { version: "2.0.0", bootstrap: { restoreFrom: problems.SHELVED } },
+            "without claims",
+          )(sandbox);
+        },
+      },
+    ],
+    restoreBackup: [
+      { problem: problems.lostOnlyDisk, follow: restore },
+      { problem: problems.twoHistories, follow: restore },
+      { problem: problems.emptySurvivor, follow: restore },
+      { problem: problems.emptyCopy, follow: restore },
+    ],
+    deleteForeignClaims: [{ problem: problems.mixedDisks, follow: deleteDisks("kv-2") }],
+    deleteRetainedClaim: [{ problem: problems.retainedClaim, follow: deleteDisks("kv-1") }],
+    deleteForeignObject: [
+      {
+        problem: problems.foreignService,
+        follow: ({ api }) => void api.store.delete(SERVICE, at("kv-client")),
+      },
+    ],
+    restoreJournal: [{ problem: problems.editedJournal, follow: problems.undoJournalEdit }],
+    deleteJournal: [
+      {
+        problem: problems.editedJournal,
+        follow: deleteJournal,
+      },
+    ],
+    removeStranger: [
+      {
+        problem: problems.stranger,
+        follow: (sandbox) => {
+          const lineage = lineageOf(sandbox);
+          lineage.reseat(
+            lineage.seats.filter(({ learner }) => !learner),
+            sandbox.world.running(lineage),
+          );
+        },
+      },
+    ],
+    createReplaceTask: [
+      { problem: problems.lostDiskByHand, follow: replace("kv-1") },
+      { problem: problems.needlessRecovery, follow: replace("kv-1") },
+    ],
+    replaceWrongMembers: [{ problem: problems.twoHistories, follow: replace("kv-1") }],
+    addMembers: [
+      {
+        problem: problems.replacedOnlyVoter,
+        follow: async (sandbox) => {
+          await edits({ replicas: 3 })(sandbox);
+          await replace("kv-0")(sandbox);
+        },
+      },
+    ],
+    renameTask: [{ problem: problems.repeatedTask, follow: replace("kv-1") }],
+    allowRepeat: [
+      {
+        problem: problems.repeatedTask,
+        about: ["quorate.io/allow-repeat"],
+        follow: async (sandbox) => {
+          const annotations = { "quorate.io/allow-repeat": "true" };
+          sandbox.api.store.delete(QUORATE_TASK, at("first"));
+          sandbox.task("first", { replaceMember: { member: "kv-1" } }, { annotations });
+          const isDone = (): boolean => sandbox.taskStatus("first")?.phase === "Complete";
+          await sandbox.time.until("it has run again", 10 * MINUTE, isDone);
+        },
+      },
+    ],
+    addPassword: [
+      {
+        problem: problems.edited({ auth: { rootSecretRef: { name: "root" } } }),
+        follow: (sandbox) => new Company().put(sandbox, "root", { password: "secret" }),
+      },
+    ],
+    correctSpec: [
+      { problem: problems.brokenVersion, follow: edit({ version: "1.4.4" }) },
+      { problem: problems.brokenVersion, follow: edit({ version: "1.4.2" }) },
+    ],
+    retryRollout: [
+      {
+        problem: problems.brokenVersion,
+        about: [RETRY_ANNOTATION],
+        follow: ({ api, world }) => {
+          world.broken.clear();
+          const metadata = { annotations: { [RETRY_ANNOTATION]: "again" } };
+          api.store.mergePatch(QUORATE_CLUSTER, at(CLUSTER), { metadata }, "person");
+        },
+      },
+    ],
+    goToVersion: [
+      {
+        problem: problems.edited({ version: "1.6.0" }),
+        about: ["1.5"],
+        follow: edits({ version: "1.5.0" }, { version: "1.6.0" }),
+      },
+    ],
+    allowDowngrade: [
+      {
+        problem: problems.edited({ version: "1.3.0" }),
+        follow: (sandbox) => sandbox.task("down", { downgrade: { version: "1.3.0" } }),
+      },
+    ],
+    convertStores: [
+      {
+        problem: problems.returned("2"),
+        about: ["1"],
+        follow: async (sandbox) => {
+          sandbox.edit({ server: { extraArgs: { "store-format": "1" } } });
+          await sandbox.time.until(
+            "converted",
+            10 * MINUTE,
+            () => sandbox.cluster.status?.storeFormat === 1,
+          );
+          await edit({ server: { extraArgs: null } })(sandbox);
+        },
+      },
+    ],
+    removeFormatFlag: [
+      { problem: problems.returned("1"), follow: edit({ server: { extraArgs: null } }) },
+    ],
+    setVersion: [{ problem: problems.allowedDowngrade, follow: edit({ version: "1.3.0" }) }],
+    useLayout: [
+      {
+        problem: problems.edited({ layoutRevision: "v99" }),
+        about: ["v1"],
+        follow: edit({ layoutRevision: "v1" }),
+      },
+    ],
+    correctTimeZone: [
+      {
+        problem: problems.edited({ update: { timeZone: "Europe/Berln" } }),
+        follow: edit({ update: { timeZone: "Europe/Berlin" } }),
+      },
+    ],
+    restartPods: [
+      {
+        problem: problems.tlsByHand,
+        // The advice comes again for the second restart.
+        follow: async (sandbox) => {
+          for (let round = 0; round < 2; round++) await restartPods(sandbox);
+        },
+      },
+    ],
+    refusePlaintext: [
+      {
+        problem: problems.edited({ unsafe: { plaintext: false, acceptPlaintext: true } }),
+        about: ["https://kv-client.data.svc:2379"],
+        follow: edit({ unsafe: { acceptPlaintext: false } }),
+      },
+    ],
+    useOwnCa: [
+      {
+        problem: problems.publicPeerCertificate,
+        follow: (sandbox) => new Company().put(sandbox, "peers"),
+      },
+    ],
+    nameCaSecret: [
+      {
+        problem: problems.issuerWithoutCa,
+        about: ["client"],
+        follow: edit({
+          tls: { client: { issuer: { certManager: { caSecretRef: { name: "company-ca" } } } } },
+        }),
+      },
+    ],
+    removeRefusal: [{ problem: problems.refusedGrowth, follow: ({ api }) => api.faults.clear() }],
+    setSizeBack: [{ problem: problems.refusedGrowth, follow: edit(sizeOf("8Gi")) }],
+    setPossibleSize: [
+      { problem: problems.infeasibleGrowth, follow: edit(sizeOf("16Gi")) },
+      { problem: problems.infeasibleGrowth, follow: edit(sizeOf("8Gi")) },
+    ],
+    replaceForSize: [{ problem: problems.fixedVolumes, follow: replace("kv-0", "kv-1", "kv-2") }],
+    setAttributesClass: [
+      {
+        problem: problems.infeasibleAttributes,
+        follow: edit({ storage: { volumeAttributesClassName: "silver" } }),
+      },
+    ],
+    restartForVolumes: [
+      {
+        problem: problems.volumeInUse,
+        follow: async (sandbox) => {
+          const resized = { conditions: [], phase: "Bound", capacity: { storage: "16Gi" } };
+          await restartPods(sandbox);
+          // The kubelet grows the file system when it mounts the volume.
+          sandbox.api.setStatus(PERSISTENT_VOLUME_CLAIM, at("data-kv-0"), resized);
+        },
+      },
+    ],
+    followAnother: [
+      {
+        problem: problems.following({ cluster: { clusterRef: { name: CLUSTER } } }),
+        follow: followEtcd,
+      },
+    ],
+    createFollowed: [
+      {
+        problem: problems.following({ cluster: { clusterRef: { name: "main" } } }),
+        follow: problems.createMain,
+      },
+      { problem: problems.followingWithSecret(null), follow: putSecret },
+    ],
+    addSecretKeys: [
+      { problem: problems.followingWithSecret({ "tls.crt": "only this" }), follow: putSecret },
+    ],
+    correctFollow: [
+      {
+        problem: problems.wrongSource,
+        follow: edit({ follow: { etcd: { endpoints: ["http://10.1.0.2:2379"] } } }),
+      },
+    ],
+    demote: [
+      {
+        problem: problems.frozen,
+        follow: edit({ follow: { cluster: { endpoints: problems.ENDPOINTS } } }),
+      },
+    ],
+    growToThree: [
+      {
+        problem: problems.deletedClaimByHand(1),
+        follow: async (sandbox) => {
+          sandbox.edit({ replicas: 3 });
+          await sandbox.time.until("three", 10 * MINUTE, () => sandbox.world.isWhole(3));
+          await replace("kv-0")(sandbox);
+        },
+      },
+    ],
+    replaceEach: [{ problem: problems.deletedClaimByHand(3), follow: replace("kv-0") }],
+    recoverQuorum: [{ problem: problems.lostQuorum, about: ["kv-2"], follow: recover("kv-2") }],
+    recoverCommand: [
+      { problem: problems.keptMinority, about: ["kv", "data", "kv-0"], follow: recover("kv-0") },
+    ],
+    recoverWithAnother: [{ problem: problems.emptySurvivor, follow: recover("kv-2") }],
+    beginEmpty: [
+      {
+        problem: problems.emptyCopy,
+        about: ["kv-journal"],
+        follow: deleteJournal,
+        losesData: true,
+      },
+    ],
+    installGatewayApi: [
+      {
+        problem: problems.edited(problems.behindGateway("kv.example.com")),
+        follow: problems.installGatewayApi,
+      },
+    ],
+    addHostName: [
+      { problem: problems.routeByAddress, follow: edit(problems.behindGateway("kv.example.com")) },
+    ],
+    acceptChange: [
+      {
+        problem: problems.meddlingWebhook,
+        follow: edit({ clientService: { spec: { sessionAffinity: "None" } } }),
+      },
+    ],
+    exemptObject: [
+      { problem: problems.meddlingWebhook, follow: ({ api }) => void (api.faults.hook = () => {}) },
+    ],
+  };

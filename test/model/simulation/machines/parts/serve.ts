@@ -1,0 +1,35 @@
+/** Wraps `node/serve.ts`: the services of a simulated member also answer the calls of `calls.ts`. */
+import { machine } from "simulated:machine";
+import type { Config } from "../../../../../node/config/config.ts";
+import { HealthService } from "../../../../../node/rpc/health.ts";
+import { LocalCalls } from "../../../../../node/rpc/local-call.ts";
+import { buildPeerRouter } from "../../../../../node/rpc/peer-service.ts";
+import { buildRouter } from "../../../../../node/rpc/router.ts";
+import { StreamWatchdog } from "../../../../../node/rpc/stream-watchdog.ts";
+import {
+  type Running,
+  serve as serveMember,
+  type ServeOptions,
+} from "../../../../../node/serve.ts";
+import type { Router } from "../../../../../src/grpc/service.ts";
+import { serveCalls } from "../calls.ts";
+
+/** Small, since each member of each run creates some. */
+const SEGMENT_BYTES = 256 * 1024;
+
+export async function serve(options: ServeOptions): Promise<Running> {
+  const config: Config = { ...options.config, walSegmentBytes: SEGMENT_BYTES };
+  const running = await serveMember({ ...options, config });
+  const { member } = running;
+  const onError = (error: unknown): void => options.onFatal(error);
+  const answer = (urls: Config["listenClientUrls"], router: Router): void => {
+    const calls = new LocalCalls({ router, observer: null, onError });
+    for (const { port } of urls) serveCalls(machine, Number(port), calls);
+  };
+  answer(
+    config.listenClientUrls,
+    buildRouter(member, new StreamWatchdog(), onError, new HealthService()),
+  );
+  answer(config.listenPeerUrls, buildPeerRouter(member, member.snapshots.inbox, member.integrity));
+  return running;
+}

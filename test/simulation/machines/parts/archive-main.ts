@@ -1,9 +1,0 @@
-/** The program of a simulated archiver is the shipped one: `quorate archive`. */
-import { run } from "../../../../src/backup/archiver/commands.ts";
-import { runAsProcess } from "../../../../src/backup/program.ts";
-import { setVerifying } from "../../../../src/base/assert.ts";
-
-export async function main(args: readonly string[]): Promise<void> {
-  setVerifying(true);
-  await runAsProcess({ run }, args);
-}

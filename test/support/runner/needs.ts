@@ -1,0 +1,82 @@
+/** What a test file can ask for with `// @needs`. */
+import { spawnSync } from "node:child_process";
+import { isIn } from "./selection.ts";
+
+/**
+ * The groups of `test/support/cluster/build`, in the order in which they are built, with the programs that tests may then
+ * use.
+ */
+export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
+  etcd: ["etcd", "etcdctl", "etcdutl", "benchmark"],
+  "control-plane": ["kube-apiserver", "kube-controller-manager", "kubectl"],
+  helm: ["helm"],
+  nodes: [],
+  kubeadm: ["kubeadm"],
+  s3: ["versitygw"],
+  prometheus: ["prometheus", "promtool"],
+  judge: ["judge"],
+  kubeload: ["kubeload"],
+  python: ["python-clients"],
+  gcs: ["fake-gcs-server"],
+  azure: ["azurite-blob"],
+  h2spec: ["h2spec"],
+  otlp: ["otlp-receiver"],
+  "newest-node": ["newest-node"],
+  actionlint: ["actionlint"],
+  shells: ["zsh", "fish"],
+  browser: ["chromium"],
+};
+
+const HAS_ROOT = '[ "$(id -u)" = 0 ] && unshare --net --mount true';
+const HAS_NODES = `${HAS_ROOT} && command -v apt-get && [ -w /sys/fs/cgroup ]`;
+/** The other needs, each with a shell command that succeeds if this machine meets it. */
+const PROBES: Readonly<Record<string, string>> = {
+  /** Mounts and network namespaces. */
+  root: HAS_ROOT,
+  /** The three-node cluster of test/support/cluster, which one file uses at a time. */
+  kubernetes: HAS_NODES,
+  /** Machines of test/support/cluster, which the file starts itself. */
+  kubelets: HAS_NODES,
+  /** No other test runs at the same time. */
+  quiet: "true",
+};
+
+export const NEEDS: readonly string[] = [...Object.keys(PROBES), ...Object.keys(PROGRAMS)];
+
+/** What every file in a folder needs. */
+export const FOLDER_NEEDS: Readonly<Record<string, readonly string[]>> = {
+  conformance: ["etcd"],
+  kubernetes: ["kubernetes", "etcd", "control-plane", "helm", "nodes"],
+  "kubernetes/kubeadm": [],
+  "packaging/deploy.test.ts": ["kubernetes", "etcd", "control-plane", "helm", "nodes"],
+  "process/excess": ["quiet"],
+};
+
+/** The tests in these folders have a simulated clock, or only generous deadlines. */
+const PATIENT_FOLDERS = [
+  "model",
+  "process/sweep",
+  "unit/integration/operator/cluster",
+  "unit/integration/src/mvcc",
+  "unit/integration/src/state-machine",
+  "unit/property",
+];
+
+/** Whether the test passes with a small share of a processor. */
+export function isPatient({ path }: { readonly path: string }): boolean {
+  return PATIENT_FOLDERS.some((folder) => isIn(path, `test/${folder}`));
+}
+
+export function unmetNeeds(): string[] {
+  return Object.entries(PROBES)
+    .filter(([, probe]) => spawnSync("sh", ["-c", probe]).status !== 0)
+    .map(([need]) => need);
+}
+
+/** Without this check, a missing declaration would show only on a machine with an empty cache. */
+export function assertDeclared(program: string): void {
+  const declared = process.env["TEST_NEEDS"]?.split(",");
+  const group = Object.keys(PROGRAMS).find((name) => PROGRAMS[name]?.includes(program));
+  if (declared !== undefined && group !== undefined && !declared.includes(group))
+    throw new Error(`the test file uses ${program}: add ${group} to its line "// @needs"`);
+}

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { outdatedCopies } from "../../../node/dev/copy-version.ts";
+import { KNOWN_RELEASES } from "../../../src/base/releases.ts";
+import { QUORATE_VERSION } from "../../../src/base/version.ts";
+import { BUILD_INPUTS } from "../../../src/process/commit.ts";
+import { ROOT, readTree } from "./scan.ts";
+
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+
+it("all files have the version of package.json", () => {
+  assert.deepEqual([...outdatedCopies().keys()], [], "run `npm run generate`");
+  assert.ok(read("CHANGELOG.md").includes(`\n## ${QUORATE_VERSION}\n`));
+  assert.ok(read("docs/upgrade.md").includes(`"version": "${QUORATE_VERSION}"`));
+});
+
+it("the manual lists the formats of each release", () => {
+  const rows = read("docs/upgrade.md").matchAll(
+    /^\| (\d+\.\d+)\.0 (?:\((\w+)\) )?\|.* (\d+) \|.* (\d+) \|$/gm,
+  );
+  assert.deepEqual(
+    [...rows].map((row) => row.slice(1).join()),
+    KNOWN_RELEASES.map(({ series, commit, reads }) =>
+      [series, commit, reads.store, reads.protocol].join(),
+    ),
+  );
+});
+
+it("the manual names the releases that it means", () => {
+  const vague = /\b(?:first|earlier|older)\s+(?:Quorate\s+)?releases?\b/i;
+  const pages = readTree(["docs"], /\.md$/).filter(({ text }) => vague.test(text));
+  assert.deepEqual(
+    pages.map(({ path }) => path),
+    [],
+  );
+});
+
+it("the image's tag covers everything that the image is built from", () => {
+  assert.deepEqual(BUILD_INPUTS, [
+    "Dockerfile",
+    ...(read(".dockerignore").match(/(?<=^!).+/gm) ?? []),
+  ]);
+});

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { after, describe, it } from "node:test";
+import { Passwords } from "../../../../../node/auth/passwords.ts";
+
+const passwords = new Passwords(4);
+after(() => passwords.close());
+
+describe("Passwords", () => {
+  it("hashes have etcd's format, differ each time, and match only their password", async () => {
+    const [one, other] = await Promise.all([passwords.hash("secret"), passwords.hash("secret")]);
+    assert.match(one, /^\$2a\$04\$[./A-Za-z0-9]{53}$/);
+    assert.notEqual(one, other);
+    assert.equal(await passwords.matches("secret", one), true);
+    assert.equal(await passwords.matches("Secret", one), false);
+    assert.equal(await passwords.matches("", one), false);
+  });
+
+  it("hashes of other implementations can be checked", async () => {
+    // A vector of jBCrypt, for the password "abc".
+    const known = "$2a$06$If6bvum7DFjUnE9p2uDeDu0YHzrHM6tf.iqN8.yx.jNN1ILEf7h0i";
+    assert.equal(await passwords.matches("abc", known), true);
+    assert.equal(await passwords.matches("abd", known), false);
+    assert.equal(await passwords.matches("abc", "no hash"), false);
+    assert.equal(await passwords.matches("abc", ""), false);
+  });
+
+  it("without a hash no password matches, and the check takes as much processor time as with one", async () => {
+    const slow = new Passwords(9);
+    const hash = await slow.hash("secret");
+    const time = async (given: string | null): Promise<number> => {
+      const before = process.cpuUsage();
+      assert.equal(await slow.matches("wrong", given), false);
+      const { user, system } = process.cpuUsage(before);
+      return user + system;
+    };
+    await time(hash);
+    const times: number[] = [];
+    for (let at = 0; at < 5; at++) times.push((await time(null)) / (await time(hash)));
+    slow.close();
+    const median = times.toSorted((a, b) => a - b)[2] ?? 0;
+    assert.ok(median > 0.4 && median < 2.5, `${median} times as long`);
+  });
+
+  it("hashing does not block the event loop", async () => {
+    const slow = new Passwords(10);
+    let turns = 0;
+    const timer = setInterval(() => turns++, 1);
+    await slow.hash("secret");
+    clearInterval(timer);
+    slow.close();
+    assert.ok(turns >= 5, `${turns} turns`);
+  });
+
+  it("waiting requests fail when it is closed, and too many are rejected", async () => {
+    const closing = new Passwords(10);
+    const waiting = Array.from({ length: 1_100 }, () =>
+      closing.hash("x").then(
+        () => "done",
+        (error: Error) => error.message,
+      ),
+    );
+    await Promise.resolve();
+    closing.close();
+    const outcomes = await Promise.all(waiting);
+    const count = (text: string): number => outcomes.filter((each) => each === text).length;
+    assert.equal(count("etcdserver: too many requests"), 98);
+    assert.equal(count("etcdserver: server stopped"), 1_002);
+  });
+});

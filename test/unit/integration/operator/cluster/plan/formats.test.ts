@@ -1,0 +1,143 @@
+/** Upgrades and returns between releases whose formats the operator knows, and between builds of one version. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { findCondition } from "../../../../../../operator/api/conditions.ts";
+import type { QuorateClusterSpec } from "../../../../../../operator/api/gen/types.ts";
+import type { Pod } from "../../../../../../operator/cluster/model/kube-types.ts";
+import { POD } from "../../../../../../operator/kube/resources.ts";
+import { versionOf } from "../../../../../model/operator/pod-status.ts";
+import { Sandbox } from "../../../../../model/operator/sandbox.ts";
+import { MINUTE, settled } from "../../../../../model/operator/settled.ts";
+
+const [OLD, NEW] = [{ version: "0.1.0" }, { version: "0.2.0" }];
+
+const pods = ({ api }: Sandbox): Pod[] => api.store.all(POD) as Pod[];
+const tags = (sandbox: Sandbox): string => [...new Set(pods(sandbox).map(versionOf))].join();
+
+async function change(sandbox: Sandbox, spec: Partial<QuorateClusterSpec>): Promise<string> {
+  sandbox.edit(spec);
+  await sandbox.time.until("settled", 10 * MINUTE, () =>
+    sandbox.isSettled(sandbox.cluster.spec.replicas ?? 3),
+  );
+  return tags(sandbox);
+}
+
+async function assertRefused(
+  sandbox: Sandbox,
+  spec: Partial<QuorateClusterSpec>,
+  says: RegExp,
+): Promise<void> {
+  const uids = (): unknown => pods(sandbox).map(({ metadata }) => metadata.uid);
+  const before = uids();
+  sandbox.edit(spec);
+  await sandbox.time.run(2 * MINUTE);
+  assert.deepEqual(uids(), before, "no member has stopped");
+  assert.match(findCondition(sandbox.cluster.status?.conditions, "Stalled")?.message ?? "", says);
+}
+
+function convert({ world }: Sandbox): void {
+  for (const name of world.processes.keys()) world.releases.stores.set(name, 2);
+}
+
+describe("a failed upgrade from 0.1.0", () => {
+  for (const replicas of [1, 3])
+    it(`is rolled back in a cluster of ${replicas}, and the spec follows without a task`, () =>
+      settled(
+        1,
+        async (sandbox) => {
+          sandbox.world.broken.set(NEW.version, "it does not start");
+          sandbox.edit(NEW);
+          await sandbox.time.run(4 * MINUTE);
+          assert.notEqual(sandbox.journal?.failed, null);
+          assert.equal(tags(sandbox), OLD.version);
+          assert.ok(sandbox.world.isWhole(replicas));
+          assert.equal(await change(sandbox, OLD), OLD.version);
+        },
+        { ...OLD, replicas },
+      ));
+});
+
+describe("a return to 0.1.0", () => {
+  it("needs no task if the build reads format 2", () =>
+    settled(
+      2,
+      async (sandbox) => {
+        sandbox.world.releases.first = "743dfa22";
+        await change(sandbox, NEW);
+        convert(sandbox);
+        assert.equal(await change(sandbox, OLD), OLD.version);
+      },
+      OLD,
+    ));
+
+  it("is refused, even with a task, until the build can read stores and logs", () =>
+    settled(
+      3,
+      async (sandbox) => {
+        const { releases } = sandbox.world;
+        await change(sandbox, { ...NEW, image: { repository: "example.org/new" } });
+        releases.stores.set("kv-1", 2);
+        sandbox.task("down", { downgrade: OLD });
+        const back = { ...OLD, image: { repository: "example.org/quorate" } };
+        await assertRefused(sandbox, back, /cannot read store format 2, which kv-1 has/);
+        releases.stores.clear();
+        releases.protocol = 3;
+        await assertRefused(sandbox, back, /speaks peer protocol 2, but the log of kv-0/);
+        releases.protocol = 2;
+        assert.equal(await change(sandbox, back), OLD.version);
+      },
+      OLD,
+    ));
+
+  it("stops no member whose store was converted after the spec was accepted", () =>
+    settled(
+      4,
+      async (sandbox) => {
+        await change(sandbox, NEW);
+        sandbox.edit({ ...OLD, update: { strategy: "Manual" } });
+        await sandbox.time.run(MINUTE);
+        assert.equal(sandbox.journal?.pinned.version, OLD.version);
+        convert(sandbox);
+        await assertRefused(sandbox, { update: null } as never, /cannot read store format 2/);
+        assert.equal(await change(sandbox, NEW), NEW.version);
+      },
+      OLD,
+    ));
+
+  it("needs a task if the build is unknown, and only some builds read the data", () =>
+    settled(
+      5,
+      async (sandbox) => {
+        convert(sandbox);
+        await assertRefused(sandbox, OLD, /create a downgrade QuorateTask/);
+        sandbox.task("down", { downgrade: OLD });
+        assert.equal(await change(sandbox, OLD), OLD.version);
+      },
+      NEW,
+    ));
+});
+
+it("the operator's version means its build, which a cluster keeps under the next operator", async (test) => {
+  const [first, second] = ["0.2.0-aaaaaaaa", "0.2.0-bbbbbbbb-cccccccc"];
+  const sandbox = new Sandbox(6);
+  const reconciler = sandbox.reconciler();
+  const defaults = { ...reconciler.defaults, version: first };
+  sandbox.create({ ...OLD, replicas: 1 });
+  void sandbox.operate({ ...reconciler, defaults }, test.signal);
+  assert.equal(await change(sandbox, {}), OLD.version);
+  assert.equal(await change(sandbox, NEW), first);
+  assert.equal(sandbox.cluster.status?.targetVersion, sandbox.cluster.status?.version);
+
+  defaults.version = second;
+  assert.equal(await change(sandbox, { server: { electionTimeout: "2s" } }), first);
+  sandbox.world.broken.set(second, "it does not start");
+  sandbox.edit({ version: second });
+  await sandbox.time.run(4 * MINUTE);
+  assert.equal(await change(sandbox, NEW), first, "the spec is set back");
+  sandbox.world.broken.clear();
+  assert.equal(await change(sandbox, { version: second }), second);
+  assert.equal(
+    await change(sandbox, { ...NEW, image: { repository: "example.org/other" } }),
+    NEW.version,
+  );
+});

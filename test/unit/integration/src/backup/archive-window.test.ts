@@ -1,0 +1,147 @@
+/** What an archiver deletes. */
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { ArchiveStore } from "../../../../../src/backup/archiver/archive-store.ts";
+import { Bases } from "../../../../../src/backup/archiver/bases.ts";
+import { ClaimStore } from "../../../../../src/backup/claim.ts";
+import { StoreError } from "../../../../../src/backup/store.ts";
+import { StoredHistory } from "../../../../support/stored-archive.ts";
+import { scratch } from "../../../node/cli/offline/fixture.ts";
+import { MachineFixture } from "../../../src/state-machine/fixture.ts";
+
+const NOON = Date.UTC(2026, 11, 19, 12);
+const WEEK_SECONDS = 7 * 86_400;
+
+/** Fails to delete after `allowed` objects. */
+class RefusingStore extends ClaimStore {
+  allowed = Number.POSITIVE_INFINITY;
+
+  override async delete(...args: Parameters<ClaimStore["delete"]>): Promise<void> {
+    if (this.allowed-- <= 0) throw new StoreError("failed", "not now");
+    await super.delete(...args);
+  }
+}
+
+/** Like a bucket with a retention policy: it keeps what was written after `sinceMs`. */
+class RetainingStore extends ClaimStore {
+  sinceMs = 0;
+  refusals = 0;
+
+  override async delete(key: string): Promise<void> {
+    if (((await this.head(key))?.modifiedMs ?? 0) <= this.sinceMs) return await super.delete(key);
+    this.refusals++;
+    throw new StoreError("immutable", `${key} is retained`);
+  }
+}
+
+describe("the window of an archive", () => {
+  const folder = scratch();
+  const root = folder.path;
+  after(() => folder[Symbol.dispose]());
+
+  /** A snapshot every ten seconds, from `fromSeconds` after noon on. */
+  async function written(name: string, id: bigint, snapshots: number, fromSeconds = 0) {
+    const history = new StoredHistory(
+      root,
+      name,
+      await MachineFixture.open(),
+      NOON + fromSeconds * 1000,
+      id,
+    );
+    const bases: string[] = [];
+    for (let at = 0; at < snapshots; at++) {
+      history.write(10);
+      bases.push(await history.snapshot());
+    }
+    const left = (): number[] =>
+      bases.flatMap((base, at) => (existsSync(join(root, base)) ? [at] : []));
+    return { history, bases, left };
+  }
+
+  /** As the archiver of the cluster 5 does, with a window of 25 seconds. */
+  function clean(name: string, nowMs: number, store = new ClaimStore(root)): Promise<number> {
+    const bases = new Bases({
+      archive: new ArchiveStore(store, name),
+      cluster: name,
+      source: { endpoints: [], tlsDir: null, serverNames: [], passwordsFile: null, policy: "Any" },
+      everyMs: 10_000,
+      windowMs: 25_000,
+      signal: new AbortController().signal,
+      now: () => nowMs,
+      log: () => {},
+    });
+    return bases.clean("5");
+  }
+
+  it("begins with the last snapshot before it, whatever the archiver's clock says", async () => {
+    const { history, left } = await written("old", 5n, 6);
+    assert.equal(await clean("old", NOON), 0, "by this clock nothing is old");
+    // Two snapshots of two files each, and the two parts before the third.
+    assert.equal(await clean("old", history.nowMs + WEEK_SECONDS * 1000), 6);
+    assert.deepEqual(left(), [2, 3, 4, 5]);
+    assert.equal(await clean("old", history.nowMs), 0);
+  });
+
+  it("keeps as many snapshots as it holds, although all clocks have jumped ahead", async () => {
+    const { history, left } = await written("jump", 5n, 3);
+    history.idle(WEEK_SECONDS);
+    await history.snapshot();
+    await clean("jump", history.nowMs);
+    assert.deepEqual(left(), [1, 2]);
+  });
+
+  it("also moves while nothing is written", async () => {
+    const { history, left } = await written("idle", 5n, 1);
+    for (let at = 0; at < 6; at++) {
+      history.idle(10);
+      await history.snapshot();
+    }
+    await clean("idle", history.nowMs);
+    const count = (name: string): number => readdirSync(join(root, history.folder, name)).length;
+    assert.deepEqual([left(), count("base"), count("tail")], [[], 4, 3]);
+  });
+
+  it("does not begin with a snapshot that has decayed", async () => {
+    const { history, bases, left } = await written("rot", 5n, 6);
+    writeFileSync(join(root, bases[2] ?? "", "snapshot.db.gz"), "damaged");
+    await clean("rot", history.nowMs);
+    assert.deepEqual(left(), [1, 2, 3, 4, 5]);
+  });
+
+  it("leaves the history of another cluster that is being written, and the own one", async () => {
+    const own = await written("two", 5n, 9);
+    const other = await written("two", 6n, 7, 20);
+    await clean("two", own.history.nowMs);
+    assert.deepEqual([own.left(), other.left().length], [[5, 6, 7, 8], 7]);
+  });
+
+  it("keeps an earlier cluster while it is needed, and then deletes it in spite of failures", async () => {
+    const earlier = await written("line", 4n, 2);
+    const { history } = await written("line", 5n, 2, 20);
+    await clean("line", history.nowMs);
+    assert.deepEqual(earlier.left(), [0, 1]);
+    for (let at = 0; at < 2; at++) {
+      history.write(10);
+      await history.snapshot();
+    }
+    const store = new RefusingStore(root);
+    store.allowed = 2;
+    await assert.rejects(clean("line", history.nowMs, store), /not now/);
+    await clean("line", history.nowMs);
+    const files = readdirSync(join(root, "line"), { recursive: true, withFileTypes: true });
+    const kept = files.filter((file) => file.isFile() && file.parentPath.includes("line/4"));
+    assert.deepEqual(kept, []);
+  });
+
+  it("deletes what a retention that is longer than the window has released, and waits for the rest", async () => {
+    const { history, left } = await written("locked", 5n, 9);
+    const store = new RetainingStore(root);
+    assert.equal(await clean("locked", history.nowMs, store), 0);
+    [store.sinceMs, store.refusals] = [NOON + 25_000, 0];
+    await clean("locked", history.nowMs, store);
+    const parts = readdirSync(join(root, history.folder, "log")).length;
+    assert.deepEqual([left(), parts, store.refusals], [[2, 3, 4, 5, 6, 7, 8], 7, 2]);
+  });
+});
