@@ -1,6 +1,6 @@
 # Generated from charts/quorate-operator by `npm run generate`.
 # No image is published under the default name: replace it in both places, as docs/kubernetes.md shows.
-# Checksum of the templates: 2aa89c95fde7ecdc
+# Checksum of the templates: 294d8836160d9243
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -16,7 +16,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   maxUnavailable: 1
   selector:
@@ -32,7 +32,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 automountServiceAccountToken: false
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -4009,7 +4009,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 rules:
   - apiGroups:
       - quorate.io
@@ -4261,7 +4261,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -4296,7 +4296,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups:
@@ -4320,7 +4320,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -4338,7 +4338,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 rules:
   - apiGroups:
       - coordination.k8s.io
@@ -4364,7 +4364,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -4382,7 +4382,7 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate-operator
     app.kubernetes.io/instance: quorate-operator
-    app.kubernetes.io/version: 0.2.0
+    app.kubernetes.io/version: 0.3.0
 spec:
   replicas: 2
   selector:
@@ -4407,7 +4407,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/quorate/quorate:0.2.0
+          image: ghcr.io/quorate/quorate:0.3.0
           imagePullPolicy: IfNotPresent
           command:
             - quorate-operator
@@ -4427,7 +4427,7 @@ spec:
                 fieldRef:
                   fieldPath: metadata.namespace
             - name: OPERATOR_IMAGE
-              value: ghcr.io/quorate/quorate:0.2.0
+              value: ghcr.io/quorate/quorate:0.3.0
           ports:
             - name: metrics
               containerPort: 8080

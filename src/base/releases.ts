@@ -38,6 +38,7 @@ export const KNOWN_RELEASES: readonly Release[] = [
     writes: { store: 2, protocol: 3 },
   },
   { series: "0.2", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
+  { series: "0.3", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
 ];
 
 /** The releases that a program with this version may be, oldest first; none if it is newer than this one. */

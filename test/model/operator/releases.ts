@@ -1,6 +1,7 @@
 /** What members of the real releases report about their formats. Other versions in the model have none. */
 import type { Pod } from "../../../operator/cluster/model/kube-types.ts";
 import type { BootReport } from "../../../src/api/boot.ts";
+import { releasesOf } from "../../../src/base/releases.ts";
 import { versionInTag } from "../../../src/base/version.ts";
 
 export class Releases {
@@ -22,6 +23,6 @@ export class Releases {
     const version = versionInTag(report.version);
     if (version === "0.1.0") return this.first === "743dfa22" ? { ...rest, memory } : rest;
     const needs = { store: this.stores.get(report.name) ?? 1, protocol: this.protocol };
-    return { ...report, version, ...(version === "0.2.0" ? { needs } : {}) };
+    return { ...report, version, ...(releasesOf(version).length > 0 ? { needs } : {}) };
   }
 }
