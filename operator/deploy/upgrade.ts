@@ -1,6 +1,7 @@
 /** The commands that upgrade what `npm run deploy` does not change: members, and operators that were installed in another way. */
 import { join } from "node:path";
 import type { QuorateCluster } from "../api/gen/types.ts";
+import { majorMinorOf, skipsMinor } from "../cluster/plan/version-skew.ts";
 import { repositoryOf } from "../runtime/config.ts";
 import type { Image } from "./image.ts";
 import { CHART_PATH, DEFAULT_IMAGE, INSTALL_PATH, NAMESPACE } from "./install-manifest.ts";
@@ -59,23 +60,38 @@ function operatorCommands(
   ];
 }
 
-export function offerMemberUpgrades(kubectl: Kubectl, { name, repository, tag }: Image): void {
+export function offerMemberUpgrades(kubectl: Kubectl, image: Image): void {
   const clusters = kubectl.get<QuorateCluster>(["quorateclusters", "--all-namespaces"]);
-  const commands = clusters.flatMap(({ metadata, status }) => {
-    if (status?.image === undefined || status.image === name) return [];
+  for (const text of describeMemberUpgrades(kubectl, clusters, image)) say(text);
+}
+
+/** A cluster gets no command that the operator would refuse for skipping a minor version. */
+export function describeMemberUpgrades(
+  kubectl: Commands,
+  clusters: readonly QuorateCluster[],
+  { name, repository, tag }: Image,
+): string[] {
+  const commands: string[] = [];
+  const detours: string[] = [];
+  for (const { metadata, status } of clusters) {
+    if (status?.image === undefined || status.image === name) continue;
+    // Without a running member, the status has no version.
+    const version = status.version ?? status.image.slice(repositoryOf(status.image).length + 1);
+    if (skipsMinor(version, tag)) {
+      const [major, minor] = majorMinorOf(version);
+      detours.push(
+        `\nThe cluster ${metadata.namespace}/${metadata.name} runs ${version}, and keeps running. Its members cannot skip a minor version, so upgrade them to ${major}.${minor + 1} first (see docs/upgrade.md).`,
+      );
+      continue;
+    }
     const image = repositoryOf(status.image) === repository ? undefined : { repository };
     const patch = `--patch=${JSON.stringify({ spec: { version: tag, image } })}`;
-    return typed(
-      kubectl.command(["patch", "qc", metadata.name, "--type=merge", patch], metadata.namespace),
-    );
-  });
-  if (commands.length > 0)
-    say(
-      offer(
-        "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):",
-        commands,
-      ),
-    );
+    const words = ["patch", "qc", metadata.name, "--type=merge", patch];
+    commands.push(typed(kubectl.command(words, metadata.namespace)));
+  }
+  const purpose =
+    "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):";
+  return commands.length === 0 ? detours : [offer(purpose, commands), ...detours];
 }
 
 function offer(purpose: string, commands: readonly string[]): string {

@@ -1,8 +1,11 @@
 /** Creates the journal of a cluster, before anything else is written. */
+import { versionInTag } from "../../../src/base/version.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
 import { wantedTag } from "./image-tag.ts";
-import { acceptSpec } from "./spec-acceptance.ts";
+import { skipsMinor } from "./version-skew.ts";
+import { listOf } from "../objects/overlay.ts";
+import { acceptSpec, refuseVersion } from "./spec-acceptance.ts";
 import { type ObservedState, specOf } from "../model/observed-state.ts";
 import type { Journal, PinnedSettings } from "../model/journal.ts";
 import { type StatefulSet, isTerminating } from "../model/kube-types.ts";
@@ -29,14 +32,9 @@ export function planClusterCreation(observed: ObservedState): Action {
   if (size === 0) return { kind: "settled" };
   const unfinished = planUnfinishedCopy(observed);
   if (unfinished !== null) return unfinished;
-  const { accepted, pinned: settings } = acceptSpec(
-    spec,
-    generation,
-    initialSettings(observed),
-    null,
-  );
+  const { accepted, pinned: settings } = acceptFirstSpec(observed, generation);
   const volume = smallestVolume(observed.claims.values());
-  const source = { spec, pinned: settings };
+  const source = { spec: accepted.spec, pinned: settings };
   const pinned = withQuota(source, volume, templateQuota(observed.statefulSet));
   const priorClaims = [...observed.claims.values()].map(({ metadata }) => metadata.uid ?? "");
   const start = firstOperation(observed, priorClaims, size);
@@ -77,6 +75,42 @@ function planUnfinishedCopy({ claims }: ObservedState): Action | null {
       : { kind: "deleteClaim", name, uid, vacated: null };
   }
   return null;
+}
+
+/** After the loss of a journal, members keep their image unless the spec asks for another version, which must not skip a minor one. */
+function acceptFirstSpec(
+  observed: ObservedState,
+  generation: number,
+): Pick<Journal, "accepted" | "pinned"> {
+  const spec = specOf(observed.cluster);
+  const wanted = initialSettings(observed);
+  const running = runningImage(observed);
+  if (running === null) return acceptSpec(spec, generation, wanted, null);
+  const { repository, ...image } = spec.image;
+  const { version } = running;
+  if (spec.version !== undefined && skipsMinor(version, spec.version)) {
+    // The repository of a refused version may not have the current one.
+    const refusal = refuseVersion(version, wanted.version, null);
+    return acceptSpec({ ...spec, image }, generation, { ...wanted, ...running }, refusal);
+  }
+  const isKept = [undefined, version, versionInTag(version)].includes(spec.version);
+  const kept = repository === undefined ? running : { version };
+  return acceptSpec(spec, generation, isKept ? { ...wanted, ...kept } : wanted, null);
+}
+
+/** Null without a StatefulSet, or if `spec.podTemplate` names the image. */
+function runningImage({
+  cluster,
+  statefulSet,
+}: ObservedState): Pick<PinnedSettings, "repository" | "version"> | null {
+  const imageIn = (template: unknown): unknown => {
+    const { spec } = (template ?? {}) as { readonly spec?: { readonly containers?: unknown } };
+    return listOf(spec?.containers).find(({ name }) => name === CONTAINER)?.["image"];
+  };
+  if (imageIn(cluster.spec.podTemplate) !== undefined) return null;
+  const found = /^([^@]+):(\d+\.\d+\.[^:/]+)$/.exec(String(imageIn(statefulSet?.spec.template)));
+  const [, repository, version] = found ?? [];
+  return repository === undefined || version === undefined ? null : { repository, version };
 }
 
 function initialSettings(observed: ObservedState): PinnedSettings {

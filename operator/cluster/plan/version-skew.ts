@@ -13,6 +13,13 @@ export function minorOf(version: string): number {
   return majorMinorOf(version)[1];
 }
 
+/** Whether `to` is too new to follow `from` directly. */
+export function skipsMinor(from: string, to: string): boolean {
+  const [oldMajor, oldMinor] = majorMinorOf(from);
+  const [major, minor] = majorMinorOf(to);
+  return major === oldMajor && minor > oldMinor + 1;
+}
+
 /**
  * Why `wanted` cannot be accepted yet; null if it can. While a rollout is not complete, a disk may still be two minor versions
  * away from it.

@@ -3,7 +3,10 @@ import { it } from "node:test";
 import { imageIn } from "../../../../operator/deploy/image.ts";
 import { NAMESPACE } from "../../../../operator/deploy/install-manifest.ts";
 import { OPERATOR } from "../../../../operator/deploy/objects.ts";
-import { describeOperatorUpgrades } from "../../../../operator/deploy/upgrade.ts";
+import {
+  describeMemberUpgrades,
+  describeOperatorUpgrades,
+} from "../../../../operator/deploy/upgrade.ts";
 
 const IMAGE = imageIn("registry.example/quorate", "0.2.0-abc");
 const RELEASE = "meta.helm.sh/release-name";
@@ -44,5 +47,24 @@ it("the Helm release that was installed first is upgraded first", () => {
   assert.deepEqual(
     texts.map((text) => /helm upgrade (\w+)/.exec(text)?.[1]),
     ["owner", "later"],
+  );
+});
+
+it("a cluster that would skip a minor version is told the next one, and gets no command", () => {
+  const clusters = Object.entries({
+    near: { image: "registry.example/quorate:0.2.0-0a1b2c3d", version: "0.2.0" },
+    far: { image: "registry.example/quorate:0.1.0", version: "0.1.0" },
+    halfway: { image: "registry.example/quorate:0.2.0", version: "0.1.0" },
+    asleep: { image: "registry.example:5000/quorate:0.1.0" },
+  }).map(([name, status]) => ({ metadata: { namespace: "data", name }, status }));
+  const [commands, ...detours] = describeMemberUpgrades(
+    { name: "kind", command: (words) => ["kubectl", ...words] },
+    clusters,
+    imageIn("registry.example/quorate", "0.3.0-0a1b2c3d"),
+  );
+  assert.deepEqual(commands.match(/patch qc \w+/g), ["patch qc near"]);
+  assert.deepEqual(
+    detours.map((text) => /data\/(\w+) runs 0\.1\.0, .* to 0\.2 first/.exec(text)?.[1]),
+    ["far", "halfway", "asleep"],
   );
 });

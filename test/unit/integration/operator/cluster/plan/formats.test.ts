@@ -4,8 +4,9 @@ import { describe, it } from "node:test";
 import { findCondition } from "../../../../../../operator/api/conditions.ts";
 import type { QuorateClusterSpec } from "../../../../../../operator/api/gen/types.ts";
 import type { Pod } from "../../../../../../operator/cluster/model/kube-types.ts";
-import { POD } from "../../../../../../operator/kube/resources.ts";
+import { CONFIG_MAP, POD } from "../../../../../../operator/kube/resources.ts";
 import { versionOf } from "../../../../../model/operator/pod-status.ts";
+import { at } from "../../../../../model/operator/problems.ts";
 import { Sandbox } from "../../../../../model/operator/sandbox.ts";
 import { MINUTE, settled } from "../../../../../model/operator/settled.ts";
 
@@ -115,6 +116,75 @@ describe("a return to 0.1.0", () => {
       },
       NEW,
     ));
+});
+
+describe("the operator of 0.3.0", () => {
+  const [NEWEST, BUILD] = [{ version: "0.3.0" }, "0.3.0-aaaaaaaa"];
+  const SKIPS = /skips a minor version after 0\.1\.0: go to 0\.2 first/;
+
+  /** Its predecessor, which had another repository, has created the cluster. */
+  async function takeOver(
+    signal: AbortSignal,
+    version: string,
+    spec: Partial<QuorateClusterSpec>,
+  ): Promise<Sandbox> {
+    const sandbox = new Sandbox(7);
+    const reconciler = sandbox.reconciler();
+    const defaults = { ...reconciler.defaults, version };
+    sandbox.create(spec);
+    void sandbox.operate({ ...reconciler, defaults }, signal);
+    assert.equal(await change(sandbox, {}), version);
+    Object.assign(defaults, { version: BUILD, repository: "example.org/next" });
+    return sandbox;
+  }
+
+  for (const [tag, how, spec] of [
+    ["0.1.0", "with", OLD],
+    ["0.1.0", "without", {}],
+    ["0.2.0-bbbbbbbb", "with", NEW],
+    ["0.2.0-bbbbbbbb", "without", {}],
+  ] as const)
+    it(`restarts no member of ${tag} ${how} spec.version, even after the loss of the journal`, async (test) => {
+      const sandbox = await takeOver(test.signal, tag, spec);
+      const before = pods(sandbox).map(({ metadata }) => metadata.uid);
+      await sandbox.time.run(MINUTE);
+      sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
+      await sandbox.time.run(5 * MINUTE);
+      assert.ok(sandbox.isSettled(3));
+      assert.deepEqual(
+        pods(sandbox).map(({ metadata }) => metadata.uid),
+        before,
+      );
+    });
+
+  it("takes members of 0.1.0 through 0.2.0, in both directions", async (test) => {
+    const sandbox = await takeOver(test.signal, OLD.version, {});
+    const newest = { ...NEWEST, image: { repository: "example.org/next" } };
+    await assertRefused(sandbox, newest, SKIPS);
+    sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
+    await assertRefused(sandbox, {}, SKIPS);
+    const image = { repository: "example.org/quorate" };
+    assert.equal(await change(sandbox, { ...NEW, image }), NEW.version);
+    assert.equal(await change(sandbox, newest), BUILD);
+    await assertRefused(sandbox, { ...OLD, image }, /before 0\.3\.0-aaaaaaaa: go to 0\.2 first/);
+    assert.equal(await change(sandbox, { ...NEW, image }), NEW.version);
+    assert.equal(await change(sandbox, OLD), OLD.version);
+  });
+
+  it("rolls back a failed upgrade from 0.2.0, and returns from a good one without a task", async (test) => {
+    const old = { version: "0.2.0-bbbbbbbb" };
+    const sandbox = await takeOver(test.signal, old.version, {});
+    convert(sandbox);
+    sandbox.world.broken.set(BUILD, "it does not start");
+    sandbox.edit({ version: BUILD });
+    await sandbox.time.run(4 * MINUTE);
+    assert.ok(sandbox.world.isWhole(3));
+    assert.equal(tags(sandbox), old.version);
+    assert.equal(await change(sandbox, old), old.version);
+    sandbox.world.broken.clear();
+    assert.equal(await change(sandbox, { version: "0.3.0-cccccccc" }), "0.3.0-cccccccc");
+    assert.equal(await change(sandbox, old), old.version);
+  });
 });
 
 it("the operator's version means its build, which a cluster keeps under the next operator", async (test) => {
