@@ -11,7 +11,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, QUICK } from "../process/support.ts";
+import { awaitLeader, STABLE } from "../process/support.ts";
 import { Archiver, currentMoment, type Moment } from "../support/archiver.ts";
 import { S3Server } from "./support/s3.ts";
 import { s3Arguments } from "./support/transfer.ts";
@@ -33,7 +33,7 @@ describe("an archive in a bucket", { timeout: 240_000 + 15_000 * RESTORED }, () 
   before(async () => {
     [archiverPort = 0] = await freePorts(1);
     server = await S3Server.start();
-    cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
+    cluster = await Cluster.start({ product: "quorate", members: 3, flags: STABLE });
     const endpoints = cluster.members.map(({ endpoint }) => endpoint);
     client = new Client({ endpoints, timeoutMs: 60_000 });
     archive = new Archiver(cluster, s3Arguments(server.settings, join(cluster.folder, "ca.pem")));

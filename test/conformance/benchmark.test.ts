@@ -1,4 +1,3 @@
-// @needs quiet
 /** Runs each workload of etcd's own load generator. None may report an error. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

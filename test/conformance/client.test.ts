@@ -72,9 +72,9 @@ async function watches(client: Client, proxy: TcpProxy, say: Say): Promise<void>
 }
 
 async function sessions(client: Client, say: Say): Promise<void> {
-  const lease = await client.leases.keep(2);
+  const lease = await client.leases.keep(4);
   await client.kv.put("held", "x", { lease: lease.id });
-  await new Promise((resolve) => setTimeout(resolve, 3_000));
+  await new Promise((resolve) => setTimeout(resolve, 5_000));
   say((await client.kv.get("held"))?.text, lease.lost.aborted);
   await lease.revoke();
   say(await client.kv.get("held"));

@@ -1,4 +1,4 @@
-// @needs browser, quiet
+// @needs browser
 /** With a million keys, the console's pages count exactly and stay small. */
 import assert from "node:assert/strict";
 import { it } from "node:test";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { QUICK } from "../process/support.ts";
+import { STABLE } from "../process/support.ts";
 import { Cluster } from "../support/cluster.ts";
 import { assertUnchecked, awaitFinding, doctor, named } from "../support/doctor.ts";
 import { issue, Pki } from "../support/tls.ts";
@@ -75,7 +75,7 @@ describe("doctor on etcd", { timeout: 300_000 }, () => {
   const flags = (): string[] => [`--endpoints=${cluster.endpoints}`, ...pki.clientFlags];
 
   before(async () => {
-    const own = [...QUICK, `--quota-backend-bytes=${2 * MIB}`];
+    const own = [...STABLE, `--quota-backend-bytes=${2 * MIB}`];
     cluster = await Cluster.start({
       product: "etcd",
       members: 3,

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { MAIN } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import { contentOf, Site } from "./support/directories.ts";
 import { quorate } from "./support/migration.ts";
@@ -13,7 +14,7 @@ const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta
 function interrupted(site: Site, step: number, signal = "SIGKILL"): string[] {
   const preload = `--import=${pathOf("../support/step-kill-preload.ts")}`;
   const variable = `STEP_KILL=${step}:${site.folder}:${signal}`;
-  return ["env", variable, process.execPath, preload, pathOf("../../node/main.ts")];
+  return ["env", variable, process.execPath, preload, MAIN];
 }
 
 describe("an adoption", () => {

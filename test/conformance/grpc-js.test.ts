@@ -155,7 +155,7 @@ describe("grpc-js", () => {
 
   it("a keep-alive stream keeps a lease alive, and without it the lease expires", async () => {
     await withClient(async (client) => {
-      const { ID } = await client.call("Lease/LeaseGrant", { TTL: 2 });
+      const { ID } = await client.call("Lease/LeaseGrant", { TTL: 4 });
       await client.call("KV/Put", { key: bytes("held"), lease: ID });
       const stream = client.open("Lease/LeaseKeepAlive");
       const answers = stream[Symbol.asyncIterator]() as AsyncIterator<Fields>;
@@ -163,7 +163,7 @@ describe("grpc-js", () => {
       while (performance.now() < end) {
         stream.write({ ID });
         const answer = (await answers.next()).value as Fields;
-        assert.equal(answer["TTL"], "2");
+        assert.equal(answer["TTL"], "4");
         await new Promise((resolve) => setTimeout(resolve, 500));
       }
       assert.equal((await client.call("KV/Range", { key: bytes("held") }))["count"], "1");

@@ -6,9 +6,9 @@ import { readEndedLeases, readLeases } from "../../src/reports/leases.ts";
 import { readLocks } from "../../src/reports/locks.ts";
 import { readWatchers } from "../../src/reports/watchers.ts";
 import { signalTo } from "../process/client/support.ts";
-import { LeaseUsers, LOOPBACK, TTL } from "../process/lease-users.ts";
+import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "../process/lease-users.ts";
 import { unpackReleasedBuild } from "../process/released-build.ts";
-import { awaitLeader, QUICK } from "../process/support.ts";
+import { awaitLeader } from "../process/support.ts";
 import { Cluster, type ClusterOptions, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { Running, tool, until } from "../support/tools.ts";
@@ -18,7 +18,7 @@ async function withUsers(
   options: Omit<ClusterOptions, "flags">,
   body: (users: LeaseUsers) => Promise<void>,
 ): Promise<void> {
-  const users = new LeaseUsers(await Cluster.start({ ...options, flags: QUICK }));
+  const users = new LeaseUsers(await Cluster.start({ ...options, flags: SHORT_LEASES }));
   try {
     await body(users);
   } finally {
@@ -46,7 +46,7 @@ describe("holders", () => {
       admin.lock("door").catch(() => {});
       await until(
         "a waiter is listed",
-        10_000,
+        30_000,
         async () => (await readLocks(admin)).locks[0]?.waiterCount === 1,
       );
       const { locks, gaps } = await readLocks(admin);
@@ -104,7 +104,7 @@ describe("holders", () => {
       ) as [Running, Running];
       await until(
         "both hold their locks",
-        10_000,
+        30_000,
         async () => (await readLocks(users.admin)).locks.length === 2,
       );
       const ids = await users.admin.leases.list();
@@ -143,7 +143,7 @@ describe("holders", () => {
         const { id } = await users.keep(users.connect([follower]), "pinned");
         const request = { ids: [id], revisions: [], limit: 0 };
         const { endpoint } = await awaitLeader(users.cluster);
-        await until("the leader knows the holder", 10_000, async () => {
+        await until("the leader knows the holder", 30_000, async () => {
           const { leases } = await others.call(Holders.listLeases, request, "local", { endpoint });
           return (leases[0]?.renewedUnixMs ?? 0) > 0;
         });
@@ -170,7 +170,7 @@ describe("holders", () => {
       admin.watch({ from: "x", end: "z" });
       const stuck = etcdctl(users.cluster.member(0), "watch", "--prefix", "big/");
       try {
-        await until("both watch", 10_000, async () => (await readWatchers(admin)).total === 2);
+        await until("both watch", 30_000, async () => (await readWatchers(admin)).total === 2);
         stuck.child.kill("SIGSTOP");
         await until("one lags", 30_000, async () => {
           await admin.kv.put("big/key", Buffer.alloc(500_000));

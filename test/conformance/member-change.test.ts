@@ -11,7 +11,7 @@ import { withTwins } from "./support/twins.ts";
 async function answerOf(member: Member, name: string, request: Fields): Promise<string> {
   const client = new MemberClient(member.endpoint);
   try {
-    await client.call(`Cluster/${name}`, request, 10_000);
+    await client.call(`Cluster/${name}`, request);
     return "done";
   } catch (error) {
     return (error as ServiceError).details;

@@ -254,7 +254,7 @@ describe("metrics", () => {
     assert.ok(cluster !== undefined);
     await until(
       "every peer is active everywhere",
-      10_000,
+      30_000,
       async () => {
         const all = await Promise.all(cluster.members.map(({ clientUrl }) => scrape(clientUrl)));
         const active = all.map((of) => of.get("etcd_network_active_peers")?.samples ?? []);

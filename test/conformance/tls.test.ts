@@ -116,7 +116,7 @@ describe("a member with TLS", () => {
           issue(pki.authority, { commonName: "r", uses: ["client"] }),
         );
         pki.replace("crl", issueRevocationList(pki.authority, [revoked.serial], 2n, from, to));
-        await until("the refusal", 15_000, async () => (await get()).code !== 0);
+        await until("the refusal", 30_000, async () => (await get()).code !== 0);
         pki.client = revoked;
         await assert.rejects(pki.get(`${clientUrl}/health`));
         pki.client = healthy;
@@ -178,7 +178,7 @@ describe("three members under etcd's benchmark", () => {
         );
         const shown = async (serial: bigint): Promise<void> => {
           for (const { name, clientUrl } of cluster.members) {
-            await until(`${name} shows its new certificate`, 15_000, async () => {
+            await until(`${name} shows its new certificate`, 30_000, async () => {
               return (await pki.get(`${clientUrl}/version`)).serial === printed(serial);
             });
           }

@@ -204,7 +204,7 @@ describe("traces", () => {
           ({ resource, name }) =>
             resource["service.name"] === `rate-${rate}` && name.endsWith("Put"),
         );
-      await until("the spans have arrived", 10_000, () => own().length >= least);
+      await until("the spans have arrived", 30_000, () => own().length >= least);
       assert.ok(own().length <= most, `${own().length} calls were traced`);
       assert.ok(own().every(({ parentId }) => parentId === ""));
     });
@@ -218,7 +218,7 @@ describe("go tool pprof", () => {
   before(() => succeed(["go", "tool", "-n", "pprof"], { timeoutMs: 600_000 }));
 
   it("reads the CPU and heap profiles of a member under load, and shows its errors", async () => {
-    await withMembers(1, ["--enable-pprof", "--election-timeout=2000"], async (cluster) => {
+    await withMembers(1, ["--enable-pprof"], async (cluster) => {
       const member = await awaitLeader(cluster);
       const url = `${member.clientUrl}/debug/pprof`;
       const profiling = new Running([...pprof, "-seconds=3", `${url}/profile`], { env });

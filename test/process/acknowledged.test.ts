@@ -192,7 +192,7 @@ describe("what another member has acknowledged", () => {
       const request = rangeRequest({ key: Buffer.from("k") });
       assert.equal(await client.refusal(KV.range, request), API_ERRORS.permissionDenied.text);
       await Promise.all(others.map((member) => member.stop("SIGKILL")));
-      await until("the member has no leader", 10_000, () =>
+      await until("the member has no leader", 30_000, () =>
         alone.logTail().includes("lost leader"),
       );
       assert.equal(await client.refusal(KV.range, request), API_ERRORS.noLeader.text);

@@ -152,7 +152,7 @@ describe("users of three members", () => {
       cluster.restart(behind);
       await behind.awaitHealthy();
       await withToken(behind, async (client) => {
-        await until("the member that was behind knows the new password", 15_000, () =>
+        await until("the member that was behind knows the new password", 30_000, () =>
           login(client, "ann", "new").then(
             () => true,
             () => false,

@@ -69,9 +69,9 @@ it("a single member is whole again once its unreadable value is deleted and comp
     for (const name of written.keys()) {
       const key = Buffer.from(name);
       if (await client.call("KV/Range", { key }).then(Boolean, () => false)) continue;
-      const { header } = await client.call("KV/DeleteRange", { key }, 10_000);
+      const { header } = await client.call("KV/DeleteRange", { key });
       const { revision } = header as { revision: string };
-      await client.call("KV/Compact", { revision, physical: true }, 10_000);
+      await client.call("KV/Compact", { revision, physical: true });
     }
     await client.call("Maintenance/Defragment", {}, 20_000);
     assert.equal((await readAll(client)).size, written.size - 1);

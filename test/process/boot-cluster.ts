@@ -6,7 +6,7 @@ import type { BootFile, BootPhase, BootReport, BootTicket } from "../../src/api/
 import { Cluster, freePorts, type Member } from "../support/cluster.ts";
 import type { Fields } from "../support/client.ts";
 import { until } from "../support/tools.ts";
-import { QUICK, withClient } from "./support.ts";
+import { STABLE, withClient } from "./support.ts";
 
 export class BootCluster {
   readonly folder: string;
@@ -39,7 +39,7 @@ export class BootCluster {
 
   start(at: number, ...flags: readonly string[]): void {
     const own = [`--boot-dir=${this.#bootDir}`, `--listen-metrics-urls=${this.#probes[at]}`];
-    this.member(at).start(null, "new", [...QUICK, ...own, ...flags]);
+    this.member(at).start(null, "new", [...STABLE, ...own, ...flags]);
   }
 
   /** Replaces a boot file like Kubernetes: writes a new folder, then changes one link to it. */

@@ -9,7 +9,7 @@ import type { Fields } from "../support/client.ts";
 import type { Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { addMember, BootCluster, grow, ticket } from "./boot-cluster.ts";
-import { awaitCaughtUp, putMany, QUICK, readAll, withClient, withMembers } from "./support.ts";
+import { awaitCaughtUp, putMany, STABLE, readAll, withClient, withMembers } from "./support.ts";
 
 function logOf(member: Member): string {
   return existsSync(member.logFile) ? readFileSync(member.logFile, "utf8") : "";
@@ -110,7 +110,7 @@ describe("a member of a cluster that has lost its quorum for good", () => {
       for (const each of cluster.members) await each.stop("SIGKILL");
       const clusterIds = new Set<string>();
       for (let start = 0; start < 2; start++) {
-        member.start(cluster.initialCluster, "new", [...QUICK, "--force-new-cluster"]);
+        member.start(cluster.initialCluster, "new", [...STABLE, "--force-new-cluster"]);
         await member.awaitHealthy();
         assert.deepEqual(await withClient(member, readAll), written);
         assert.equal((await membersOf(member)).length, 1);
@@ -133,7 +133,7 @@ async function oldMemberStaysOut(cluster: BootCluster): Promise<void> {
   );
   cluster.write(1, { ticket: null, fence: null });
   await cluster.awaitPhase(1, "Running");
-  await until("member 0 has rejected it", 15_000, () => {
+  await until("member 0 has rejected it", 30_000, () => {
     return /rejected the connection of a peer/.test(logOf(cluster.member(0)));
   });
   assert.match(

@@ -42,7 +42,7 @@ describe("a member that starts after a canceled restore", () => {
         mkdirSync(join(`${dataDir}.${suffix}`, "data"), { recursive: true });
       await cluster.bootstrap();
       const isClean = (): boolean => !readdirSync(dirname(dataDir)).join().includes(".restore-");
-      await until("the restored data are gone", 10_000, isClean);
+      await until("the restored data are gone", 30_000, isClean);
       assert.ok(existsSync(join(`${dataDir}.before-a`, "data")));
     });
   });
@@ -193,7 +193,7 @@ describe("/ready", () => {
       await addMember(cluster, 1, { isLearner: true });
       cluster.start(1);
       const unready = async (at: number, why: RegExp): Promise<void> => {
-        await until(`m${at} says ${why}`, 15_000, async () => {
+        await until(`m${at} says ${why}`, 30_000, async () => {
           const answer = await cluster.get(at, "/ready").catch(() => null);
           return answer?.status === 503 && why.test(answer.body);
         });
@@ -202,7 +202,7 @@ describe("/ready", () => {
       const { memberId } = await cluster.awaitPhase(1, "Running");
       const memberID = BigInt(`0x${memberId}`).toString();
       await withClient(cluster.member(0), async (client) => {
-        await until("it is promoted", 15_000, () => {
+        await until("it is promoted", 30_000, () => {
           const promoted = client.call("Cluster/MemberPromote", { ID: memberID });
           return promoted.then(
             () => true,

@@ -29,7 +29,7 @@ for (const [name, end] of Object.entries(ENDS))
     const { code, stdout, stderr } = await run([process.execPath, file]);
     assert.equal(code, 1, stderr);
     const [, pid = ""] = /child (\d+)/.exec(stdout) ?? assert.fail(stdout + stderr);
-    await until(`process ${pid} has ended`, 10_000, async () => {
+    await until(`process ${pid} has ended`, 30_000, async () => {
       return /^\s*(Z|$)/.test((await run(["ps", "-o", "stat=", "-p", pid])).stdout);
     });
   });

@@ -26,7 +26,7 @@ describe("three members as processes", () => {
     await withMembers(3, [], async (cluster) => {
       const endpoints = cluster.members.map((member) => member.endpoint);
       await using client = new Client({ endpoints, attemptTimeoutMs: 1_000 });
-      using writer = await Writer.start(client, { everyMs: 0, patienceMs: 15_000 });
+      using writer = await Writer.start(client, { everyMs: 0 });
       for (const member of cluster.members) {
         await member.stop("SIGKILL");
         await writer.more(20);
@@ -80,7 +80,7 @@ describe("three members as processes", () => {
       cluster.restart(behind);
       await behind.awaitHealthy();
       await awaitCaughtUp(behind, leader);
-      await until("its log names the state", 5_000, () => {
+      await until("its log names the state", 30_000, () => {
         return behind.logTail().includes("installed snapshot from peer");
       });
       const endpoints = cluster.members.map((member) => member.endpoint);
@@ -124,7 +124,7 @@ describe("membership", () => {
       await withClient(learner, (of) =>
         assert.rejects(of.call("KV/Range", { key: Buffer.from("k1") }), /learner/),
       );
-      await until("the learner is promoted", 15_000, () =>
+      await until("the learner is promoted", 30_000, () =>
         client.call("Cluster/MemberPromote", { ID: member.ID }).then(
           () => true,
           () => false,
@@ -134,7 +134,7 @@ describe("membership", () => {
       const endpoints = [first.endpoint, learner.endpoint];
       assert.equal(new Set(await hashes(endpoints)).size, 1);
       await changeMembers(first, "MemberRemove", { ID: member.ID });
-      await until("the removed member ends by itself", 15_000, () => !learner.running);
+      await until("the removed member ends by itself", 30_000, () => !learner.running);
       await client.call("KV/Put", { key: Buffer.from("alone") });
       const { members } = (await client.call("Cluster/MemberList", {})) as { members: unknown[] };
       assert.equal(members.length, 1);

@@ -135,7 +135,7 @@ describe("the console", () => {
       break;
     }
     for (const stream of streams) stream.destroy();
-    await until("a free watch", 10_000, async () => (await statusOf(page, path)) === 200);
+    await until("a free watch", 30_000, async () => (await statusOf(page, path)) === 200);
   });
 
   it("ends a page of the tree, and a line of changes, when the keys are long", async () => {

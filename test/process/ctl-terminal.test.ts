@@ -1,26 +1,24 @@
 /** `quorate ctl` on a terminal: prompts, passwords, and the effect of Ctrl-C, Ctrl-D and a closed window. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
-import { Cluster } from "../support/cluster.ts";
+import { Cluster, MAIN } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { Terminal } from "../support/terminal.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
 const CTRL_C = "\u0003";
 const CTRL_D = "\u0004";
 const CTRL_U = "\u0015";
 const CTRL_W = "\u0017";
 const DELETE = "\u007f";
-const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
 
 describe("quorate ctl on a terminal", () => {
   let cluster: Cluster;
   const open = new Set<Terminal>();
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+    cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
   });
   after(async () => {
     await Promise.all([...open].map((terminal) => terminal.close()));
@@ -216,7 +214,7 @@ describe("quorate ctl on a terminal", () => {
     const terminal = ctl("lock window --ttl=600");
     await terminal.shows(/window\/[0-9a-f]+/);
     await terminal.close();
-    await until("the lock is free", 10_000, async () => {
+    await until("the lock is free", 30_000, async () => {
       const { stdout } = await command(["ctl", "get", "window/", "--prefix"], {
         environment: environment(),
       });

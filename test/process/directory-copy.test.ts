@@ -11,7 +11,7 @@ import {
   awaitLeader,
   copyAtOnce,
   putMany,
-  QUICK,
+  STABLE,
   readAll,
   withClient,
   withMembers,
@@ -56,7 +56,7 @@ interface Target {
 }
 
 async function prepare(members: number): Promise<Target> {
-  const cluster = await Cluster.prepare({ product: "quorate", members, flags: QUICK });
+  const cluster = await Cluster.prepare({ product: "quorate", members, flags: STABLE });
   return { cluster, member: cluster.member(0) };
 }
 

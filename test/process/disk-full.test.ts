@@ -16,7 +16,7 @@ import {
   awaitCaughtUp,
   awaitLeader,
   moveLeaderTo,
-  QUICK,
+  STABLE,
   readAll,
   withClient,
   withMembers,
@@ -92,7 +92,7 @@ describe("a full disk of the log alone", () => {
         await client.call("KV/Compact", { revision, physical: true }, 20_000);
         await client.call("KV/Range", { key, serializable: true }, 20_000);
         assert.deepEqual([...(await readAll(client)).keys()], ["kept"]);
-        await until("the log names the full disk", 15_000, () =>
+        await until("the log names the full disk", 30_000, () =>
           /"walDir":.*"disk is full/.test(readFileSync(member.logFile, "utf8")),
         );
         rmSync(join(path, "ballast"));
@@ -129,7 +129,7 @@ describe("a full disk that log and store share", () => {
     if (typeof small === "string") return context.skip(small);
     using mounted = small;
     const flagsOf = (at: number) => (at === 0 ? [`--data-dir=${mounted.path}/data`] : []);
-    const cluster = await Cluster.start({ product: "quorate", members, flags: QUICK, flagsOf });
+    const cluster = await Cluster.start({ product: "quorate", members, flags: STABLE, flagsOf });
     await cluster.use(async () => {
       await body(cluster, mounted.path);
     });
@@ -150,7 +150,7 @@ describe("a full disk that log and store share", () => {
         const { revision } = header as { revision: string };
         await client.call("KV/Compact", { revision, physical: true }, 20_000);
         await until("the space is used again", 60_000, async () => {
-          const { dbSize } = await client.call("Maintenance/Status", {}, 5_000);
+          const { dbSize } = await client.call("Maintenance/Status", {});
           return Number(dbSize) < 1_000_000 && (await accepts(client)());
         });
       });
@@ -175,7 +175,7 @@ describe("a full disk that log and store share", () => {
         const { revision } = header as { revision: string };
         await client.call("KV/Compact", { revision, physical: true }, 20_000);
         await until("the space is used again", 60_000, async () => {
-          const { dbSize } = await client.call("Maintenance/Status", {}, 5_000);
+          const { dbSize } = await client.call("Maintenance/Status", {});
           assert.ok(Number(dbSize) > kept * value.length, "dbSize counts the value files");
           return Number(dbSize) < 1.6 * kept * value.length && (await accepts(client)());
         });
@@ -187,13 +187,13 @@ describe("a full disk that log and store share", () => {
     withSmallDisk(context, 1, (cluster) =>
       withClient(cluster.member(0), async (client) => {
         for (let at = 0; at < 64; at++)
-          await client.call("KV/Put", { key: Buffer.from(`k${at}`), value: VALUE }, 10_000);
+          await client.call("KV/Put", { key: Buffer.from(`k${at}`), value: VALUE });
         await client.call("Maintenance/Defragment", {}, 20_000);
         const { header } = await client.call("KV/DeleteRange", ALL, 20_000);
         const { revision } = header as { revision: string };
         await client.call("KV/Compact", { revision, physical: true }, 20_000);
         await until("the space is returned", 20_000, async () => {
-          const { dbSize } = await client.call("Maintenance/Status", {}, 5_000);
+          const { dbSize } = await client.call("Maintenance/Status", {});
           return Number(dbSize) < 1_000_000;
         });
       }),
@@ -207,7 +207,7 @@ describe("a full disk that log and store share", () => {
       for (const isRunning of [true, false]) {
         await withClient(member, async (client) => {
           await until("writes go on", 30_000, accepts(client));
-          await client.call("KV/Put", { key: Buffer.from("k1"), value: VALUE }, 10_000);
+          await client.call("KV/Put", { key: Buffer.from("k1"), value: VALUE });
         });
         await until("the member has a reserve", 30_000, hasReserve);
         if (!isRunning) await member.stop("SIGKILL");
@@ -215,7 +215,7 @@ describe("a full disk that log and store share", () => {
         if (!isRunning) cluster.restart(member);
         await member.awaitHealthy();
         await withClient(member, async (client) => {
-          assert.equal((await client.call("KV/DeleteRange", ALL, 10_000))["deleted"], "1");
+          assert.equal((await client.call("KV/DeleteRange", ALL))["deleted"], "1");
           await client.call("Maintenance/Defragment", {}, 20_000);
           assert.equal(await accepts(client)(), false);
           assert.deepEqual([...(await readAll(client)).keys()], ["after"]);

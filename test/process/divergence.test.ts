@@ -12,7 +12,6 @@ import { Cluster, type Member } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
 
-const QUICK: readonly string[] = ["--heartbeat-interval=50", "--election-timeout=500"];
 const REPAIR = "--corruption-repair";
 const GATES = "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true";
 const KEY = Buffer.from("k5");
@@ -35,7 +34,7 @@ async function withDivergent(
   const cluster = await Cluster.start({
     product: "quorate",
     members,
-    flags: [...QUICK, ...flags],
+    flags,
   });
   await cluster.use(async () => {
     for (let at = 0; at < 20; at++) {
@@ -151,7 +150,7 @@ describe("a member with divergent data", () => {
       await assert.rejects(ask(other, "KV/DeleteRange", { key: KEY }), corrupt);
       await assert.rejects(ask(other, "Lease/LeaseGrant", { TTL: "60" }), corrupt);
       await ask(other, "KV/Range", { key: KEY });
-      await until("the alarm reaches it", 5_000, async () => {
+      await until("the alarm reaches it", 30_000, async () => {
         const { alarms: there } = (await ask(divergent, "Maintenance/Alarm")) as {
           alarms: Fields[];
         };
@@ -181,7 +180,7 @@ describe("a member with divergent data", () => {
         [["0", 2]],
       );
       const leader = await findLeader(cluster.members);
-      await until("its log names all", 5_000, () => leader.logTail().includes("members differ"));
+      await until("its log names all", 30_000, () => leader.logTail().includes("members differ"));
       assert.match(
         leader.logTail(),
         /the members differ at revision \d+.*\([0-9a-f]+: [0-9a-f]+, [0-9a-f]+:/,

@@ -201,7 +201,7 @@ describe("quorate ctl doctor", () => {
     assert.ok(disk.writes > 0 && disk.medianMs > 0 && disk.medianMs <= disk.worstMs);
     assert.match(findings.map(({ cause }) => cause).join(), /A durable write takes/);
     await command(words, { signal: AbortSignal.timeout(20) });
-    await until("the file is gone", 5_000, () => readdirSync(folder.path).length === 0);
+    await until("the file is gone", 30_000, () => readdirSync(folder.path).length === 0);
     const { code, stderr } = await command(["ctl", "doctor", `--disk=${folder.path}/absent`]);
     assert.equal(code, 1);
     assert.match(stderr, /absent cannot be written \(ENOENT\)/);

@@ -13,7 +13,7 @@ import { commandOf, Cluster, type Member } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { succeed, until } from "../support/tools.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { awaitLeader, withMembers } from "./support.ts";
+import { awaitLeader, withMembers, QUICK } from "./support.ts";
 
 function clientOf({ members }: Cluster, name: string | null = null): Client {
   const user = name === null ? undefined : { name, password: "password" };
@@ -119,7 +119,7 @@ describe("the members' events", () => {
   });
 
   it("tell a paused process from a disk that hangs", async () => {
-    await withSlowableMembers(1, [], async (cluster) => {
+    await withSlowableMembers(1, QUICK, async (cluster) => {
       await using client = clientOf(cluster);
       const member = cluster.member(0);
       process.kill(member.pid ?? Number.NaN, "SIGSTOP");

@@ -8,12 +8,12 @@ import { PATIENT } from "../released/programs.ts";
 import { Cluster } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, QUICK } from "./support.ts";
+import { awaitLeader, QUICK, STABLE } from "./support.ts";
 
 /** Starts two clusters, of which the second follows the first. */
 async function withBoth({ members, sourceFlags = [], meanwhile = async () => {} }, body) {
   const [sourceMembers, standbyMembers] = members;
-  const flags = [...QUICK, ...sourceFlags];
+  const flags = [...STABLE, ...sourceFlags];
   const source = await Cluster.start({ product: "quorate", members: sourceMembers, flags });
   const from = clientOf(source);
   let standby = null;
@@ -24,7 +24,7 @@ async function withBoth({ members, sourceFlags = [], meanwhile = async () => {} 
     standby = await startStandby(source, {
       members: standbyMembers,
       kind: "quorate",
-      flags: QUICK,
+      flags: STABLE,
       meanwhile: () => meanwhile(from),
     });
     to = clientOf(standby);
@@ -40,7 +40,7 @@ async function withBoth({ members, sourceFlags = [], meanwhile = async () => {} 
 
 describe("a cluster that follows the log of another one", { timeout: 300_000 }, () => {
   it("does everything that the other does, and takes over from it", async () => {
-    await withBoth({ members: [1, 1] }, async ({ from, to }) => {
+    await withBoth({ members: [1, 1], sourceFlags: QUICK }, async ({ from, to }) => {
       await from.leases.grant(2_000, { id: 72n });
       await from.leases.grant(1, { id: 73n });
       await from.kv.put("short", "lived", { lease: 73n });

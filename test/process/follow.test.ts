@@ -13,11 +13,11 @@ import { Cluster } from "../support/cluster.ts";
 import { awaitEqual, clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
 /** Starts a cluster, and another one with `members` that follows it. */
 async function withBoth(members, body, kind: "etcd" | "quorate" = "etcd") {
-  const source = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+  const source = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
   const from = clientOf(source);
   let standby = null;
   let to = null;
@@ -25,7 +25,7 @@ async function withBoth(members, body, kind: "etcd" | "quorate" = "etcd") {
   try {
     const lease = await from.leases.grant(1_000, { id: 71n });
     await from.kv.put("leased", "before", { lease: lease.id });
-    standby = await startStandby(source, { members, kind, flags: QUICK });
+    standby = await startStandby(source, { members, kind, flags: STABLE });
     to = clientOf(standby);
     await body({ source, standby, from, to });
     keep = false;
@@ -138,7 +138,7 @@ describe("a cluster that follows another one", { timeout: 300_000 }, () => {
     await withBoth(1, async ({ standby, from, to }) => {
       await from.kv.put("k", "v");
       await awaitEqual(from, to);
-      const restored = await startStandby(standby, { kind: null, flags: QUICK });
+      const restored = await startStandby(standby, { kind: null, flags: STABLE });
       try {
         await using client = clientOf(restored);
         await awaitEqual(to, client);

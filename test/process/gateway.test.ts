@@ -71,12 +71,12 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
       watch.setEncoding("utf8").on("data", (text: string) => (lines += text));
       const put = send("/v3/kv/put", { key, value: b64("bar") });
       assert.equal(((await once(put, "response")) as [Record<string, unknown>])[0][":status"], 200);
-      await until("the event", 5_000, () => lines.split("\n").length === 3);
+      await until("the event", 30_000, () => lines.split("\n").length === 3);
       assert.match(lines.split("\n")[1] ?? "", /"events":\[\{"kv":\{"key":"Zm9v",/);
       const bad = send("/v3/kv/put", { key: 7 });
       assert.equal(((await once(bad, "response")) as [Record<string, unknown>])[0][":status"], 400);
       watch.close();
-      await until("the watch is gone", 5_000, async () => {
+      await until("the watch is gone", 30_000, async () => {
         return (await metric(member, "etcd_debugging_mvcc_watch_stream_total")) === 0;
       });
     } finally {
@@ -179,12 +179,12 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
       const waiting = post(member, "/v3/lock/lock", { name, lease: waiter }, {}, abort.signal);
       await until(
         "the waiter is in the queue",
-        5_000,
+        30_000,
         async () => (await keysBelow(member, "door2")) === 2,
       );
       abort.abort();
       await assert.rejects(waiting);
-      await until("its key is gone", 5_000, async () => (await keysBelow(member, "door2")) === 1);
+      await until("its key is gone", 30_000, async () => (await keysBelow(member, "door2")) === 1);
       assert.equal(await metric(member, "etcd_debugging_mvcc_watch_stream_total"), 0);
       await post(member, "/v3/lock/unlock", { key: held.body["key"] as string });
       const again = await post(member, "/v3/lock/lock", { name, lease: waiter });
@@ -197,7 +197,7 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
     const all = leases.map(async (id, at) => {
       await until(
         "the previous requests are queued",
-        10_000,
+        30_000,
         async () => (await keysBelow(member, "door3")) >= at,
       );
       const { body, status } = await post(member, "/v3/lock/lock", { name, lease: id });
@@ -206,7 +206,7 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
       if (order.length === 1) {
         await until(
           "all requests are queued",
-          10_000,
+          30_000,
           async () => (await keysBelow(member, "door3")) === 4,
         );
       }
@@ -229,7 +229,7 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
       const late = await post(member, path, { name: b64(name), lease: two, value }, headers);
       assert.equal(late.status, 504);
       assert.deepEqual(late.body, { code: 4, message: "context deadline exceeded" });
-      await until(`one key of ${name}`, 5_000, async () => (await keysBelow(member, name)) === 1);
+      await until(`one key of ${name}`, 30_000, async () => (await keysBelow(member, name)) === 1);
     }
   },
   "grants a lock when the holder's lease expires, and fails if the waiter's own lease ends": async (
@@ -242,12 +242,12 @@ const CASES: Readonly<Record<string, (member: Member) => Promise<void>>> = {
     const lost = await lease(member);
     await until(
       "two keys in the queue",
-      5_000,
+      30_000,
       async () => (await keysBelow(member, "door5")) === 2,
     );
     assert.equal((await next).status, 200, "the lease of 2 s has ended");
     const late = post(member, "/v3/lock/lock", { name, lease: lost });
-    await until("another waits", 5_000, async () => (await keysBelow(member, "door5")) === 2);
+    await until("another waits", 30_000, async () => (await keysBelow(member, "door5")) === 2);
     await post(member, "/v3/lease/revoke", { ID: lost });
     await post(member, "/v3/lease/revoke", { ID: own });
     const { status, body } = await late;
@@ -307,7 +307,7 @@ describe("the gateway", () => {
         socket.write(piece);
         await new Promise((resolve) => setImmediate(resolve));
       }
-      await until("an error response", 5_000, () => received.includes("429"));
+      await until("an error response", 30_000, () => received.includes("429"));
       socket.destroy();
     });
   });

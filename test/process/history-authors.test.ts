@@ -13,7 +13,7 @@ import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
 import { NO_RELEASED_BUILD, unpackReleasedBuild } from "./released-build.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
 const key = Buffer.from("config");
 
@@ -44,7 +44,7 @@ describe("the users of a key's versions", () => {
 
   before(async () => {
     const smallLog = ["--snapshot-catchup-entries=1", "--wal-segment-bytes=4194304"];
-    const flags = [...QUICK, "--bcrypt-cost=4", "--corruption-repair", ...smallLog];
+    const flags = [...STABLE, "--bcrypt-cost=4", "--corruption-repair", ...smallLog];
     cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     first = cluster.member(0);
     const { auth, kv } = connect(first);

@@ -14,7 +14,7 @@ import { StoredHistory } from "../support/stored-archive.ts";
 import { until } from "../support/tools.ts";
 import { MachineFixture } from "../unit/src/state-machine/fixture.ts";
 import { Archiver } from "../support/archiver.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
 const NOON = Date.parse("2026-12-19T12:00:00Z");
 
@@ -37,7 +37,7 @@ describe("the history of a key", () => {
   }
 
   before(async () => {
-    const flags = [...QUICK, "--bcrypt-cost=4"];
+    const flags = [...STABLE, "--bcrypt-cost=4"];
     cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     const endpoints = [cluster.endpoints];
     const setUp = new Client({ endpoints });

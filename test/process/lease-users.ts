@@ -11,6 +11,8 @@ import { command } from "../unit/node/cli/command-io.ts";
 
 /** Seconds. A busy machine does not stall a member for a third of it. */
 export const TTL = 3;
+/** The longest election timeout that allows leases of `TTL` seconds. */
+export const SHORT_LEASES: readonly string[] = ["--election-timeout=2000"];
 export const LOOPBACK = /^127\.0\.0\.1:\d+$/;
 
 export class LeaseUsers {

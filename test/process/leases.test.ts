@@ -15,25 +15,29 @@ import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { signalTo } from "./client/support.ts";
-import { LeaseUsers, LOOPBACK, TTL } from "./lease-users.ts";
-import { awaitLeader, QUICK } from "./support.ts";
+import { LeaseUsers, LOOPBACK, SHORT_LEASES, TTL } from "./lease-users.ts";
+import { awaitLeader } from "./support.ts";
 
 async function start(members: number): Promise<LeaseUsers> {
   return new LeaseUsers(
-    await Cluster.start({ product: "quorate", members, flags: [...QUICK, "--bcrypt-cost=4"] }),
+    await Cluster.start({
+      product: "quorate",
+      members,
+      flags: [...SHORT_LEASES, "--bcrypt-cost=4"],
+    }),
   );
 }
 
 async function awaitWatchers(client: Client, count: number): Promise<void> {
   await until(
     `${count} watchers exist`,
-    10_000,
+    30_000,
     async () => (await readWatchers(client)).total === count,
   );
 }
 
 async function awaitLogged({ logFile }: Member, text: string): Promise<void> {
-  await until(`${text} is logged`, 10_000, () => readFileSync(logFile, "utf8").includes(text));
+  await until(`${text} is logged`, 30_000, () => readFileSync(logFile, "utf8").includes(text));
 }
 
 describe("leases", { concurrency: true }, () => {
@@ -53,7 +57,7 @@ describe("leases", { concurrency: true }, () => {
     async function awaitKnown(ids: readonly bigint[]): Promise<void> {
       const request = { ids, revisions: [], limit: 0 };
       for (const { endpoint } of users.cluster.members.filter(({ running }) => running)) {
-        await until(`${endpoint} knows the holders`, 10_000, async () => {
+        await until(`${endpoint} knows the holders`, 30_000, async () => {
           const { leases } = await users.admin.call(Holders.listLeases, request, "local", {
             endpoint,
           });

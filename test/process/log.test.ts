@@ -8,7 +8,7 @@ import { Cluster, type Member } from "../support/cluster.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { withLibrary } from "./client/support.ts";
-import { awaitLeader, changeMembers, QUICK, withMembers } from "./support.ts";
+import { awaitLeader, changeMembers, STABLE, withMembers } from "./support.ts";
 
 const VALUE = Buffer.alloc(64 * 1024, 7);
 
@@ -64,7 +64,7 @@ describe("the log as a stream", () => {
   let endpoints: string[];
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
+    cluster = await Cluster.start({ product: "quorate", members: 3, flags: STABLE });
     endpoints = cluster.members.map(({ endpoint }) => endpoint);
   });
   after(() => cluster.stop());

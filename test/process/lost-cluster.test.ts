@@ -12,7 +12,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { Cluster } from "../support/cluster.ts";
 import { clientOf, followStatus, startStandby } from "../support/following.ts";
 import { until } from "../support/tools.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 import { SEED } from "../support/seed.ts";
 
 const LOSSES = Number(process.env.LOSSES ?? 2);
@@ -49,12 +49,12 @@ async function promoteTwice(client) {
 describe("a cluster that is lost", { timeout: 120_000 + LOSSES * 60_000 }, () => {
   it("loses nothing that is older than its standby says", async (context) => {
     const random = new Prng(SEED);
-    let current = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+    let current = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
     let lostMax = 0;
     let lostMsMax = 0;
     try {
       for (let round = 0; round < LOSSES; round++) {
-        const standby = await startStandby(current, { kind: "quorate", flags: QUICK });
+        const standby = await startStandby(current, { kind: "quorate", flags: STABLE });
         const [from, to] = [current, standby].map(clientOf);
         const lost = current;
         current = standby;

@@ -56,7 +56,7 @@ describe("a cluster with http and https peer URLs", () => {
 
       const moved = async (what: string, of: bigint, url: string, then: string): Promise<void> => {
         await client.cluster.update(of, [url]);
-        await until(`${what}: ${then}`, 10_000, async () => (await links()) === then);
+        await until(`${what}: ${then}`, 30_000, async () => (await links()) === then);
         assert.equal(await secondClient.leases.keepAliveOnce(lease.id), 60);
       };
       const { id: firstId = 0n } = (await client.cluster.list()).find((of) => of.id !== id) ?? {};

@@ -17,7 +17,7 @@ import { metricRow } from "../../node/dev/reference/metrics.ts";
 import { labelNames, type Metric, parseMetrics, scrape, valueOf } from "../support/scrape.ts";
 import { Cluster, freePorts } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
-import { QUICK, withMembers } from "./support.ts";
+import { STABLE, withMembers } from "./support.ts";
 
 /** Removes the suffixes of histogram series. */
 function withoutSuffixes(names: readonly string[], known: ReadonlySet<string>): string[] {
@@ -67,7 +67,7 @@ describe("monitoring", () => {
     const [port = 0] = await freePorts(1);
     const url = `https://127.0.0.1:${port}`;
     const tls = new Pki(folder);
-    const flags = [...QUICK, `--listen-metrics-urls=${url}`];
+    const flags = [...STABLE, `--listen-metrics-urls=${url}`];
     const cluster = await Cluster.start({ product: "quorate", members: 1, flags, tls });
     try {
       const metrics = parseMetrics((await tls.get(`${url}/metrics`)).body);

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { freePorts } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { statusFields, withClient, withMembers, QUICK } from "./support.ts";
+import { statusFields, withClient, withMembers, STABLE } from "./support.ts";
 
 const WAIT_MS = 60_000;
 
@@ -21,7 +21,7 @@ describe("two of three members that have moved", () => {
       await Promise.all(moved.map((member) => member.stop("SIGKILL")));
       for (const [at, member] of moved.entries()) {
         const flags = ["listen", "initial-advertise"].map((of) => `--${of}-peer-urls=${urls[at]}`);
-        member.start(cluster.initialCluster, "new", [...QUICK, ...flags]);
+        member.start(cluster.initialCluster, "new", [...STABLE, ...flags]);
       }
       const succeeds = (method: string, request: Record<string, unknown>): Promise<boolean> =>
         withClient(stays, (client) => client.call(method, request, 5_000)).then(

@@ -8,8 +8,8 @@ import { after, describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { issue, Pki } from "../support/tls.ts";
 import { type Finished, run, Running, until } from "../support/tools.ts";
+import { MAIN } from "../support/cluster.ts";
 
-const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
 const NAME_SERVER = fileURLToPath(new URL("../support/name-server.ts", import.meta.url));
 const NAMESPACES = ["--map-root-user", "--net", "--mount"];
 const LIFETIME_MS = 180_000;
@@ -53,7 +53,7 @@ class Network {
       timeoutMs: LIFETIME_MS,
     });
     context.after(() => holder.child.kill("SIGKILL"));
-    await until("the network exists", 10_000, () => {
+    await until("the network exists", 30_000, () => {
       assert.equal(holder.child.exitCode, null, holder.stderr);
       return holder.stdout.includes("ready");
     });
@@ -106,7 +106,7 @@ class Network {
 
   async linkLocalAddress(): Promise<string> {
     let found = "";
-    await until("v0 has an address of its own", 10_000, async () => {
+    await until("v0 has an address of its own", 30_000, async () => {
       found = (await run(this.#inside(["-e", OWN_ADDRESS]))).stdout.trim();
       return found !== "";
     });

@@ -23,9 +23,9 @@ import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { slowDisk, withSlowableMembers } from "./slow-disk.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
-const ONE = { product: "quorate", members: 1, flags: QUICK } as const;
+const ONE = { product: "quorate", members: 1, flags: STABLE } as const;
 const NOSPACE = { action: AlarmAction.activate, alarm: AlarmType.nospace, memberId: 1n };
 const SYNCS = "etcd_disk_wal_fsync_duration_seconds";
 const WAIT_MS = 90_000;
@@ -97,7 +97,7 @@ describe("two standbys of one cluster", { timeout: 300_000 }, () => {
       await using stack = new AsyncDisposableStack();
       const [east, from] = own(stack, await Cluster.start(ONE));
       await from.kv.put("k", "old");
-      const start = async () => own(stack, await startStandby(east, { kind, flags: QUICK }));
+      const start = async () => own(stack, await startStandby(east, { kind, flags: STABLE }));
       const standbys = await Promise.all([start(), start()]);
       const clients = standbys.map(([, client]) => client);
       for (const client of clients) await awaitEqual(from, client);
@@ -133,11 +133,11 @@ describe("two standbys of one cluster", { timeout: 300_000 }, () => {
 
 describe("a standby", { timeout: 300_000 }, () => {
   it("ignores an alarm that its source has rejected", async () => {
-    await withSlowableMembers(1, QUICK, async (east) => {
+    await withSlowableMembers(1, STABLE, async (east) => {
       await using stack = new AsyncDisposableStack();
       const from = stack.use(clientOf(east));
       for (const name of ["root", "ann"]) await addRootUser(from, name);
-      const flags = [...QUICK, ...rootFlags(east)];
+      const flags = [...STABLE, ...rootFlags(east)];
       const meanwhile = () => from.auth.enable();
       const [west] = own(stack, await startStandby(east, { kind: "quorate", flags, meanwhile }));
       const [root, ann] = ["root", "ann"].map((name) => asUser(stack, east, name, "secret"));
@@ -159,13 +159,13 @@ describe("a standby", { timeout: 300_000 }, () => {
   });
 
   it("does not take over if it has dropped a write since the last comparison", async () => {
-    await withSlowableMembers(1, QUICK, async (full) => {
+    await withSlowableMembers(1, STABLE, async (full) => {
       await using stack = new AsyncDisposableStack();
       // The seed comes from the wrong cluster, which differs only by an alarm.
       const [east, from] = own(stack, await Cluster.start(ONE));
       await stack.use(clientOf(full)).call(Maintenance.alarm, NOSPACE, "write");
       for (let entry = 0; entry < 10; entry++) await from.maintenance.alarms();
-      const cluster = await Cluster.prepare({ ...ONE, flags: [...QUICK, followFlag(east)] });
+      const cluster = await Cluster.prepare({ ...ONE, flags: [...STABLE, followFlag(east)] });
       const [west, to] = own(stack, await startStandby(full, { kind: "quorate", cluster }));
       const comparisons = () =>
         readFileSync(west.member(0).logFile, "utf8").split("data matches the followed cluster")
@@ -187,7 +187,7 @@ describe("a standby", { timeout: 300_000 }, () => {
     await from.kv.put("k", "deleted");
     const { revision } = await from.kv.delete("k");
     await from.kv.compact(revision, { physical: true });
-    const [, to] = own(stack, await startStandby(east, { kind: "quorate", flags: QUICK }));
+    const [, to] = own(stack, await startStandby(east, { kind: "quorate", flags: STABLE }));
     assert.equal(
       (await switchTo(to, /behind|switch was canceled|cannot be read/)).revision,
       revision,
@@ -198,7 +198,7 @@ describe("a standby", { timeout: 300_000 }, () => {
     await using stack = new AsyncDisposableStack();
     const [east, from] = own(stack, await Cluster.start(ONE));
     await from.kv.put("k", "both");
-    const [west, to] = own(stack, await startStandby(east, { flags: QUICK }));
+    const [west, to] = own(stack, await startStandby(east, { flags: STABLE }));
     const record = async () => (await followStatus(to)).follow;
     await until("a switch was given up", WAIT_MS, async () => {
       await assert.rejects(to.call(Follow.switch, { maxFreezeMs: 1 }, "write"));
@@ -232,7 +232,7 @@ describe("a promotion", { timeout: 300_000 }, () => {
     const [east, from] = own(stack, await Cluster.start({ ...ONE, flagsOf: () => flags }));
     await addRootUser(from, "root");
     await from.kv.put("k", "both");
-    const options = { kind: "quorate", flags: [...QUICK, ...rootFlags(east)] };
+    const options = { kind: "quorate", flags: [...STABLE, ...rootFlags(east)] };
     const meanwhile = () => from.auth.enable();
     const [west] = own(stack, await startStandby(east, { ...options, meanwhile }));
     const [old, to] = [east, west].map((cluster) => asUser(stack, cluster, "root", "secret"));

@@ -46,12 +46,12 @@ describe("a connection with hundreds of streams that the client does not read", 
         reading.on("data", (chunk: Buffer) => {
           received += chunk.length;
         });
-        await until("the watcher", 10_000, () => received > 0);
+        await until("the watcher", 30_000, () => received > 0);
         const value = Buffer.alloc(100_000, 1);
         await withClient(member, async (client) => {
           // Exceeds the limits for one stream and for the connection.
           for (let put = 1; put <= 20; put++) {
-            await client.call("KV/Put", { key: KEY, value }, 10_000);
+            await client.call("KV/Put", { key: KEY, value });
             await until(`event ${put}`, 20_000, () => received > put * value.length);
           }
         });

@@ -12,7 +12,7 @@ import { clientOf, startStandby } from "../support/following.ts";
 import { scrape } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
 import { signalTo } from "./client/support.ts";
-import { QUICK, withClient } from "./support.ts";
+import { STABLE, withClient } from "./support.ts";
 
 const PUTS = 2_000;
 const VALUE = Buffer.alloc(1_000);
@@ -36,10 +36,10 @@ describe("read replicas", { timeout: 300_000 }, () => {
   let readers;
 
   before(async () => {
-    source = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+    source = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
     from = clientOf(source);
     await from.kv.put("k", "first");
-    const flags = [...QUICK, "--follow-max-staleness=3s"];
+    const flags = [...STABLE, "--follow-max-staleness=3s"];
     replicas = await startStandby(source, { members: 2, kind: "quorate", flags });
     readers = replicas.members.map(({ clientUrl }) => new Client({ endpoints: [clientUrl] }));
   });
@@ -139,7 +139,7 @@ describe("read replicas", { timeout: 300_000 }, () => {
     assert.ok(two > PUTS * VALUE.length, `${two} bytes`);
     for (const client of readers) client.close();
     await replicas.stop();
-    replicas = await startStandby(source, { members: 7, kind: "quorate", flags: QUICK });
+    replicas = await startStandby(source, { members: 7, kind: "quorate", flags: STABLE });
     readers = replicas.members.map(({ clientUrl }) => new Client({ endpoints: [clientUrl] }));
     const seven = await cost();
     assert.ok(seven < 1.1 * two, `${seven} bytes instead of ${two}`);

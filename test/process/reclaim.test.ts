@@ -21,10 +21,10 @@ it("a member returns the space of a compacted history without a defragmentation"
   await withMembers(1, [], (cluster) =>
     withClient(cluster.member(0), async (client) => {
       for (let round = 0; round < 20; round++) await putMany(client, "k", 16, MIB / 8);
-      const { header } = await client.call("KV/Put", { key: Buffer.from("last") }, 10_000);
+      const { header } = await client.call("KV/Put", { key: Buffer.from("last") });
       await client.call("KV/Compact", { revision: (header as { revision: string }).revision });
       await until("the files shrink", 30_000, async () => {
-        const { dbSize } = await client.call("Maintenance/Status", {}, 10_000);
+        const { dbSize } = await client.call("Maintenance/Status", {});
         return Number(dbSize) < 20 * MIB;
       });
     }),
@@ -41,7 +41,7 @@ for (const format of [1, 2]) {
           await putMany(client, "changed", 16, MIB / 16);
           const { header } = await statusFields(cluster.member(0));
           const { revision } = header as { revision: string };
-          await client.call("KV/Compact", { revision, physical: true }, 10_000);
+          await client.call("KV/Compact", { revision, physical: true });
         }
         await until("the files fit into the quota", 30_000, async () => {
           const { dbSize } = await statusFields(cluster.member(0));

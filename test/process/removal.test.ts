@@ -26,7 +26,7 @@ async function remove(via: Member, id: string): Promise<number> {
 
 /** Waits until the process of a removed member has ended by itself, with the reason in its log. */
 async function awaitEnd(member: Member): Promise<void> {
-  await until(`${member.name} has ended`, 10_000, () => !member.running);
+  await until(`${member.name} has ended`, 30_000, () => !member.running);
   assert.match(member.logTail(), ENDED);
   assert.doesNotMatch(member.logTail(), /"level":"(error|fatal)"/);
 }
@@ -79,7 +79,7 @@ describe("a member that is removed", () => {
       assert.equal(await remove(last, await idOf(second)), 1);
       await awaitEnd(second);
       const client = new MemberClient(last.endpoint);
-      await client.call("KV/Put", { key: Buffer.from("alone"), value: Buffer.from("v") }, 10_000);
+      await client.call("KV/Put", { key: Buffer.from("alone"), value: Buffer.from("v") });
 
       const id = await idOf(last);
       await assert.rejects(client.call("Cluster/MemberRemove", { ID: id }), REJECTED);
@@ -116,7 +116,7 @@ describe("a member that is removed", () => {
       await awaitEnd(removed);
       await leader.stop("SIGKILL");
       cluster.restart(leader);
-      await until("the last one serves", 10_000, () =>
+      await until("the last one serves", 60_000, () =>
         withClient(leader, (client) => client.call("KV/Put", { key: Buffer.from("k") }))
           .then(() => true)
           .catch(() => false),

@@ -6,15 +6,13 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import {
   databaseOf,
   exampleMachine,
   scratch,
   withDigest,
 } from "../unit/node/cli/offline/fixture.ts";
-
-const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
+import { MAIN } from "../support/cluster.ts";
 
 const URL_FLAGS = ["listen-client", "advertise-client", "listen-peer", "initial-advertise-peer"];
 const ADDRESSES = URL_FLAGS.map((name) => `--${name}-urls=http://127.0.0.1:0`);

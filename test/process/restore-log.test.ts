@@ -11,7 +11,7 @@ import type { Index } from "../../src/raft/types.ts";
 import { MemberClient } from "../support/client.ts";
 import { Cluster, type Member } from "../support/cluster.ts";
 import { command } from "../unit/node/cli/command-io.ts";
-import { putMany, QUICK, readAll, withClient, withMembers } from "./support.ts";
+import { putMany, STABLE, readAll, withClient, withMembers } from "./support.ts";
 
 /** Writes the log of a stopped member as one archived segment, and returns its folder. */
 function archive(folder: string, member: Member): string {
@@ -48,7 +48,7 @@ describe("a cluster that was restored with the archived log", () => {
       await from.stop("SIGTERM");
       const log = archive(source.folder, from);
 
-      const next = await Cluster.prepare({ product: "quorate", members: 2, flags: QUICK });
+      const next = await Cluster.prepare({ product: "quorate", members: 2, flags: STABLE });
       try {
         for (const member of next.members) {
           const { code, stderr } = await command([
@@ -67,7 +67,7 @@ describe("a cluster that was restored with the archived log", () => {
         await next.awaitHealthy();
         const client = new MemberClient(next.member(1).endpoint);
         assert.deepEqual(await readAll(client), written);
-        await client.call("KV/Put", { key: Buffer.from("after"), value: Buffer.from("x") }, 10_000);
+        await client.call("KV/Put", { key: Buffer.from("after"), value: Buffer.from("x") });
         const list = (await client.call("Cluster/MemberList", {})) as { members: unknown[] };
         assert.equal(list.members.length, 2);
         client.close();

@@ -9,7 +9,7 @@ import { MemberAdminPool } from "../../operator/members/client.ts";
 import { Cluster, commandOf } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { until } from "../support/tools.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
 const WAIT_MS_MAX = 60_000;
 
@@ -20,10 +20,10 @@ async function transfer(...args: readonly string[]): Promise<TransferResult> {
 
 describe("a restore from a running cluster", { timeout: 120_000 }, () => {
   it("makes a member that follows it, and copies no other cluster by mistake", async () => {
-    const source = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+    const source = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
     const from = clientOf(source);
     const url = source.member(0).clientUrl;
-    const flags = [...QUICK, `--follow-endpoints=${url}`];
+    const flags = [...STABLE, `--follow-endpoints=${url}`];
     const follower = await Cluster.prepare({ product: "quorate", members: 1, flags });
     const admins = new MemberAdminPool();
     let keep = true;

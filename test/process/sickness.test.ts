@@ -32,7 +32,7 @@ it("each fault of a follower holds up a write, which succeeds after the fault", 
         const bout = sickness.begin(follower, fault);
         const written = put();
         assert.equal(await Promise.race([written, sleep(HELD_MS, "held")]), "held", fault.kind);
-        await until(`${fault.kind} has an effect`, 10_000, () => bout.hits() > 0);
+        await until(`${fault.kind} has an effect`, 30_000, () => bout.hits() > 0);
         bout.end();
         await written;
       }

@@ -7,15 +7,11 @@ import type { MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, STABLE, withClient, withMembers } from "./support.ts";
+import { awaitLeader, withClient, withMembers } from "./support.ts";
 
 /** Shorter than the election timeout, so that the cluster keeps its leader. */
 const STALL_MS = 600;
-const PATIENT: readonly string[] = [
-  "--heartbeat-interval=100",
-  ...STABLE,
-  "--warning-unary-request-duration=200ms",
-];
+const PATIENT: readonly string[] = ["--warning-unary-request-duration=200ms"];
 const SECRET_KEY = "secret-key";
 const SECRET_VALUE = "secret-value";
 
@@ -53,7 +49,7 @@ async function whileOthersStall(
 /** Finds the log line of a request that was slow in this phase. On a busy machine, other requests may be slow too. */
 async function awaitSlow(member: Member, path: string, phase: string): Promise<Event> {
   let found: Event | undefined;
-  await until(`a line about a ${path} that was slow by ${phase}`, 10_000, () => {
+  await until(`a line about a ${path} that was slow by ${phase}`, 30_000, () => {
     found = events(member, "a request took long").find(
       (event) => event["path"] === path && number(event, phase) > STALL_MS / 2,
     );

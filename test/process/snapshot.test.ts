@@ -20,7 +20,7 @@ import { run } from "../support/tools.ts";
 import { SnapshotFile } from "../../node/cli/offline/snapshot-file.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { command, type CommandOutcome } from "../unit/node/cli/command-io.ts";
-import { putMany, QUICK, readAll, withClient, withMembers } from "./support.ts";
+import { putMany, STABLE, readAll, withClient, withMembers } from "./support.ts";
 
 /** Together larger than the buffers of a client that does not read. */
 const KEYS = 300;
@@ -67,7 +67,7 @@ describe("a snapshot of a member", () => {
       const { hash } = await withClient(source, (client) => client.call("Maintenance/Hash", {}));
       assert.equal(hash, await hashOfFile(file), "Hash is that of the saved database");
 
-      const next = await Cluster.prepare({ product: "quorate", members: 1, flags: QUICK });
+      const next = await Cluster.prepare({ product: "quorate", members: 1, flags: STABLE });
       const member = next.member(0);
       const restored = await command([
         "snapshot",
@@ -101,7 +101,7 @@ describe("a snapshot of a member", () => {
       const { header } = (await client.call("KV/Range", { key: Buffer.from("x") })) as {
         header: { revision: string };
       };
-      await client.call("KV/Compact", { revision: header.revision, physical: true }, 10_000);
+      await client.call("KV/Compact", { revision: header.revision, physical: true });
       begun.cancel();
       // More than the limit of concurrent snapshots, which only counts open ones.
       for (let round = 0; round < 12; round++) (await beginSnapshot(client)).cancel();
@@ -137,7 +137,7 @@ describe("a snapshot of a member", () => {
   it("needs a client certificate and the role root, if both are required", async () => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-snapshot-tls-"));
     const pki = new Pki(folder);
-    const flags = QUICK;
+    const flags = STABLE;
     const cluster = await Cluster.start({ product: "quorate", members: 1, flags, tls: pki });
     const member = cluster.member(0);
     const client = new MemberClient(member.endpoint, pki.channel());
@@ -191,7 +191,7 @@ describe("a snapshot of a member", () => {
       writeFileSync(join(folder.path, name), "");
       if (name !== running) utimesSync(join(folder.path, name), longAgo, longAgo);
     }
-    await withMembers(1, QUICK, async (cluster) => {
+    await withMembers(1, STABLE, async (cluster) => {
       const endpoints = `--endpoints=${cluster.member(0).endpoint}`;
       const saved = await command(["snapshot", "save", join(folder.path, "a.db"), endpoints]);
       assert.equal(saved.code, 0, saved.stderr);
@@ -205,7 +205,7 @@ describe("a snapshot of a member", () => {
       join(folder.path, name),
     );
     mkdirSync(taken);
-    await withMembers(1, QUICK, async (cluster) => {
+    await withMembers(1, STABLE, async (cluster) => {
       const save = ["snapshot", "save", `--endpoints=${cluster.member(0).endpoint}`];
       const limited = ["sh", "-c", 'ulimit -f 1; exec "$@"', "sh", ...commandOf("quorate")];
       for (const [{ stderr }, start] of [

@@ -58,10 +58,10 @@ it("a member answers while it writes an index checkpoint, although reads stall",
       const success = Array.from({ length: 125 }, (_, at) => ({
         requestPut: { key: Buffer.from(`k${at}`) },
       }));
-      for (let round = 0; round < 200; round++) await client.call("KV/Txn", { success }, 10_000);
+      for (let round = 0; round < 200; round++) await client.call("KV/Txn", { success });
       const index = join(member.dataDir, "member/store.0/INDEX");
       while (![index, `${index}.tmp`].some(existsSync)) await statusFields(member);
-      await client.call("KV/Range", { key }, 10_000);
+      await client.call("KV/Range", { key });
     });
   });
 });

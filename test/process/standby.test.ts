@@ -18,7 +18,7 @@ import {
 } from "../support/following.ts";
 import { until } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
 const SWITCHES = Number(process.env.STANDBY_SWITCHES ?? 2);
 const MEMBERS = Number(process.env.STANDBY_MEMBERS ?? 1);
@@ -26,7 +26,7 @@ const MEMBERS = Number(process.env.STANDBY_MEMBERS ?? 1);
 /** Starts a cluster and its standby. Each knows where the other one is. */
 async function withBoth(body) {
   const prepare = (other) => {
-    const options = { members: MEMBERS, flags: QUICK, flagsOf: () => [followFlag(other())] };
+    const options = { members: MEMBERS, flags: STABLE, flagsOf: () => [followFlag(other())] };
     return Cluster.prepare({ product: "quorate", ...options });
   };
   const first = await prepare(() => second);

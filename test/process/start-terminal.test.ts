@@ -1,19 +1,17 @@
-// @needs quiet
 /** A member and `npm start` on a terminal: how to connect, and how they stop. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "../support/cluster.ts";
+import { freePorts, MAIN } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import { Terminal } from "../support/terminal.ts";
 
 const CTRL_C = "\u0003";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const MAIN = join(ROOT, "node/main.ts");
 const START = join(ROOT, "node/dev/start.ts");
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-first-"));
@@ -59,6 +57,15 @@ function member(name: string, port: number, ...flags: readonly string[]): Termin
 
 function startOne(port: number): Terminal {
   return open(START, "--members=1", `--port=${port}`, `--data-dir=${join(folder, `at-${port}`)}`);
+}
+
+/** npx runs the `prepare` script, which would rebuild src/client/dist while other tests use it. */
+function copyCheckout(): string {
+  const copy = join(folder, "checkout");
+  for (const name of ["package.json", "tsconfig.json", "LICENSE", "node", "src"])
+    cpSync(join(ROOT, name), join(copy, name), { recursive: true });
+  symlinkSync(join(ROOT, "node_modules"), join(copy, "node_modules"));
+  return copy;
 }
 
 /** The example command that the terminal shows. */
@@ -111,15 +118,14 @@ describe("npm start", () => {
     const [npx = "", ...words] = (await exampleCommand(shown)).split(" ");
     assert.match(await page.text(), /<title>Quorate/);
     // It must work without a network and with an empty npm cache.
-    // npx runs the `prepare` script, which rebuilds src/client/dist, so no other test may run meanwhile.
     const environment = { npm_config_cache: join(folder, "npm"), npm_config_offline: "true" };
-    const put = new Terminal(`cd "${ROOT}" && ${[npx, ...words].join(" ")}`, environment);
+    const put = new Terminal(`cd "${copyCheckout()}" && ${[npx, ...words].join(" ")}`, environment);
     await put.shows("OK");
     assert.equal((await put.end()).code, 0);
     shown.type(CTRL_C);
     assert.equal((await shown.end()).code, 0);
     // Another test may try the port at this moment.
-    await until("the member has stopped", 5_000, () => isFree(port));
+    await until("the member has stopped", 30_000, () => isFree(port));
   });
 
   it("starts its console without the shell's settings for another cluster", async () => {

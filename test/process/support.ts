@@ -3,21 +3,20 @@ import { randomBytes } from "node:crypto";
 import { cpSync } from "node:fs";
 
 import { type Fields, findLeader, MemberClient } from "../support/client.ts";
-import { Cluster, type Member } from "../support/cluster.ts";
+import { Cluster, type Member, STABLE } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 
-/** Short timeouts for fast elections, but long enough for a busy machine. */
+/** For a test that waits for an election timeout, or needs short leases. A busy machine causes further elections, which it must bear. */
 export const QUICK: readonly string[] = ["--heartbeat-interval=50", "--election-timeout=500"];
-/** Avoids elections on a busy machine, since a change of leader would fail requests. */
-export const STABLE: readonly string[] = ["--election-timeout=5000"];
+export { STABLE };
 
-/** Starts a cluster, and stops it after `body`. Keeps data and logs if `body` throws. */
+/** Starts a `STABLE` cluster, and stops it after `body`. Keeps data and logs if `body` throws. */
 export async function withMembers(
   members: number,
   flags: readonly string[],
   body: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  const all = [...QUICK, ...flags];
+  const all = [...STABLE, ...flags];
   const cluster = await Cluster.start({ product: "quorate", members, flags: all });
   await cluster.use(body);
 }
@@ -55,7 +54,7 @@ export async function putMany(
   const acknowledged = new Map<string, string>();
   const one = async (at: number): Promise<void> => {
     const value = randomBytes(bytes);
-    await client.call("KV/Put", { key: Buffer.from(`${prefix}${at}`), value }, 10_000);
+    await client.call("KV/Put", { key: Buffer.from(`${prefix}${at}`), value });
     acknowledged.set(`${prefix}${at}`, value.toString("base64"));
   };
   for (let from = 0; from < count; from += 32) {
@@ -68,20 +67,20 @@ export async function putMany(
 /** All keys with their values in base64, from a linearizable read. */
 export async function readAll(client: MemberClient): Promise<Map<string, string>> {
   const all = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
-  const { kvs } = (await client.call("KV/Range", all, 10_000)) as {
+  const { kvs } = (await client.call("KV/Range", all)) as {
     kvs: readonly { key: Buffer; value: Buffer }[];
   };
   return new Map(kvs.map(({ key, value }) => [key.toString(), value.toString("base64")]));
 }
 
 export async function statusFields(member: { readonly endpoint: string }): Promise<Fields> {
-  return await withClient(member, (client) => client.call("Maintenance/Status", {}, 10_000));
+  return await withClient(member, (client) => client.call("Maintenance/Status", {}));
 }
 
 /** Waits until a member other than `except` leads. */
 export async function awaitLeader(cluster: Cluster, except: Member | null = null): Promise<Member> {
   const others = cluster.members.filter((member) => member.running && member !== except);
-  return await findLeader(others, 30_000);
+  return await findLeader(others);
 }
 
 export async function idOf(member: Member): Promise<unknown> {
@@ -94,7 +93,7 @@ export async function moveLeaderTo(cluster: Cluster, target: Member): Promise<vo
   const request = { targetID: await idOf(target) };
   await until(`${target.name} leads`, 60_000, async () =>
     withClient(await awaitLeader(cluster), (client) =>
-      client.call("Maintenance/MoveLeader", request, 10_000).then(Boolean, () => false),
+      client.call("Maintenance/MoveLeader", request).then(Boolean, () => false),
     ),
   );
 }
@@ -103,7 +102,7 @@ export async function moveLeaderTo(cluster: Cluster, target: Member): Promise<vo
 export async function awaitCaughtUp(
   member: { readonly endpoint: string },
   ahead: { readonly endpoint: string },
-  withinMs = 15_000,
+  withinMs = 60_000,
 ): Promise<void> {
   const target = Number((await statusFields(ahead))["raftAppliedIndex"]);
   await until(
@@ -132,9 +131,7 @@ export async function changeMembers(
     60_000,
     async () => {
       try {
-        answer = await withClient(member, (client) =>
-          client.call(`Cluster/${method}`, request, 10_000),
-        );
+        answer = await withClient(member, (client) => client.call(`Cluster/${method}`, request));
         return true;
       } catch (error) {
         if (/unhealthy cluster/.test(String(error))) return false;

@@ -3,12 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../../src/client/client.ts";
-import { Cluster, type Member } from "../support/cluster.ts";
+import { Cluster, type Member, STABLE } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 
-/** Long enough to avoid elections on a busy machine. */
-const STABLE: readonly string[] = ["--election-timeout=3000", "--heartbeat-interval=100"];
 /** What the listeners accept: `both` is TLS and plaintext. */
 export type Phase = "plaintext" | "both" | "tls";
 
@@ -75,7 +73,7 @@ export class TlsMigration {
     const url = phase === "plaintext" ? member.clientUrl : secured(member.clientUrl);
     const client = this.client([url]);
     try {
-      await client.kv.get("any", { timeoutMs: 20_000 });
+      await client.kv.get("any", { timeoutMs: 60_000 });
     } finally {
       client.close();
     }
@@ -101,7 +99,7 @@ export class TlsMigration {
   /** Waits until each member has no plaintext connections from others, or at least `each`. */
   async awaitPlaintextLinks(each: number): Promise<void> {
     for (const member of this.cluster.members) {
-      await until(`${each} links to ${member.name} without TLS`, 10_000, async () => {
+      await until(`${each} links to ${member.name} without TLS`, 60_000, async () => {
         const count = await this.plaintextLinks(member);
         return each === 0 ? count === 0 : count >= each;
       });

@@ -72,7 +72,7 @@ class Load {
 /** Waits until every member uses the certificate `pki.server` for new connections. */
 async function awaitSerial(cluster: Cluster, pki: Pki): Promise<void> {
   for (const member of cluster.members) {
-    await until(`${member.name} shows its new certificate`, 10_000, async () => {
+    await until(`${member.name} shows its new certificate`, 30_000, async () => {
       const { serial } = await pki.get(`${member.clientUrl}/version`);
       return serial === printed(pki.server.serial);
     });
@@ -82,7 +82,7 @@ async function awaitSerial(cluster: Cluster, pki: Pki): Promise<void> {
 /** Waits until each member has reloaded the files for clients and for peers at least so many times. */
 async function awaitReloads(cluster: Cluster, pki: Pki, atLeast: number): Promise<void> {
   for (const member of cluster.members) {
-    await until(`${member.name} has read its files ${atLeast} times`, 10_000, async () => {
+    await until(`${member.name} has read its files ${atLeast} times`, 30_000, async () => {
       const { body } = await pki.get(`${member.clientUrl}/metrics`);
       const counts = [...body.matchAll(/^quorate_tls_reloads_total\{side="\w+"\} (\d+)$/gm)];
       return counts.length === 2 && counts.every((match) => Number(match[1]) >= atLeast);
@@ -150,7 +150,7 @@ describe("three members with mutual TLS", () => {
       await awaitReloads(cluster, pki, 3);
       pki.writeTrusted(next.certificate);
       await awaitReloads(cluster, pki, 4);
-      await until("the load goes on", 10_000, () => load.puts > puts + 20);
+      await until("the load goes on", 30_000, () => load.puts > puts + 20);
       await load.stop();
       assert.deepEqual(load.failures, []);
       assert.ok(load.handshakes > 20, `${load.handshakes} handshakes`);

@@ -13,10 +13,10 @@ import { MemberClient } from "../support/client.ts";
 import { Cluster, freePorts, type Member, refusingEndpoint } from "../support/cluster.ts";
 import { Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
-import { putMany, QUICK, withClient, withMembers } from "./support.ts";
+import { putMany, STABLE, withClient, withMembers } from "./support.ts";
 
-/** The default election timeout leaves room for the pause of a profile. */
-const PROFILES = ["--enable-pprof", "--bcrypt-cost=4", "--election-timeout=1000"];
+/** A long election timeout leaves room for the pause of a profile. */
+const PROFILES = ["--enable-pprof", "--bcrypt-cost=4", ...STABLE];
 
 function withMember(
   flags: readonly string[],
@@ -136,8 +136,7 @@ describe("profiles", () => {
 
   it("take the user from a client certificate", async () => {
     const tls = new Pki(mkdtempSync(join(tmpdir(), "quorate-profiles-")));
-    const flags = [...QUICK, ...PROFILES];
-    const cluster = await Cluster.start({ product: "quorate", members: 1, flags, tls });
+    const cluster = await Cluster.start({ product: "quorate", members: 1, flags: PROFILES, tls });
     const { endpoint, clientUrl } = cluster.members[0] as Member;
     const client = new MemberClient(endpoint, tls.channel());
     try {

@@ -6,19 +6,17 @@ import { rmSync, statSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { dirname } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { Client } from "../../src/client/client.ts";
 import { PATIENT } from "../released/programs.ts";
-import { Cluster } from "../support/cluster.ts";
+import { Cluster, MAIN } from "../support/cluster.ts";
 import { HistoryCommand } from "../support/history.ts";
 import { Terminal } from "../support/terminal.ts";
 import { run, until } from "../support/tools.ts";
 import { contentOf, expectUndo, undo, type UndoReport } from "../support/undo.ts";
 import { command } from "../unit/node/cli/command-io.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
-const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
 const VALUE = "a value that only a write sends";
 
 describe("undo", () => {
@@ -27,7 +25,7 @@ describe("undo", () => {
   let at: string;
 
   before(async () => {
-    const flags = [...QUICK, "--bcrypt-cost=4", "--prefix-limits=full/=1MiB"];
+    const flags = [...STABLE, "--bcrypt-cost=4", "--prefix-limits=full/=1MiB"];
     cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     at = cluster.endpoints;
     client = new Client({ endpoints: [at], timeoutMs: 60_000 });

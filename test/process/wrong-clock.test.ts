@@ -11,7 +11,7 @@ import { Cluster, commandOf } from "../support/cluster.ts";
 import { HistoryCommand } from "../support/history.ts";
 import { until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 
 const PRELOAD = new URL("../support/wrong-clock-preload.ts", import.meta.url).href;
 const HOUR_MS = 3_600_000;
@@ -21,7 +21,7 @@ async function start(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "quorate-clock-"));
   const file = join(folder, "clock");
   const env = ["env", `NODE_OPTIONS=--import=${PRELOAD}`, `CLOCK_FILE=${file}`];
-  const options = { members: 1, flags: QUICK, command: [...env, ...commandOf("quorate")] };
+  const options = { members: 1, flags: STABLE, command: [...env, ...commandOf("quorate")] };
   const cluster = await Cluster.start({ product: "quorate", ...options });
   const client = new Client({ endpoints: [cluster.endpoints] });
   t.after(async () => {

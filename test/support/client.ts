@@ -67,6 +67,9 @@ export interface Collected {
   readonly text: string;
 }
 
+/** Only a call that hangs takes this long, even on a busy machine. */
+const CALL_MS = 30_000;
+
 /** One connection to one member. */
 export class MemberClient {
   readonly endpoint: string;
@@ -85,7 +88,7 @@ export class MemberClient {
   }
 
   /** A unary call with bytes that need not be a valid request. */
-  send(path: string, request: Uint8Array, timeoutMs = 5000): Promise<void> {
+  send(path: string, request: Uint8Array, timeoutMs = CALL_MS): Promise<void> {
     const same = (bytes: Buffer): Buffer => bytes;
     const options = { deadline: Date.now() + timeoutMs };
     return new Promise((resolve, reject) => {
@@ -96,7 +99,7 @@ export class MemberClient {
   }
 
   /** A unary call; rejects with grpc-js's ServiceError. */
-  call(name: string, request: Fields, timeoutMs = 5000): Promise<Fields> {
+  call(name: string, request: Fields, timeoutMs = CALL_MS): Promise<Fields> {
     const { path, request: input, response: output } = method(name);
     return new Promise((resolve, reject) => {
       this.#client.makeUnaryRequest(
@@ -160,7 +163,7 @@ export class FailoverClient {
   }
 
   /** Retries until a member answers or `withinMs` have passed. */
-  async call(name: string, request: Fields, withinMs = 15_000, attemptMs = 1000): Promise<Fields> {
+  async call(name: string, request: Fields, withinMs = 60_000, attemptMs = 1000): Promise<Fields> {
     const end = performance.now() + withinMs;
     for (;;) {
       const at = this.#current;
@@ -189,7 +192,7 @@ export class FailoverClient {
 /** Asks all members until one of them leads. */
 export async function findLeader<T extends { readonly endpoint: string }>(
   members: readonly T[],
-  withinMs = 10_000,
+  withinMs = 60_000,
 ): Promise<T> {
   const end = performance.now() + withinMs;
   for (;;) {

@@ -7,12 +7,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { withoutScheme } from "../../src/base/urls.ts";
+import { IS_TIMED } from "./timings.ts";
 import type { Pki } from "./tls.ts";
 import { tool, until } from "./tools.ts";
 
 export type Product = "etcd" | "quorate";
 
-const MAIN = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
+/** Quorate's main file: that of QUORATE_COMMAND, since a build starts much faster, or else that of the sources. */
+export const MAIN: string =
+  process.env["QUORATE_COMMAND"]?.split(/\s+/).at(-1) ??
+  fileURLToPath(new URL("../../node/main.ts", import.meta.url));
 /** The operator's main file. The runner sets TEST_OPERATOR to its build, which starts in a third of the time. */
 export const OPERATOR: string =
   process.env["TEST_OPERATOR"] ?? fileURLToPath(new URL("../../operator/main.ts", import.meta.url));
@@ -23,6 +27,15 @@ export function commandOf(product: Product): readonly string[] {
   const override = process.env["QUORATE_COMMAND"];
   return override === undefined ? [process.execPath, MAIN] : override.split(/\s+/);
 }
+
+/**
+ * An election timeout that outlasts the stalls of a busy machine, where a change of leader would fail requests. It costs little
+ * time: three members elect their first leader after a quarter of it on average, and replace one whose process has ended at once.
+ * Only a leader that hangs or is cut off takes the whole timeout to replace. The shortest lease is eight seconds.
+ */
+export const STABLE: readonly string[] = ["--election-timeout=5000"];
+/** The election timeout that users get, for measurements and for tests of what follows from it. */
+export const USUAL: readonly string[] = ["--election-timeout=1000"];
 
 export interface ClusterOptions {
   readonly product: Product;
@@ -39,6 +52,12 @@ export interface ClusterOptions {
   readonly httpApart?: boolean;
   /** Where the cluster's folder is made, instead of the system's folder for temporary files. */
   readonly parent?: string;
+}
+
+/** Makes several members of Quorate `STABLE`, unless their flags say otherwise or the benchmark runs the test. */
+export function stabilized(options: ClusterOptions): ClusterOptions {
+  if (options.product !== "quorate" || options.members === 1 || IS_TIMED) return options;
+  return { ...options, flags: [...STABLE, ...(options.flags ?? [])] };
 }
 
 /** The exit code, or the signal that ended the process. Null if it never ran. */
@@ -154,7 +173,7 @@ export class Member {
     const url = `${this.#httpUrl ?? this.clientUrl}/health`;
     try {
       if (this.#tls !== null) return (await this.#tls.get(url)).body.includes('"true"');
-      const answer = await fetch(url, { signal: AbortSignal.timeout(2000) });
+      const answer = await fetch(url, { signal: AbortSignal.timeout(5000) });
       return answer.ok && (await answer.text()).includes("true");
     } catch {
       return false;
@@ -185,9 +204,9 @@ export class Cluster implements AsyncDisposable {
   readonly #flagsOf: (at: number) => readonly string[];
   readonly #initial: string;
 
-  /** Starts all members and waits until each is healthy. */
+  /** Starts all members, `stabilized`, and waits until each is healthy. */
   static async start(options: ClusterOptions): Promise<Cluster> {
-    const cluster = new Cluster(options, await freePorts(options.members * portsEach(options)));
+    const cluster = await Cluster.prepare(stabilized(options));
     for (const member of cluster.members) cluster.#begin(member);
     try {
       await cluster.awaitHealthy();

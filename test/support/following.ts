@@ -5,7 +5,7 @@ import type { FollowStatusResponse, FollowSwitchResponse } from "../../src/api/g
 import { Follow } from "../../src/api/gen/methods.ts";
 import { Client } from "../../src/client/client.ts";
 import { command } from "../unit/node/cli/command-io.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster, stabilized } from "./cluster.ts";
 import { until } from "./tools.ts";
 
 export interface StandbyOptions {
@@ -25,7 +25,8 @@ export async function startStandby(
   { members = 1, kind = "etcd", flags = [], cluster, meanwhile }: StandbyOptions = {},
 ): Promise<Cluster> {
   const options = { members, flags: [followFlag(source), ...flags] };
-  const standby = cluster ?? (await Cluster.prepare({ product: "quorate", ...options }));
+  const standby =
+    cluster ?? (await Cluster.prepare(stabilized({ product: "quorate", ...options })));
   try {
     const file = join(standby.folder, "snapshot.db");
     await succeeds("snapshot", "save", file, `--endpoints=${source.member(0).endpoint}`);

@@ -1,6 +1,6 @@
 /**
  * Times that tests measure along the way. A busy machine can exceed any limit, so a test only records them, and
- * `npm run bench:timings` enforces the limits.
+ * `npm run bench -- timings` enforces the limits.
  */
 import { appendFileSync } from "node:fs";
 
@@ -8,6 +8,7 @@ import { appendFileSync } from "node:fs";
 export const TIMINGS = {
   "archive lag while its store is away": { test: "conformance/archive", limit: 10_000 },
   "p99 of puts during a catch-up, as a ratio": { test: "conformance/catchup", limit: 5 },
+  "findings about a busy, healthy cluster": { test: "conformance/doctor-incidents", limit: 1 },
   // No election that waits for the timeout is this fast, since the last heartbeat is at most 200 ms old, and a tick takes 100 ms.
   "failover, median": { test: "conformance/failover", limit: 700 },
   "failover, p95": { test: "conformance/failover", limit: 2_500 },
@@ -16,6 +17,10 @@ export const TIMINGS = {
   "slowest write during a switch": { test: "conformance/follow", limit: 20_000 },
   "freeze with a million keys": { test: "conformance/follow-million", limit: 2_000 },
   "kube-apiserver outage": { test: "conformance/kubernetes", limit: 10_000 },
+  // The controller manager exits after 10 s without a renewal, and another one could take its Lease after 15 s.
+  "silence of watches during a stall": { test: "conformance/kubernetes-stall", limit: 10_000 },
+  "time between renewals during a stall": { test: "conformance/kubernetes-stall", limit: 15_000 },
+  "last failed write of a stall": { test: "conformance/kubernetes-stall", limit: 10_000 },
   "restart with a million keys": { test: "conformance/million", limit: 5_000 },
   "put during a read of a million keys": { test: "conformance/million", limit: 250 },
   "operator takeover after SIGTERM": { test: "conformance/operator/operator", limit: 5_000 },
@@ -33,9 +38,12 @@ export const TIMINGS = {
 
 const FILE = process.env["TIMINGS_FILE"];
 
-/** For a load that takes minutes. The benchmark runs the test with all of it, and other runs with a fifth. */
-export function timedSize(size: number): number {
-  return FILE === undefined ? size / 5 : size;
+/** Whether the benchmark runs this test. */
+export const IS_TIMED: boolean = FILE !== undefined;
+
+/** The benchmark measures a load at its full size. A test checks the data with a small one. */
+export function timedSize(full: number, small: number): number {
+  return IS_TIMED ? full : small;
 }
 
 export function recordTiming(name: keyof typeof TIMINGS, figure: number): void {

@@ -1,7 +1,13 @@
 /** Moves snapshots between etcd and Quorate, and compares the data before and after. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { Cluster, commandOf, type Member, type Product } from "../../support/cluster.ts";
+import {
+  Cluster,
+  commandOf,
+  type Member,
+  type Product,
+  stabilized,
+} from "../../support/cluster.ts";
 import { type Fields, MemberClient } from "../../support/client.ts";
 import { run, tool } from "../../support/tools.ts";
 
@@ -90,7 +96,7 @@ async function restored(
   file: string,
   flags: readonly string[] = [],
 ): Promise<Cluster> {
-  const cluster = await Cluster.prepare({ product, members });
+  const cluster = await Cluster.prepare(stabilized({ product, members }));
   const command = product === "etcd" ? [tool("etcdutl")] : commandOf("quorate");
   for (const member of cluster.members) {
     await succeed([

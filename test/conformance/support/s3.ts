@@ -24,7 +24,7 @@ export class S3Server {
   static async start(): Promise<S3Server> {
     const [port = 0] = await freePorts(1);
     const server = new S3Server(port);
-    await until("the server of S3 answers", 15_000, () => server.#answers());
+    await until("the server of S3 answers", 30_000, () => server.#answers());
     return server;
   }
 

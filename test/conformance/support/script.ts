@@ -139,7 +139,7 @@ class Session {
     for (const each of step.during) await this.#step(each);
     const end = step.until;
     try {
-      await until(`"${String(end)}" in the output of ${step.watch}`, 10_000, () =>
+      await until(`"${String(end)}" in the output of ${step.watch}`, 30_000, () =>
         typeof end === "string" ? running.stdout.includes(end) : end.test(running.stdout),
       );
     } catch (thrown) {

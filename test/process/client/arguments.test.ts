@@ -9,7 +9,7 @@ import { KV } from "../../../src/api/gen/methods.ts";
 import * as library from "../../../src/client/client.ts";
 import { Cluster, refusingEndpoint } from "../../support/cluster.ts";
 import { until } from "../../support/tools.ts";
-import { QUICK } from "../support.ts";
+import { STABLE } from "../support.ts";
 import { withLibrary } from "./support.ts";
 
 const { Client, ClientError, compare, op } = library;
@@ -22,7 +22,7 @@ let client: library.Client;
 let endpoint: string;
 
 before(async () => {
-  cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+  cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
   ({ endpoint } = cluster.member(0));
   client = new Client({ endpoints: [endpoint], timeoutMs: 60_000, attemptTimeoutMs: 60_000 });
 });

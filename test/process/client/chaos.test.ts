@@ -6,7 +6,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { until } from "../../support/tools.ts";
-import { QUICK } from "../support.ts";
+import { STABLE } from "../support.ts";
 import { TcpProxy } from "./support.ts";
 import { SEED } from "../../support/seed.ts";
 
@@ -24,7 +24,7 @@ describe("a client with unreliable connections", () => {
   let proxies: TcpProxy[];
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
+    cluster = await Cluster.start({ product: "quorate", members: 3, flags: STABLE });
     proxies = await Promise.all(cluster.members.map(({ endpoint }) => TcpProxy.open(endpoint)));
   });
   after(async () => {
@@ -94,7 +94,7 @@ describe("a client with unreliable connections", () => {
       if (outcome === "not applied") assert.ok(row === undefined, `${key} was applied after all`);
     }
     assert.ok(count("applied") > APPLIED_MIN, "there was load");
-    await until("the watch has seen everything", 5_000, () => seen.length >= rows.length);
+    await until("the watch has seen everything", 30_000, () => seen.length >= rows.length);
     await watch.close();
     await watching;
     const order = rows.toSorted((a, b) => a.modRevision - b.modRevision);

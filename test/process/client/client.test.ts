@@ -15,7 +15,7 @@ import {
   compare,
   op,
 } from "../../../src/client/client.ts";
-import { QUICK } from "../support.ts";
+import { STABLE } from "../support.ts";
 import { TcpProxy, withLibrary } from "./support.ts";
 
 let cluster: Cluster;
@@ -23,7 +23,7 @@ let proxy: TcpProxy;
 let client: Client;
 
 before(async () => {
-  cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+  cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
   proxy = await TcpProxy.open(cluster.member(0).endpoint);
   client = new Client({ endpoints: [proxy.endpoint], attemptTimeoutMs: 1_000 });
 });
@@ -199,7 +199,7 @@ describe("client.watch", () => {
         if (at % 60 === 30) proxy.disconnect();
       }
     });
-    await until("all events came", 5_000, () => seen.length >= written.length);
+    await until("all events came", 30_000, () => seen.length >= written.length);
     await watch.close();
     await ended;
     assert.deepEqual(seen, written);

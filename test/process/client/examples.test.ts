@@ -6,7 +6,7 @@ import { after, before, it } from "node:test";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { Cluster } from "../../support/cluster.ts";
 import { Running, until } from "../../support/tools.ts";
-import { awaitLeader, QUICK } from "../support.ts";
+import { awaitLeader, STABLE } from "../support.ts";
 
 const FOLDER = join(ROOT, "src/client/examples");
 
@@ -49,7 +49,7 @@ const JUDGES: Record<string, (output: string) => void> = {
 
 let cluster: Cluster;
 before(async () => {
-  cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
+  cluster = await Cluster.start({ product: "quorate", members: 3, flags: STABLE });
 });
 after(() => cluster.stop());
 

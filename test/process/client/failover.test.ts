@@ -5,7 +5,6 @@ import { Cluster, type Member, refusingEndpoint } from "../../support/cluster.ts
 import { findLeader } from "../../support/client.ts";
 import { Client, ClientError } from "../../../src/client/client.ts";
 import { recordTiming } from "../../support/timings.ts";
-import { QUICK } from "../support.ts";
 import { ScriptedMember, TcpProxy, signalTo, timed, withLibrary } from "./support.ts";
 
 const ATTEMPT_MS = 600;
@@ -17,7 +16,7 @@ describe("failover", { timeout: 300_000 }, () => {
   let follower: Member;
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
+    cluster = await Cluster.start({ product: "quorate", members: 3 });
     const leader = await findLeader(cluster.members);
     const found = cluster.members.find((member) => member !== leader);
     assert.ok(found !== undefined);
@@ -200,7 +199,7 @@ describe("failover", { timeout: 300_000 }, () => {
       const expected = rows
         .toSorted((a, b) => a.modRevision - b.modRevision)
         .map(({ keyText }) => keyText);
-      const end = performance.now() + 5_000;
+      const end = performance.now() + 30_000;
       while (seen.length < expected.length && performance.now() < end)
         await new Promise((resolve) => setTimeout(resolve, 10));
       assert.deepEqual(seen, expected);

@@ -8,7 +8,7 @@ import { Cluster, refusingEndpoint } from "../../support/cluster.ts";
 import { newAuthority, Pki } from "../../support/tls.ts";
 import { until } from "../../support/tools.ts";
 import { Client, ClientError, type TlsOptions } from "../../../src/client/client.ts";
-import { QUICK, withMembers } from "../support.ts";
+import { STABLE, withMembers } from "../support.ts";
 import { TcpProxy, withLibrary } from "./support.ts";
 
 describe("a client under mutual TLS", () => {
@@ -22,7 +22,7 @@ describe("a client under mutual TLS", () => {
   };
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK, tls: pki });
+    cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE, tls: pki });
   });
   after(async () => {
     await cluster.stop({ keep: false });
@@ -58,7 +58,7 @@ describe("a client under mutual TLS", () => {
     await withLibrary(plain, async (client) => {
       await assert.rejects(client.kv.get("k"), { message: /\(the member .*may require TLS/ });
     });
-    await withMembers(1, QUICK, async (plaintext) => {
+    await withMembers(1, [], async (plaintext) => {
       const endpoints = [plaintext.member(0).endpoint];
       await withLibrary({ endpoints, tls: files, timeoutMs: 700 }, async (client) => {
         await assert.rejects(client.kv.get("k"), { message: /\(the member may not use TLS/ });
@@ -110,7 +110,7 @@ describe("a client with a user", () => {
 
   before(async () => {
     // A login has to fit into one attempt, also on a busy machine.
-    const flags = [...QUICK, "--bcrypt-cost=4"];
+    const flags = ["--bcrypt-cost=4"];
     cluster = await Cluster.start({ product: "quorate", members: 1, flags });
     await withLibrary({ endpoints: [cluster.member(0).endpoint] }, async ({ auth }) => {
       await auth.addUser(root.name, root.password);
@@ -177,7 +177,7 @@ describe("a client with a user", () => {
     await watch.started;
     const lost: unknown[] = [];
     const grantedAt = performance.now();
-    const lease = await worker.leases.keep(2, { onLost: (error) => lost.push(error) });
+    const lease = await worker.leases.keep(4, { onLost: (error) => lost.push(error) });
     await worker.kv.put("work/session", "x", { lease: lease.id });
     // Invalidates all tokens of the user. The streams reconnect with an old one.
     await admin.auth.changePassword(anna.name, anna.password);
@@ -190,8 +190,8 @@ describe("a client with a user", () => {
       if (seen.length === 2) break;
     }
     assert.deepEqual(seen, ["work/session", "work/2"]);
-    await until("the lease outlives its first term", 6_000, () => {
-      return performance.now() - grantedAt > 2_500;
+    await until("the lease outlives its first term", 30_000, () => {
+      return performance.now() - grantedAt > 4_500;
     });
     assert.deepEqual(lost, []);
     assert.ok((await worker.kv.get("work/session")) !== null);

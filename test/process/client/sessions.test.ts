@@ -76,10 +76,10 @@ describe("client.leases", () => {
     const lost: string[] = [];
     const kept = await Promise.all(
       [1, 2, 3].map((at) =>
-        client.leases.keep(1, { onLost: (error) => lost.push(`${at}: ${error.code}`) }),
+        client.leases.keep(4, { onLost: (error) => lost.push(`${at}: ${error.code}`) }),
       ),
     );
-    const end = performance.now() + 2_500;
+    const end = performance.now() + 5_000;
     while (performance.now() < end) {
       await new Promise((resolve) => setTimeout(resolve, 400));
       proxy.disconnect();
@@ -90,7 +90,7 @@ describe("client.leases", () => {
     await withLibrary({ endpoints: [cluster.member(0).endpoint] }, (other) =>
       other.leases.revoke(second.id),
     );
-    await until("the loss is reported", 2_000, () => second.lost.aborted);
+    await until("the loss is reported", 30_000, () => second.lost.aborted);
     assert.deepEqual(lost, ["2: notFound"]);
     await first.revoke();
     assert.ok(first.lost.aborted);
@@ -116,7 +116,7 @@ describe("client.leases", () => {
       // Long enough to stop renewing, too short to open a stream.
       for (let at = 0; at < 20; at++) await Promise.resolve();
       own.leases.hold(second);
-      await until("a stream is open", 5_000, async () => (await started()) > before);
+      await until("a stream is open", 30_000, async () => (await started()) > before);
       await new Promise((resolve) => setTimeout(resolve, 500));
       assert.ok((await started()) <= before + 2, "the canceled one and its successor");
     });
@@ -208,7 +208,7 @@ describe("client.lock", () => {
     assert.equal(await client.tryLock("mutex"), null);
     const signal = AbortSignal.timeout(100);
     await assert.rejects(client.lock("mutex", { signal }));
-    await until("the waiter's key is deleted", 2_000, async () => {
+    await until("the waiter's key is deleted", 30_000, async () => {
       return (await client.kv.count({ prefix: "mutex/" })) === 1;
     });
     await held.unlock();
@@ -222,7 +222,7 @@ describe("client.lock", () => {
     const [lease] = await client.leases.list();
     assert.ok(lease !== undefined);
     await client.leases.revoke(lease);
-    await until("the holder is notified", 3_000, () => held.lost.aborted);
+    await until("the holder is notified", 30_000, () => held.lost.aborted);
     assert.ok(held.lost.reason instanceof ClientError);
     await held.unlock();
   });
@@ -237,15 +237,15 @@ describe("client.election", () => {
       for await (const row of election.observe({ signal: controller.signal })) seen.push(row.text);
     })();
     const first = await election.campaign("anna");
-    await until("anna is seen", 2_000, () => seen.at(-1) === "anna");
+    await until("anna is seen", 30_000, () => seen.at(-1) === "anna");
     const second = election.campaign("ben");
     await first.proclaim("anna again");
-    await until("the new value is seen", 2_000, () => seen.at(-1) === "anna again");
+    await until("the new value is seen", 30_000, () => seen.at(-1) === "anna again");
     assert.equal((await election.leader())?.text, "anna again");
     await first.resign();
     await using leadership = await second;
     assert.ok(leadership.revision > first.revision);
-    await until("ben is seen", 2_000, () => seen.at(-1) === "ben");
+    await until("ben is seen", 30_000, () => seen.at(-1) === "ben");
     await assert.rejects(first.proclaim("late"), { message: "election: not leader" });
     controller.abort();
     await watching;

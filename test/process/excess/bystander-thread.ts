@@ -4,7 +4,7 @@ import { MemberClient } from "../../support/client.ts";
 import type { BystanderOrder, BystanderReport } from "./bystander.ts";
 
 const PAUSE_MS = 10;
-const TIMEOUT_MS = 10_000;
+const TIMEOUT_MS = 60_000;
 
 const { endpoint, readsOnly } = workerData as BystanderOrder;
 const client = new MemberClient(endpoint);

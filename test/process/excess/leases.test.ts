@@ -17,7 +17,7 @@ describe("leases", () => {
         );
       });
       await scene.cost("a list of all leases", async () => {
-        const { leases } = await client.call("Lease/LeaseLeases", {}, 10_000);
+        const { leases } = await client.call("Lease/LeaseLeases", {});
         assert.equal((leases as unknown[]).length, 5_500);
       });
       const tooLong = { code: status.OUT_OF_RANGE, text: "etcdserver: too large lease TTL" };
@@ -40,7 +40,7 @@ describe("leases", () => {
         });
       }
       await scene.grows("keys of a revoked lease", 2_000, async (count) => {
-        await client.call("Lease/LeaseRevoke", { ID: count }, 10_000);
+        await client.call("Lease/LeaseRevoke", { ID: count });
       });
     });
   });

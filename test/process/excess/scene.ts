@@ -57,7 +57,7 @@ export class Scene {
   /** Waits until both clients are connected. */
   async begin(): Promise<void> {
     await this.client.call("KV/Range", { key: Buffer.from("k") });
-    await until("the bystander", 20_000, async () => {
+    await until("the bystander", 60_000, async () => {
       const { calls, errors } = await this.#bystander.report();
       return calls > 0 && errors.length === 0;
     });
@@ -75,7 +75,7 @@ export class Scene {
     const file = `${dataDir}.memory`;
     rmSync(file, { force: true });
     process.kill(pid, "SIGUSR2");
-    await until("the member's memory", 20_000, () => existsSync(file));
+    await until("the member's memory", 60_000, () => existsSync(file));
     return Number(readFileSync(file, "utf8"));
   }
 
@@ -146,7 +146,7 @@ export class Scene {
     name: string,
     request: Readonly<Record<string, unknown>>,
   ): Promise<void> {
-    await this.refuses(what, expected, () => outcomeOf(this.client.call(name, request, 20_000)));
+    await this.refuses(what, expected, () => outcomeOf(this.client.call(name, request, 60_000)));
   }
 }
 

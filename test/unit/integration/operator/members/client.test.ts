@@ -54,7 +54,7 @@ describe("the client for members", () => {
         await cluster.awaitReady(1);
 
         await admin.moveLeader("m0", id);
-        await until("m1 leads", 10_000, async () => (await admin.status("m1")).leader === id);
+        await until("m1 leads", 30_000, async () => (await admin.status("m1")).leader === id);
         const revision = await admin.linearizableRead("m1");
         const [one, other] = await Promise.all(
           ["m0", "m1"].map((at) => admin.hashKv(at, revision)),
@@ -74,7 +74,7 @@ describe("the client for members", () => {
           );
         });
         await admin.remove(id);
-        await until("one is left", 10_000, async () => (await admin.members()).length === 1);
+        await until("one is left", 30_000, async () => (await admin.members()).length === 1);
         const fenced = await cluster.awaitPhase(1, "Fenced");
         assert.equal(fenced.memberId, id);
       } finally {

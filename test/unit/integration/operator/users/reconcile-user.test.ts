@@ -27,7 +27,7 @@ import type { KeyPair } from "../../../../../src/x509/authority.ts";
 import { FakeApi } from "../../../../model/operator/fake-api/fake-api.ts";
 import { customKind } from "../../../../model/operator/fake-api/kinds.ts";
 import { VirtualTime } from "../../../../model/operator/virtual-time.ts";
-import { QUICK } from "../../../../process/support.ts";
+import { STABLE } from "../../../../process/support.ts";
 import { Cluster } from "../../../../support/cluster.ts";
 import { Pki, issue, newAuthority } from "../../../../support/tls.ts";
 
@@ -68,7 +68,7 @@ describe("a QuorateUser", () => {
   };
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK, tls: pki });
+    cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE, tls: pki });
     const tls = {
       ca: pki.trusted,
       cert: root.certificate,

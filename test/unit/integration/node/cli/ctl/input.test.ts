@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { Client } from "../../../../../../src/client/client.ts";
 import { openWithPasswordFile } from "../../../../../../src/client/passwords.ts";
-import { QUICK } from "../../../../../process/support.ts";
+import { STABLE } from "../../../../../process/support.ts";
 import { Cluster } from "../../../../../support/cluster.ts";
 import { savedForms } from "../../../../../support/saved-forms.ts";
 import { command, type CommandOutcome } from "../../../../node/cli/command-io.ts";
@@ -20,7 +20,7 @@ describe("the input of quorate ctl", () => {
   let cluster: Cluster;
 
   before(async () => {
-    const flags = [...QUICK, "--bcrypt-cost=4"];
+    const flags = [...STABLE, "--bcrypt-cost=4"];
     cluster = await Cluster.start({ product: "quorate", members: 1, flags });
   });
   after(async () => {

@@ -8,14 +8,14 @@ import { ENDED_BY_SIGNAL } from "../../../../../../node/cli/base/command-io.ts";
 import { Cluster, refusingEndpoint } from "../../../../../support/cluster.ts";
 import { syncsOf } from "../../../../../support/syncs.ts";
 import { command, type CommandOutcome } from "../../../../node/cli/command-io.ts";
-import { QUICK } from "../../../../../process/support.ts";
+import { STABLE } from "../../../../../process/support.ts";
 
 describe("quorate ctl", () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-ctl-"));
   let cluster: Cluster;
 
   before(async () => {
-    cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+    cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
   });
   after(async () => {
     rmSync(folder, { recursive: true });

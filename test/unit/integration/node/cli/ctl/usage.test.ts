@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { CTL_COMMANDS } from "../../../../../../node/cli/ctl/commands.ts";
 import { Exit } from "../../../../../../node/cli/ctl/exit.ts";
 import { FORMATS } from "../../../../../../node/cli/ctl/globals.ts";
-import { QUICK } from "../../../../../process/support.ts";
+import { STABLE } from "../../../../../process/support.ts";
 import { Cluster } from "../../../../../support/cluster.ts";
 import { run } from "../../../../../support/tools.ts";
 import { command, type CommandOutcome } from "../../../../node/cli/command-io.ts";
@@ -71,7 +71,7 @@ describe("quorate ctl with a member", () => {
 
   before(async () => {
     writeFileSync(join(folder.path, "keys.jsonl"), '{"key":"a","value":"b"}\n');
-    cluster = await Cluster.start({ product: "quorate", members: 1, flags: QUICK });
+    cluster = await Cluster.start({ product: "quorate", members: 1, flags: STABLE });
   });
   after(async () => {
     folder[Symbol.dispose]();
