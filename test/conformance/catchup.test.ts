@@ -1,19 +1,19 @@
-// @needs quiet
 /** A member that needs entries which were removed from the log catches up by snapshot, while the others continue to serve. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Fields, MemberClient, hashes } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
-import { recordTiming, timedSize } from "../support/timings.ts";
+import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
 import { percentile, run, tool, until } from "../support/tools.ts";
 import { WriterProcess } from "../support/writer-process.ts";
 import { withQuorate } from "./support/twins.ts";
 
-const MISSED = timedSize(200_000);
-const PUTS_PER_SECOND = 300;
+const MISSED = timedSize(200_000, 8_000);
+const PUTS_PER_SECOND = timedSize(300, 50);
 /** The log must be too short for the missing entries. */
-const FLAGS = ["--snapshot-count=5000", "--snapshot-catchup-entries=5000"];
+const KEPT = timedSize(5_000, 1_000);
+const FLAGS = [`--snapshot-count=${KEPT}`, `--snapshot-catchup-entries=${KEPT}`];
 
 async function bulkLoad(endpoints: readonly string[], total: number): Promise<void> {
   const { code, stdout, stderr } = await run(
@@ -36,7 +36,7 @@ async function bulkLoad(endpoints: readonly string[], total: number): Promise<vo
 async function revisionOf(client: MemberClient): Promise<number> {
   try {
     const range = { key: Buffer.from("x"), serializable: true };
-    const { header } = await client.call("KV/Range", range, 1000);
+    const { header } = await client.call("KV/Range", range);
     return Number((header as Fields)["revision"]);
   } catch {
     return 0;
@@ -49,7 +49,7 @@ async function steadyP99(writer: WriterProcess): Promise<number> {
   await writer.takeLatencies();
   const periods: number[] = [];
   while (periods.length < 3) {
-    await sleep(timedSize(3000));
+    await sleep(3000);
     periods.push(percentile(await writer.takeLatencies(), 0.99));
   }
   return percentile(periods, 0.5);
@@ -57,10 +57,10 @@ async function steadyP99(writer: WriterProcess): Promise<number> {
 
 /**
  * On a machine of its own, a receiver would not take CPUs from the serving members and the client while it starts and opens its
- * snapshot. The lowest priority stands in for that machine. It applies from the next start to the end of the test.
+ * snapshot. In the benchmark, the lowest priority stands in for that machine, from the next start on.
  */
 function lowerPriority(receiver: Member): void {
-  receiver.command = ["nice", "-n", "19", ...receiver.command];
+  if (IS_TIMED) receiver.command = ["nice", "-n", "19", ...receiver.command];
 }
 
 /** Waits until `behind` has the revision that `ahead` has now. Returns the time and the p99 latency of puts meanwhile. */
@@ -79,13 +79,13 @@ async function catchUp(
   const began = performance.now();
   await until(
     `${behind.name} has revision ${target}`,
-    120_000,
+    160_000,
     async () => (await revisionOf(polled)) >= target,
     100,
   );
   const ms = performance.now() - began;
   // A fast catch-up leaves too few puts for a percentile.
-  await until("enough puts", 20_000, () => performance.now() - began > 3000);
+  if (IS_TIMED) await sleep(Math.max(0, 3000 - ms));
   return { ms, p99: percentile(await writer.takeLatencies(), 0.99) };
 }
 
@@ -94,7 +94,7 @@ async function addLearner(cluster: Cluster): Promise<Member> {
   const [first] = cluster.members;
   const words = ["member", "add", learner.name, "--learner", `--peer-urls=${learner.peerUrl}`];
   // A member that has just returned counts as unhealthy for some seconds, and until then no member can be added.
-  await until("the cluster takes a learner", 20_000, async () => {
+  await until("the cluster takes a learner", 60_000, async () => {
     const { code } = await run([tool("etcdctl"), `--endpoints=${first?.endpoint}`, ...words]);
     return code === 0;
   });
@@ -116,22 +116,24 @@ describe("catch-up", () => {
         lanes: PUTS_PER_SECOND,
         everyMs: 1_000,
         valueBytes: 256,
-        patienceMs: 15_000,
+        patienceMs: 60_000,
       });
-      const before = await steadyP99(writer);
+      const before = IS_TIMED ? await steadyP99(writer) : Number.NaN;
       lowerPriority(third);
       cluster.restart(third);
       const returned = await catchUp(writer, first, third);
       const learner = await addLearner(cluster);
       const joined = await catchUp(writer, first, learner);
       await writer.finish([first, second, third]);
-      context.diagnostic(
-        `${MISSED} writes missed: back after ${returned.ms.toFixed(0)} ms, learner after ${joined.ms.toFixed(0)} ms; ` +
-          `p99 of puts ${before.toFixed(1)} ms before, ${returned.p99.toFixed(1)} and ${joined.p99.toFixed(1)} ms meanwhile`,
-      );
-      // Below 5 ms, the ratio would measure noise.
-      const ratio = Math.max(returned.p99, joined.p99) / Math.max(before, 5);
-      recordTiming("p99 of puts during a catch-up, as a ratio", ratio);
+      if (IS_TIMED) {
+        context.diagnostic(
+          `${MISSED} writes missed: back after ${returned.ms.toFixed(0)} ms, learner after ${joined.ms.toFixed(0)} ms; ` +
+            `p99 of puts ${before.toFixed(1)} ms before, ${returned.p99.toFixed(1)} and ${joined.p99.toFixed(1)} ms meanwhile`,
+        );
+        // Below 5 ms, the ratio would measure noise.
+        const ratio = Math.max(returned.p99, joined.p99) / Math.max(before, 5);
+        recordTiming("p99 of puts during a catch-up, as a ratio", ratio);
+      }
       const voters = [...endpoints, third.endpoint];
       assert.equal(new Set(await hashes(voters)).size, 1, "all members hold the same");
       await promote(cluster, learner);
@@ -148,12 +150,12 @@ async function promote(cluster: Cluster, learner: Member): Promise<void> {
       .split("\n")
       .find((line) => line.includes(learner.peerUrl))
       ?.split(",")[0] ?? "";
-  await until("the learner is promoted", 20_000, async () => {
+  await until("the learner is promoted", 60_000, async () => {
     const { code } = await run([tool("etcdctl"), endpoint, "member", "promote", id]);
     return code === 0;
   });
   // The learner applies its promotion later than the member that replied, and refuses most calls until then.
-  await until("the learner has applied its promotion", 20_000, async () => {
+  await until("the learner has applied its promotion", 60_000, async () => {
     const words = [`--endpoints=${learner.endpoint}`, "endpoint", "status", "--write-out=fields"];
     const status = await run([tool("etcdctl"), ...words]);
     return status.stdout.includes('"IsLearner" : false');

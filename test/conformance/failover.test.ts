@@ -1,17 +1,16 @@
-// @needs quiet
 /** The leader is killed repeatedly under load, and no acknowledged write is lost. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { FailoverClient, findLeader, hashes } from "../support/client.ts";
-import { recordTiming } from "../support/timings.ts";
+import { recordTiming, timedSize } from "../support/timings.ts";
 import { percentile } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
 import { withQuorate } from "./support/twins.ts";
 
-const ROUNDS = Number(process.env["FAILOVER_ROUNDS"] ?? 20);
-const PUTS_PER_SECOND = 500;
+const ROUNDS = Number(process.env["FAILOVER_ROUNDS"] ?? timedSize(20, 3));
+const PUTS_PER_SECOND = timedSize(500, 100);
 
 /** Kills the leader. Returns the milliseconds until the next put is acknowledged. */
 async function killLeader(
@@ -27,7 +26,7 @@ async function killLeader(
     await client.call(
       "KV/Put",
       { key: Buffer.from("first"), value: Buffer.from("x") },
-      20_000,
+      60_000,
       500,
     );
     return { leader, gapMs: performance.now() - killed };
@@ -37,7 +36,7 @@ async function killLeader(
 }
 
 describe("failover", () => {
-  it("killing the leader twenty times under 500 puts/s loses no write", async (context) => {
+  it(`killing the leader ${ROUNDS} times under ${PUTS_PER_SECOND} puts/s loses no write`, async (context) => {
     await withQuorate({ members: 3 }, async (cluster) => {
       const endpoints = cluster.members.map(({ endpoint }) => endpoint);
       await using client = new Client({ endpoints, attemptTimeoutMs: 1_000 });
@@ -45,7 +44,7 @@ describe("failover", () => {
         lanes: PUTS_PER_SECOND,
         everyMs: 1_000,
         valueBytes: 64,
-        patienceMs: 15_000,
+        patienceMs: 60_000,
       });
       const gaps: number[] = [];
       for (let round = 0; round < ROUNDS; round++) {

@@ -1,5 +1,6 @@
 /**
- * A million keys move from a running etcd to three members of Quorate, while clients write. Prints how long they were refused.
+ * Many keys move from a running etcd to three members of Quorate, while clients write. The benchmark moves a million, and
+ * measures how long writes were refused.
  */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
@@ -10,10 +11,10 @@ import { tool, until, percentile } from "../support/tools.ts";
 import { Writer } from "../support/writer.ts";
 import { succeed } from "./support/migration.ts";
 
-const KEYS = timedSize(1_000_000);
+const KEYS = timedSize(1_000_000, 20_000);
 const WRITERS = 25;
-/** Together, the writers put 500 times a second. */
-const EVERY_MS = 50;
+/** In the benchmark, the writers together put 500 times a second. */
+const EVERY_MS = timedSize(50, 250);
 const QUOTA = "--quota-backend-bytes=8589934592";
 
 describe(`${KEYS} keys of an etcd`, () => {
@@ -42,7 +43,7 @@ describe(`${KEYS} keys of an etcd`, () => {
       const perSecond = Math.round(writer.acknowledged / seconds);
       writer.takeLatencies();
       const { refusedMs, revision } = await switchTo(to);
-      await writer.more(1_000);
+      await writer.more(timedSize(1_000, 100));
       await writer.finish(to);
       const [there, here] = await Promise.all(
         [from, to].map((client) => client.maintenance.hashKv({ revision })),

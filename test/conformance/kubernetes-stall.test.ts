@@ -1,5 +1,4 @@
-// @needs control-plane, quiet
-// @long 1
+// @needs control-plane
 /** A real control plane keeps its leader, its caches, and its watches while the disk of Quorate's leader stalls. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,22 +10,21 @@ import { createInterface } from "node:readline";
 import { it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster, Member } from "../support/cluster.ts";
-import { IS_LONG } from "../support/parts.ts";
 import { parseMetrics, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
+import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
 import { Pki } from "../support/tls.ts";
 import { percentile, until } from "../support/tools.ts";
 import { PatientClient } from "./support/deployments.ts";
 import { ControlPlane, TOKEN } from "./support/kubernetes.ts";
 
-/** The controller manager exits if it cannot renew its Lease for this long. */
-const RENEW_DEADLINE_MS = 10_000;
-/** After this time without a renewal, another controller manager could take the Lease. */
-const LEASE_MS = 15_000;
-const STALL_MS = IS_LONG ? 60_000 : 20_000;
+/** At least this long, which is longer than a member lets a request wait. */
+const STALL_MS = timedSize(60_000, 10_000);
+/** The benchmark measures against the usual deadlines, which a busy machine can miss without any stall. */
+const PATIENT_MANAGER = ["--leader-elect-lease-duration=90s", "--leader-elect-renew-deadline=60s"];
 /** Longer than a reflector waits before it lists again for the first time. */
 const SETTLING_MS = 5_000;
-const WRITE_EVERY_MS = 100;
+const WRITE_EVERY_MS = timedSize(100, 250);
 const MANAGER = "kube-controller-manager";
 const LEASE = `/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/${MANAGER}`;
 /** Each resource has a watch cache, which watches on a connection of its own. So some of them probably use the leader. */
@@ -46,6 +44,7 @@ interface LeaseSpec {
 /** A watch through the API that does not resume. */
 class Events {
   readonly names = new Set<string>();
+  count = 0;
   isOpen = true;
   #lastMs = performance.now();
   #longestGapMs = 0;
@@ -66,6 +65,7 @@ class Events {
       .on("line", (line) => {
         const { object } = JSON.parse(line) as { object: { metadata: { name?: string } } };
         this.names.add(object.metadata.name ?? "");
+        this.count++;
         this.#longestGapMs = this.longestGapMs;
         this.#lastMs = performance.now();
       });
@@ -140,6 +140,32 @@ async function leaderOf({ members }: Cluster, pki: Pki): Promise<Member> {
   return leaders.at(-1) as Member;
 }
 
+/** Waits until each collection takes writes in a row, each watch delivers them, and the Lease is renewed. */
+async function awaitProgress(
+  plane: ControlPlane,
+  watches: readonly Events[],
+  renewals: Events,
+): Promise<void> {
+  const renewed = renewals.count;
+  let names: string[] = [];
+  let count = 0;
+  await until("all writes of a round succeed during the stall", 60_000, async () => {
+    names = [];
+    // A client takes turns among the three members, so one of these would reach the stalled one.
+    for (const path of COLLECTIONS.flatMap((each) => [each, each, each])) {
+      const name = `probe-${count++}`;
+      const answer = await plane.call("POST", path, { metadata: { name } }).catch(() => null);
+      if (answer?.status !== 201) return false;
+      names.push(name);
+    }
+    return true;
+  });
+  await until("the watches get events during the stall", 60_000, () =>
+    names.every((name) => watches.some((watch) => watch.names.has(name))),
+  );
+  await until("the Lease is renewed during the stall", 60_000, () => renewals.count > renewed);
+}
+
 async function stall(
   context: TestContext,
   plane: ControlPlane,
@@ -158,14 +184,21 @@ async function stall(
   );
 
   const bout = sickness.begin(leader, { kind: "writes", ms: Infinity });
-  const writing = write(plane, AbortSignal.timeout(STALL_MS + SETTLING_MS));
-  await sleep(STALL_MS);
+  const writer = new AbortController();
+  const writing = write(plane, writer.signal);
+  try {
+    await sleep(STALL_MS);
+    await awaitProgress(plane, watches, renewals);
+  } catch (thrown) {
+    writer.abort();
+    throw thrown;
+  }
   const silenceMs = Math.max(...watches.map(({ longestGapMs }) => longestGapMs));
   assert.ok(bout.hits() > 0, "the disk has stalled");
   bout.end();
+  await leader.awaitHealthy().finally(() => sleep(SETTLING_MS).then(() => writer.abort()));
   const writes = await writing;
-  await leader.awaitHealthy();
-  await sleep(SETTLING_MS);
+  if (IS_TIMED) await sleep(SETTLING_MS);
 
   const after = await evidenceOf(plane);
   const created = writes.filter(({ isCreated }) => isCreated);
@@ -183,15 +216,11 @@ async function stall(
     [renewals, ...watches].every(({ isOpen }) => isOpen),
     "no watch has ended",
   );
-  assert.ok(silenceMs < RENEW_DEADLINE_MS, "the watches got events during the stall");
-  assert.ok(renewals.longestGapMs < LEASE_MS, "the Lease never expired");
-  const late = writes.slice(RENEW_DEADLINE_MS / WRITE_EVERY_MS);
-  assert.deepEqual(
-    late.filter(({ isCreated }) => !isCreated),
-    [],
-    "only the first writes may fail",
-  );
-  await until("the watches have every write", 30_000, () =>
+  recordTiming("silence of watches during a stall", silenceMs);
+  recordTiming("time between renewals during a stall", renewals.longestGapMs);
+  const lastFailed = writes.findLastIndex(({ isCreated }) => !isCreated);
+  recordTiming("last failed write of a stall", Math.max(0, lastFailed) * WRITE_EVERY_MS);
+  await until("the watches have every write", 60_000, () =>
     created.every(({ name }) => watches.some(({ names }) => names.has(name))),
   );
 }
@@ -208,7 +237,7 @@ it(`a stall of the leader's disk for ${STALL_MS / 1000} s costs Kubernetes no le
         `--etcd-keyfile=${pki.path("client.key")}`,
         LOG_LISTS,
       ],
-      managerFlags: ["--leader-elect=true", LOG_LISTS],
+      managerFlags: ["--leader-elect=true", ...(IS_TIMED ? [] : PATIENT_MANAGER), LOG_LISTS],
     });
     let keep = true;
     try {

@@ -9,11 +9,11 @@ import type { Cluster } from "../support/cluster.ts";
 import { PatientClient, lifecycle } from "./support/deployments.ts";
 import { ControlPlane } from "./support/kubernetes.ts";
 import { scrape } from "../support/scrape.ts";
-import { recordTiming } from "../support/timings.ts";
+import { recordTiming, timedSize } from "../support/timings.ts";
 import { run, tool } from "../support/tools.ts";
 import { withQuorate } from "./support/twins.ts";
 
-const DEPLOYMENTS = 50;
+const DEPLOYMENTS = timedSize(50, 15);
 
 /** Kills each member in turn and waits until it is back. */
 async function killEach(cluster: Cluster): Promise<void> {
@@ -47,7 +47,7 @@ async function usesRangeStream(): Promise<boolean> {
 }
 
 describe("kube-apiserver", () => {
-  it("runs fifty Deployments from creation to deletion while each member is killed once", async (context) => {
+  it(`runs ${DEPLOYMENTS} Deployments from creation to deletion while each member is killed once`, async (context) => {
     await withQuorate({ members: 3 }, async (cluster) => {
       const urls = cluster.members.map(({ clientUrl }) => clientUrl);
       const plane = await ControlPlane.start(urls);

@@ -1,4 +1,4 @@
-/** A million keys can be loaded, a member with them restarts after SIGKILL, and puts continue while all are read. */
+/** A member with many keys restarts after SIGKILL, and puts continue while all are read. The benchmark uses a million. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
@@ -6,7 +6,7 @@ import { recordTiming, timedSize } from "../support/timings.ts";
 import { run, tool } from "../support/tools.ts";
 import { withQuorate } from "./support/twins.ts";
 
-const KEYS = timedSize(1_000_000);
+const KEYS = timedSize(1_000_000, 30_000);
 const CLIENTS = 10;
 
 async function load(endpoint: string): Promise<void> {
