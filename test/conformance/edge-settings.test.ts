@@ -1,13 +1,15 @@
 // @long 1
 /**
- * Starts a member once for every setting at zero, empty and negative that etcd accepts. The long form starts the real etcd
- * instead, to check the recorded results. With RECORD=1, it writes them. `test/unit/node/config/edge-settings.test.ts` relies
- * on them too.
+ * Starts a member once for each configuration that results from a setting at zero, empty or negative that etcd accepts. The long
+ * form starts the real etcd instead, to check the recorded results. With RECORD=1, it writes them.
+ * `test/unit/node/config/edge-settings.test.ts` relies on them too.
  */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
+import { inspect } from "node:util";
 
+import { loadConfig } from "../../node/config/config.ts";
 import { commandOf } from "../support/cluster.ts";
 import { EDGE_SETTINGS, etcdServesWith, type Recording } from "../support/edge-settings.ts";
 import { IS_LONG } from "../support/parts.ts";
@@ -34,9 +36,15 @@ describe("a setting at zero, empty or negative", () => {
     return;
   }
 
+  const tried = new Set<string>();
   // Once they are read, variables and keys do not differ from flags.
   for (const setting of EDGE_SETTINGS.filter((each) => each.source === "flag")) {
     if (!etcdServesWith(setting)) continue;
+    // Many settings stand for the default, or have no effect on Quorate besides a warning.
+    const config = { ...loadConfig(setting.args, {}), warnings: [] };
+    const text = inspect(config, { depth: null, maxArrayLength: null, sorted: true });
+    if (tried.has(text)) continue;
+    tried.add(text);
     it(`lets a member serve, as it does etcd: ${setting.title}`, async () => {
       const { serves, output } = await firstStart(commandOf("quorate"), setting);
       assert.ok(serves, output);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { command } from "../unit/node/cli/command-io.ts";
+import { putMany, withClient } from "../process/support.ts";
 import { MemberClient } from "../support/client.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import {
@@ -20,7 +21,8 @@ import {
 } from "./support/migration.ts";
 import { tool } from "../support/tools.ts";
 
-const KEYS = 200_000;
+/** Enough for three levels of pages in etcd's database. */
+const KEYS = 50_000;
 
 /** Writes keys, overwrites and deletes some, adds leases, and compacts. Returns a revision from which a watch can start. */
 async function fill(member: Member, keys: number): Promise<number> {
@@ -149,8 +151,7 @@ describe("a snapshot of etcd", { timeout: 600_000 }, () => {
   it("that is truncated or altered anywhere is rejected, and nothing is written", async () => {
     await Clusters.during(async (clusters) => {
       const etcd = await clusters.start("etcd");
-      for (let at = 0; at < 200; at++)
-        await etcdctl(etcd.member(0), "put", `key${at}`, `value${at}`);
+      await withClient(etcd.member(0), (client) => putMany(client, "key", 200));
       const file = snapshotPath(etcd);
       await etcdctl(etcd.member(0), "snapshot", "save", file);
       const whole = readFileSync(file);

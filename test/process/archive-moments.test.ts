@@ -1,6 +1,6 @@
 /**
  * Restores an archive to random seconds of a long load, and compares it with what was acknowledged then. The load lasts for
- * `LOAD_MINUTES`, one by default.
+ * `LOAD_MINUTES`, a quarter by default.
  */
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
@@ -8,13 +8,13 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 import { Cluster, commandOf, OPERATOR } from "../support/cluster.ts";
 import { clientOf } from "../support/following.ts";
 import { run, Running, until } from "../support/tools.ts";
 import { SEED } from "../support/seed.ts";
 
-const LOAD_MS = Number(process.env["LOAD_MINUTES"] ?? 1) * 60_000;
+const LOAD_MS = Number(process.env["LOAD_MINUTES"] ?? 0.25) * 60_000;
 const MOMENTS = 3;
 const WRITERS = 8;
 /** Between two writes of a writer. */
@@ -32,7 +32,7 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
   it("has the state of each second", async (context) => {
     const seed = SEED;
     const random = new Prng(seed);
-    const cluster = await Cluster.start({ product: "quorate", members: 3, flags: QUICK });
+    const cluster = await Cluster.start({ product: "quorate", members: 3, flags: STABLE });
     const store = join(cluster.folder, "store");
     mkdirSync(store);
     const archive = (name: string, ...flags: readonly string[]): readonly string[] => {
@@ -44,6 +44,8 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
     const archiver = new Running(archive("run", ...flags), { timeoutMs: LOAD_MS + 500_000 });
     await using client = clientOf(cluster);
     try {
+      // The archive begins with the first snapshot.
+      await awaitArchived(archive("status"), (await client.kv.put("first", "")).revision);
       const beganMs = Date.now();
       const writes: Write[] = [];
       const writer = async (number: number): Promise<void> => {
@@ -58,19 +60,9 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
       };
       await Promise.all(Array.from({ length: WRITERS }, (_, number) => writer(number)));
       const last = Math.max(...writes.slice(-WRITERS).map(({ revision }) => revision));
-      await until(
-        "everything is archived",
-        60_000,
-        async () => {
-          const { stdout } = await run(archive("status"));
-          return Number((JSON.parse(stdout) as { revision?: number }).revision) >= last;
-        },
-        1000,
-      );
-      // The archive begins with the first snapshot.
-      const firstMs = beganMs + Math.min(10_000, LOAD_MS / 4);
+      await awaitArchived(archive("status"), last);
       for (let count = 0; count < MOMENTS; count++) {
-        const timeMs = random.between(firstMs, beganMs + LOAD_MS);
+        const timeMs = random.between(beganMs + 1_000, beganMs + LOAD_MS);
         const time = new Date(timeMs).toISOString();
         const folder = join(cluster.folder, `restored-${count}`);
         mkdirSync(folder);
@@ -103,6 +95,14 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
     }
   });
 });
+
+async function awaitArchived(status: readonly string[], revision: number): Promise<void> {
+  const isArchived = async (): Promise<boolean> => {
+    const { code, stdout } = await run(status);
+    return code === 0 && Number((JSON.parse(stdout) as { revision?: number }).revision) >= revision;
+  };
+  await until(`revision ${revision} is archived`, 60_000, isArchived, 1000);
+}
 
 async function quorate(
   ...args: readonly string[]

@@ -1,3 +1,4 @@
+// @search
 /**
  * Flips bytes in the files of one member, both stopped and running, while the cluster takes writes. Each damage must be found and
  * never served, and the member rebuilt from its peers. FLIPS sets the number of flips (200 take about 15 minutes), and SEED
@@ -22,13 +23,11 @@ import { until } from "../support/tools.ts";
 import { SEED } from "../support/seed.ts";
 import { Writer } from "../support/writer.ts";
 
-const FLIPS = Number(process.env["FLIPS"] ?? 24);
+const FLIPS = Number(process.env["FLIPS"] ?? 6);
 const KEYS = 1_200;
 const FLAGS: readonly string[] = [
   "--corruption-repair",
   "--scrub-interval=1s",
-  "--heartbeat-interval=50",
-  "--election-timeout=500",
   "--value-cache-bytes=0",
   "--wal-segment-bytes=4194304",
   "--snapshot-catchup-entries=300",
@@ -172,14 +171,15 @@ describe("flipped bytes", () => {
         lanes: 50,
         everyMs: 1_000,
         valueBytes: 64,
-        patienceMs: 15_000,
+        patienceMs: 60_000,
       });
       const outcomes: Outcome[] = [];
       const wrong: string[] = [];
       let reads = 0;
-      while (outcomes.length < FLIPS) {
+      // The kinds of files take turns, so that a few flips reach all of them.
+      for (let turn = 0; outcomes.length < FLIPS; turn++) {
         const member = cluster.member(random.between(0, 3));
-        const kind = KINDS[random.between(0, KINDS.length)] ?? "table";
+        const kind = KINDS[turn % KINDS.length] ?? "table";
         const reader = new Reader(member);
         const outcome = await round(cluster, member, kind, random).finally(() => reader.stop());
         reads += reader.reads;

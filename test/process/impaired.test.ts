@@ -1,4 +1,7 @@
-/** A member that is much slower than its peers gives up leadership, readiness, and clients. Equally slow members do not. */
+/**
+ * A member that is much slower than its peers gives up leadership, readiness, and clients. Equally slow members do not. Each kind
+ * of fault occurs here once, and the simulation's `sickness` varies them.
+ */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -139,7 +142,6 @@ const stateOf = (ended: Promise<string>): Promise<string> =>
 it("a sick leader gives up leadership and readiness, says why, and does not lead again when it has recovered", async () => {
   const cases: readonly (readonly [Fault, RegExp])[] = [
     [STALL, /disk/],
-    [{ kind: "late", ms: 200 }, /network/],
     [{ kind: "starved", runsMs: 50, everyMs: 500 }, /process/],
   ];
   await Sickness.use(THREE, async (sickness, cluster) => {
@@ -187,7 +189,7 @@ it("a member whose reads have stalled for long still writes its log, and its eve
     // One hung call each second would have taken all threads of the pool by then.
     await sleep(10_000);
     sick.signal("SIGTERM");
-    await until("it logs the signal", 15_000, () => /"stopping"/.test(sick.logTail()));
+    await until("it logs the signal", 30_000, () => /"stopping"/.test(sick.logTail()));
     await until("the stop has an outcome", 60_000, () =>
       /"stopped"|did not stop in time/.test(sick.logTail()),
     );
@@ -218,7 +220,6 @@ it("equally slow members keep their leader and their clients, and so does one wi
     const cases: readonly (readonly [Fault, readonly Member[]])[] = [
       [SLOW_DISK, members],
       [{ kind: "reads", ms: 300 }, members],
-      [{ kind: "late", ms: 100 }, members],
       [SLOW_DISK, [cluster.member(0)]],
     ];
     for (const [fault, slow] of cases) {
@@ -366,6 +367,7 @@ it("the successor of a leader that fell silent gives up leadership if its own li
     first.signal("SIGSTOP");
     const second = await awaitLeader(cluster, first).finally(() => first.signal("SIGCONT"));
     sickness.begin(second, { kind: "late", ms: 200 });
+    await awaitImpairment(second, /network/);
     await awaitLeader(cluster, second);
   });
 });

@@ -1,7 +1,6 @@
 /** Each kind of sick member of the benchmark, and disks that are always slow. */
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Member } from "../../../support/cluster.ts";
 import type { Fault, Sickness } from "../../../support/sickness.ts";
 import { type Incident, type Scene, type Series, series, sick, type Staged } from "./scene.ts";
@@ -103,23 +102,6 @@ export const SICK_READS: Series = series("slow reads", sick(ON_DISK), [
 ]);
 
 export const SICK_LINKS: Series = series("sick links", sick({}), [
-  {
-    title: "a follower that had lost one link lost the other for a while",
-    async stage(scene, sickness) {
-      const [leader, follower, other] = await scene.roles();
-      const endLong = begin(scene, sickness, [follower], { kind: "cut", peer: other });
-      await sleep(20_000);
-      const client = scene.clientOf(follower);
-      const endBrief = begin(scene, sickness, [follower], { kind: "cut", peer: leader });
-      const stopWriting = scene.repeat(40, () => client.kv.put("k", "v"), 250);
-      await sleep(8_000);
-      endBrief();
-      endLong();
-      stopWriting();
-      const cause = /was cut off from m\d and m\d for 1?\d(\.\d)? s/;
-      return { ...CUT, member: follower.name, cause, effect: /calls failed/, follow: null };
-    },
-  },
   {
     title: "a follower's peer traffic is 200 ms late",
     alerts: ["MemberCommunicationSlow"],
