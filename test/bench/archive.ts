@@ -1,5 +1,5 @@
 /**
- * Measures what an archiver costs its cluster on the same machine: `npm run bench:archive -- [--rounds 5]`. With and without it,
+ * Measures what an archiver costs its cluster on the same machine: `npm run bench -- archive [--rounds 5]`. With and without it,
  * in turn, etcd's own client puts keys.
  */
 import { mkdirSync } from "node:fs";

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Cluster } from "../support/cluster.ts";
+import { Cluster, USUAL } from "../support/cluster.ts";
 import type { Pki } from "../support/tls.ts";
 import { run, tool } from "../support/tools.ts";
 import { type Figures, type Side, SIDES } from "./figures.ts";
@@ -50,7 +50,7 @@ export function startCluster(side: string, setting: Setting): Promise<Cluster> {
     product: side === "etcd" ? side : "quorate",
     command: [...wrapper, ...commandOf(side)],
     members,
-    flags: ["--log-level=error", `--quota-backend-bytes=${quotaGiB * 2 ** 30}`],
+    flags: [...USUAL, "--log-level=error", `--quota-backend-bytes=${quotaGiB * 2 ** 30}`],
     ...(tls === undefined ? {} : { tls }),
     httpApart: httpApart && side === "etcd",
   });

@@ -1,5 +1,5 @@
 /**
- * Shows how one member copes with large amounts: `npm run bench:large -- [--only REGEXP] [--amounts N,N...]`. Each scenario runs
+ * Shows how one member copes with large amounts: `npm run bench -- large [--only REGEXP] [--amounts N,N...]`. Each scenario runs
  * with a tenth of its amount first, on a new member, so that a time, a memory or a pause that grows faster than the amount shows.
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster, type Member } from "../support/cluster.ts";
+import { Cluster, type Member, USUAL } from "../support/cluster.ts";
 import { parseMetrics, scrape, valueOf } from "../support/scrape.ts";
 import { type Fault, Sickness } from "../support/sickness.ts";
 import type { Pki } from "../support/tls.ts";
@@ -65,7 +65,9 @@ export async function runTrial(trial: Trial): Promise<Outcome> {
   };
   // The proxy between members would limit a full load.
   if (fault === "full load")
-    await (await Cluster.start(options)).use((cluster) => body(cluster, async () => {}));
+    await (
+      await Cluster.start({ ...options, flags: [...USUAL, ...options.flags] })
+    ).use((cluster) => body(cluster, async () => {}));
   else
     await Sickness.use(options, (sickness, cluster) =>
       body(cluster, (victims, leader) => inflict(trial, sickness, fault, victims, leader)),

@@ -1,7 +1,7 @@
 /**
  * One member under the load of `npm run bench`, for longer. The exit code is 1 if a figure grows more than it may.
  *
- *   npm run bench:soak -- [--keys 60000] [--minutes 30] [--rate UPDATES_PER_SECOND] [--memory-mib 1024]
+ *   npm run bench -- soak [--keys 60000] [--minutes 30] [--rate UPDATES_PER_SECOND] [--memory-mib 1024]
  *
  * It updates, and compacts once a minute. The memory limit needs root; 0 is none. `--side` is `quorate`, `etcd`, or another
  * checkout. `--minute-seconds` shortens the minutes.

@@ -1,23 +1,29 @@
-// @needs quiet, etcd, control-plane, s3
-// @long 1
-/** `npm run bench:timings`, on the last build. The short form measures only the client library. */
+/** `npm run bench -- timings` runs a test and reports its figures. Whether they meet their limits is up to the machine. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
-import { IS_LONG } from "../support/parts.ts";
+import { commandOf } from "../support/cluster.ts";
+import { TIMINGS } from "../support/timings.ts";
 import { run } from "../support/tools.ts";
 
-async function assertTimings(tests: string[], variables: string[] = []): Promise<void> {
-  // The tests run in their short forms, and `node --test` runs no files if it finds itself inside a test.
-  const env = ["env", "-u", "TEST_LONG", "-u", "NODE_TEST_CONTEXT", ...variables];
-  const bench = [...env, process.execPath, join(import.meta.dirname, "timings.ts"), ...tests];
-  const { code, stdout, stderr } = await run(bench, { timeoutMs: 3_000_000 });
-  console.log(stdout);
-  assert.equal(code, 0, stdout + stderr);
-}
+const TEST = "process/client/failover";
 
-it("no timing exceeds its limit", () => assertTimings(IS_LONG ? [] : ["process/client/failover"]));
-
-if (IS_LONG)
-  it("an excessive client delays no other with network threads", () =>
-    assertTimings(["process/excess/*"], ["QUORATE_NETWORK_THREADS=2"]));
+it("reports every figure of a test, and fails only if one misses its limit", async () => {
+  // `node --test` runs no files if it finds itself inside a test.
+  const env = [
+    "env",
+    "-u",
+    "NODE_TEST_CONTEXT",
+    `QUORATE_COMMAND=${commandOf("quorate").join(" ")}`,
+  ];
+  const bench = [process.execPath, join(import.meta.dirname, "run.ts"), "timings", TEST];
+  const { code, stdout, stderr } = await run([...env, ...bench], { timeoutMs: 600_000 });
+  assert.doesNotMatch(stdout, /^FAILED/m);
+  const reported = [...stdout.matchAll(/^(?:ok|MISSED) +(.*): [\d.]+, limit \d+$/gm)];
+  assert.deepEqual(
+    reported.map(([, name]) => name),
+    Object.entries(TIMINGS).flatMap(([name, { test }]) => (test === TEST ? [name] : [])),
+    stdout + stderr,
+  );
+  assert.equal(code, /^MISSED/m.test(stdout) ? 1 : 0, stdout + stderr);
+});

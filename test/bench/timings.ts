@@ -1,6 +1,6 @@
 /**
- * `npm run bench:timings -- [TEST…]`: runs the tests that record timings, one at a time, and fails if a figure exceeds its limit
- * or is missing. A test is named as in `TIMINGS`.
+ * `npm run bench -- timings [TEST…]`: runs the tests that record timings, one at a time, and fails if a figure exceeds its limit
+ * or is missing. A test is named as in `TIMINGS`. The tests of excessive clients run a second time, with network threads.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
@@ -27,15 +27,24 @@ const options = [
   "--test-concurrency=1",
   "--test-reporter=./test/support/runner/reporter.ts",
 ];
-const paths = tests.map((test) => `test/${test}.test.ts`);
 const QUORATE_COMMAND = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
-const env = { QUORATE_COMMAND, ...process.env, TIMINGS_FILE: file };
-const { status } = spawnSync(process.execPath, [...options, ...paths], {
-  cwd: ROOT,
-  env,
-  stdio: "inherit",
-});
-process.exitCode = status ?? 1;
+
+function runTests(names: readonly string[], variables: Readonly<Record<string, string>>): void {
+  const paths = names.map((name) => `test/${name}.test.ts`);
+  const env = { QUORATE_COMMAND, ...process.env, ...variables, TIMINGS_FILE: file };
+  const { status } = spawnSync(process.execPath, [...options, ...paths], {
+    cwd: ROOT,
+    env,
+    stdio: "inherit",
+  });
+  if (status === 0) return;
+  console.log(`FAILED a test among ${names.join(", ")}`);
+  process.exitCode = 1;
+}
+
+const EXCESS = "process/excess/*";
+runTests(tests, {});
+if (tests.includes(EXCESS)) runTests([EXCESS], { QUORATE_NETWORK_THREADS: "2" });
 
 const lines = readFileSync(file, "utf8")
   .split("\n")
