@@ -17,7 +17,7 @@ import { gunzipSync } from "node:zlib";
 import type { Manifest } from "../../src/backup/layout.ts";
 import { Client } from "../../src/client/client.ts";
 import { BackupWorld, UID, failure } from "./support/backup-world.ts";
-import { Cluster, freePorts } from "../support/cluster.ts";
+import { Cluster, freePorts, USUAL } from "../support/cluster.ts";
 import { startTransfer, transfer } from "./support/transfer.ts";
 
 describe("transfer backup", { timeout: 300_000 }, () => {
@@ -141,7 +141,13 @@ describe("transfer backup", { timeout: 300_000 }, () => {
   });
 
   it("takes no snapshot of a cluster without a quorum", async () => {
-    const lone = await Cluster.start({ product: "quorate", members: 3, tls: world.pki });
+    // The survivor has to notice that it has no leader.
+    const lone = await Cluster.start({
+      product: "quorate",
+      members: 3,
+      tls: world.pki,
+      flags: USUAL,
+    });
     try {
       await Promise.all([lone.member(0).stop("SIGKILL"), lone.member(1).stop("SIGKILL")]);
       const endpoints = lone.members.map(({ clientUrl }) => clientUrl).join(",");
