@@ -54,6 +54,7 @@ export const GUARDS: Readonly<Record<string, Test>> = {
   "SnapshotExists, SourceReplaced": ["wrong-data", "accepts no VolumeSnapshot"],
   "SpecRefused: a downgrade": ["versions", "only after a task allows it"],
   "SpecRefused: a format": ["upgrades/helm", "refuses the way back"],
+  "SpecRefused: a skipped version": ["upgrades/helm", "refuses to skip 0.2.0"],
   "SpecRefused: a second fence": ["guards", "neither fence, restart, nor remove"],
   "SpecRefused: no majority has one history": ["wrong-data", "no majority has the same data"],
   "SpecRefused: volumes that cannot grow": ["storage", "reports volumes that cannot grow"],

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findCondition } from "../../../operator/api/conditions.ts";
 import { buildTag } from "../../../operator/deploy/tag.ts";
-import { QUORATE_VERSION } from "../../../src/base/version.ts";
+import { versionInTag } from "../../../src/base/version.ts";
 import { ownCommit } from "../../../src/process/commit.ts";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { codeBlocks } from "../../support/markdown.ts";
@@ -17,6 +17,11 @@ import { createNamespace, operatorWorks, uninstallOperator } from "./operator.ts
 import { Witness } from "./witness.ts";
 
 export const STEP_MS_MAX = 300_000;
+
+/** What the members of a release report. Those of 0.1.0 report no commit. */
+const COMMITS: Readonly<Record<string, string>> = {
+  "0.2.0": "c00d1e955bf7a5ddad583da389eefe2dcf2dbd56",
+};
 
 function blockIn(heading: string, index = 0): string {
   const [, rest = ""] = readFileSync(join(ROOT, "docs/upgrade.md"), "utf8").split(
@@ -31,14 +36,15 @@ function blockIn(heading: string, index = 0): string {
 export const PAGE = {
   deploy: blockIn("Upgrade the operator"),
   members: blockIn("Upgrade the members"),
-  convert: blockIn("Go back on Kubernetes", 0),
-  membersBack: blockIn("Go back on Kubernetes", 1),
-  helmBack: blockIn("Go back on Kubernetes", 2),
+  membersFromFirst: blockIn("Upgrade from 0.1.0"),
+  membersBack: blockIn("Go back on Kubernetes", 0),
+  helmBack: blockIn("Go back on Kubernetes", 1),
+  convert: blockIn("Go back to 0.1.0 on Kubernetes", 0),
+  membersBackToFirst: blockIn("Go back to 0.1.0 on Kubernetes", 1),
 } as const;
 
 export class Upgrade {
   readonly cluster: ClusterUnderTest;
-  readonly oldImage: ImageName;
   readonly newImage: ImageName;
   readonly #registry: string;
   #folder = "";
@@ -46,10 +52,14 @@ export class Upgrade {
 
   constructor(namespace: string) {
     this.cluster = new ClusterUnderTest({ namespace, name: "kv" });
-    // Nodes keep images, and the releases share a tag.
+    // Nodes keep images, and the builds of 0.1.0 share a tag.
     this.#registry = `${REGISTRY}/${namespace}`;
-    this.oldImage = parseImage(`${this.#registry}/quorate:0.1.0`);
-    this.newImage = parseImage(`${this.#registry}/quorate:${buildTag()}`);
+    this.newImage = this.image(buildTag());
+  }
+
+  /** The image with this tag in the test's repository. */
+  image(tag: string): ImageName {
+    return parseImage(`${this.#registry}/quorate:${tag}`);
   }
 
   /** `install` creates the old operator and the cluster on a Kubernetes without Quorate. */
@@ -103,20 +113,20 @@ export class Upgrade {
     await this.#assertServed(`operator ${image.tag}`);
   }
 
-  /** The new version starts, and exits because of a flag. Afterward, the spec is set back. */
-  async failAndRollBack(): Promise<void> {
+  /** A member of `to` starts, and exits because of a flag. Afterward, the spec is set back. */
+  async failAndRollBack(from: ImageName, to: ImageName): Promise<void> {
     const { cluster } = this;
     const [{ spec }, before] = [await cluster.get(), await cluster.lives()];
     await cluster.patch({
-      version: QUORATE_VERSION,
+      version: to.tag,
       server: { extraArgs: { "no-such-flag": "1" } },
     });
     const message = await this.stalled("RollFailed");
-    assert.ok(message.includes(this.newImage.name) && message.includes("no-such-flag"), message);
+    assert.ok(message.includes(to.name) && message.includes("no-such-flag"), message);
     await cluster.until(
       "three members of the old version are ready",
       ({ status }) =>
-        status?.members?.filter(({ ready, version }) => ready && version === this.oldImage.tag)
+        status?.members?.filter(({ ready, version }) => ready && version === versionInTag(from.tag))
           .length === 3,
       STEP_MS_MAX,
     );
@@ -125,7 +135,16 @@ export class Upgrade {
     await cluster.patch({ version: spec.version ?? null, server: { extraArgs: null } });
     await cluster.ready(STEP_MS_MAX);
     assert.deepEqual(await cluster.lives(), lives);
-    await this.assertMembersRun(this.oldImage);
+    await this.assertMembersRun(from);
+  }
+
+  /** Asserts that the operator refuses this version, and that the members go on with `image`. */
+  async assertRefuses(version: string, says: RegExp, image: ImageName): Promise<void> {
+    const lives = await this.cluster.lives();
+    await this.cluster.patch({ version });
+    assert.match(await this.stalled("SpecRefused"), says);
+    await this.assertMembersRun(image);
+    assert.deepEqual(await this.cluster.lives(), lives);
   }
 
   /** Waits for this reason, and returns the message. */
@@ -140,7 +159,8 @@ export class Upgrade {
 
   /** Does not wait: the page's commands must have done that. */
   async assertMembersRun(image: ImageName): Promise<void> {
-    const build = image === this.newImage ? [QUORATE_VERSION, ownCommit()] : [image.tag, undefined];
+    const version = versionInTag(image.tag);
+    const build = [version, image === this.newImage ? ownCommit() : COMMITS[version]];
     const { status } = await this.cluster.get();
     const reported = [status, ...(status?.members ?? [])].map((each) => [
       each?.version,

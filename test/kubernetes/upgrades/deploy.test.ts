@@ -1,37 +1,37 @@
-/** docs/upgrade.md for an installation from `npm run deploy`, whose cluster has no `spec.version`. */
+/** docs/upgrade.md from 0.2.0 and back, for an installation from `npm run deploy`, whose cluster has no `spec.version`. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { NO_BUILDS, releasedBuild } from "../support/builds.ts";
-import { NO_REGISTRY } from "../support/image.ts";
+import { type ImageName, NO_REGISTRY, parseImage } from "../support/image.ts";
 import { PAGE, Upgrade } from "../support/upgrade.ts";
 
-describe("743dfa22, installed with npm run deploy", { skip: NO_BUILDS || NO_REGISTRY }, () => {
+describe("0.2.0, installed with npm run deploy", { skip: NO_BUILDS || NO_REGISTRY }, () => {
   const upgrade = new Upgrade("e2e-upgrade-deploy");
-  const { cluster, oldImage, newImage } = upgrade;
+  const { cluster, newImage } = upgrade;
   const deployOld = (): Promise<string> =>
-    upgrade.type(PAGE.deploy, { cwd: releasedBuild("743dfa22").source });
+    upgrade.type(PAGE.deploy, { cwd: releasedBuild("c00d1e95").source });
+  /** Its tag has hashes that the release's command chooses. */
+  let oldImage: ImageName;
 
-  before(() => upgrade.start(deployOld));
+  before(async () => {
+    await upgrade.start(deployOld);
+    oldImage = parseImage((await cluster.get()).status?.image ?? "");
+  });
   after(() => upgrade.stop());
 
-  it("upgrades its operator, which restarts no member", () =>
-    upgrade.changeOperator(newImage, async () => {
+  it("upgrades its operator, which restarts no member, and then its members", async () => {
+    await upgrade.changeOperator(newImage, async () => {
       const output = await upgrade.type(PAGE.deploy);
       assert.ok(output.includes(`{"spec":{"version":"${newImage.tag}"}}`), output);
-    }));
-
-  it("rolls back an upgrade whose first member does not start", () => upgrade.failAndRollBack());
-
-  it("upgrades its members", async () => {
+    });
     await upgrade.type(PAGE.members);
     await upgrade.assertMembersRun(newImage);
   });
 
-  it("goes back with store format 2, without a task", async () => {
+  it("goes back with store format 2, without a task, and then to its old operator", async () => {
     assert.equal((await cluster.get()).status?.storeFormat, 2);
-    await upgrade.type(PAGE.membersBack);
+    await upgrade.type(PAGE.membersBack.replace('"0.2.0"', `"${oldImage.tag}"`));
     await upgrade.assertMembersRun(oldImage);
+    await upgrade.changeOperator(oldImage, deployOld);
   });
-
-  it("gets its old operator back", () => upgrade.changeOperator(oldImage, deployOld));
 });

@@ -1,6 +1,7 @@
-/** docs/upgrade.md for an installation from Helm, and a release that reads only store format 1. */
+/** docs/upgrade.md from 0.1.0 through 0.2.0 and back, for an installation from Helm. That build reads only store format 1. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { QUORATE_VERSION } from "../../../src/base/version.ts";
 import { NO_BUILDS, releasedBuild } from "../support/builds.ts";
 import { NO_REGISTRY } from "../support/image.ts";
 import { PAGE, STEP_MS_MAX, Upgrade } from "../support/upgrade.ts";
@@ -9,12 +10,15 @@ const USER_IS_READY = "kubectl wait quorateuser/web --for=condition=Ready --time
 
 describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, () => {
   const upgrade = new Upgrade("e2e-upgrade-helm");
-  const { cluster, oldImage, newImage } = upgrade;
+  const { cluster, newImage } = upgrade;
+  const [oldImage, middleImage] = [upgrade.image("0.1.0"), upgrade.image("0.2.0")];
   const { image, source } = releasedBuild("9eda67a4");
 
   before(async () => {
     await upgrade.start(async () => {
       await upgrade.type(`buildah push ${image.name} docker://${oldImage.name}`);
+      const middle = releasedBuild("c00d1e95").image;
+      await upgrade.type(`buildah push ${middle.name} docker://${middleImage.name}`);
       const flags = `--namespace quorate-system --create-namespace --set image.repository=${oldImage.repository} --wait`;
       await upgrade.type(`helm install quorate-operator charts/quorate-operator ${flags}`, {
         cwd: source,
@@ -36,6 +40,7 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
   it("upgrades its operator with the printed command, and no member restarts", () =>
     upgrade.changeOperator(newImage, async () => {
       const output = await upgrade.type(PAGE.deploy, { exitCode: 1 });
+      assert.match(output, /\/kv runs 0\.1\.0, .* to 0\.2 first/);
       await upgrade.type(/^ {2}helm .*/m.exec(output)?.[0] ?? assert.fail(output));
     }));
 
@@ -55,27 +60,33 @@ describe("9eda67a4, installed with Helm", { skip: NO_BUILDS || NO_REGISTRY }, ()
     assert.equal(owners, "kv data-kv-0 data-kv-1 data-kv-2");
   });
 
-  it("rolls back an upgrade whose first member does not start", () => upgrade.failAndRollBack());
+  it("refuses to skip 0.2.0, and says what to do", async () => {
+    await upgrade.assertRefuses(QUORATE_VERSION, /after 0\.1\.0: go to 0\.2 first/, oldImage);
+    await cluster.patch({ version: oldImage.tag });
+    await cluster.ready(STEP_MS_MAX);
+  });
 
-  it("upgrades its members", async () => {
+  it("rolls back an upgrade whose first member does not start", () =>
+    upgrade.failAndRollBack(oldImage, middleImage));
+
+  it("upgrades its members through 0.2.0", async () => {
+    await upgrade.type(PAGE.membersFromFirst);
+    await upgrade.assertMembersRun(middleImage);
     await upgrade.type(PAGE.members);
     await upgrade.assertMembersRun(newImage);
   });
 
-  it("refuses the way back before a member stops, once a store has format 2", async () => {
+  it("refuses the way back from 0.2.0 before a member stops, once a store has format 2", async () => {
     // Without the flag, members would convert after 30 minutes.
-    await cluster.patch({ server: { extraArgs: { "store-format": "2" } } });
+    const server = { extraArgs: { "store-format": "2" } };
+    await cluster.patch({ version: middleImage.tag, server });
     await cluster.ready(STEP_MS_MAX);
-    const lives = await cluster.lives();
-    await cluster.patch({ version: oldImage.tag });
-    assert.match(await upgrade.stalled("SpecRefused"), /cannot read store format 2/);
-    await upgrade.assertMembersRun(newImage);
-    assert.deepEqual(await cluster.lives(), lives);
+    await upgrade.assertRefuses(oldImage.tag, /cannot read store format 2/, middleImage);
   });
 
   it("goes back after a conversion", async () => {
     await upgrade.type(PAGE.convert);
-    await upgrade.type(PAGE.membersBack);
+    await upgrade.type(PAGE.membersBackToFirst);
     await upgrade.assertMembersRun(oldImage);
   });
 
