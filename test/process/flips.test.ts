@@ -85,7 +85,7 @@ class Reader {
     const all = { key: Buffer.from("s/"), rangeEnd: Buffer.from("s0"), serializable: true };
     while (!this.#stopped) {
       try {
-        const { kvs } = (await client.call("KV/Range", all, 2_000)) as { kvs: Fields[] };
+        const { kvs } = (await client.call("KV/Range", all, 10_000)) as { kvs: Fields[] };
         this.#compare(kvs);
         this.reads++;
       } catch {

@@ -6,12 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { freePorts, MAIN } from "../support/cluster.ts";
+import { freePorts } from "../support/cluster.ts";
 import { run, until } from "../support/tools.ts";
 import { Terminal } from "../support/terminal.ts";
 
 const CTRL_C = "\u0003";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+/** A member suggests `npx` only if it runs from a checkout. */
+const MAIN = join(ROOT, "node/main.ts");
 const START = join(ROOT, "node/dev/start.ts");
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-first-"));
