@@ -1604,7 +1604,7 @@ spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     trafficDistribution:
-                      description: "Which members the Service prefers; absent: none."
+                      description: Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.
                       enum:
                         - PreferClose
                         - PreferSameZone
@@ -2273,14 +2273,11 @@ spec:
                             anyOf:
                               - type: integer
                               - type: string
-                            description: Size of the current keys and values, without their history.
+                            description: Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki.
                             maxLength: 64
+                            minimum: 1024
+                            pattern: ^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$
                             x-kubernetes-int-or-string: true
-                            x-kubernetes-validations:
-                              - message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'
-                                rule: isQuantity(string(self))
-                              - message: "must be at least 1Ki: a smaller limit is reached at once"
-                                rule: "!isQuantity(string(self)) || quantity(string(self)).compareTo(quantity('1Ki')) >= 0"
                         required:
                           - prefix
                           - size
@@ -2559,7 +2556,6 @@ spec:
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
                               description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
-                              properties: {}
                               type: object
                             secretRef:
                               description: A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.
@@ -2718,7 +2714,6 @@ spec:
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
                               description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
-                              properties: {}
                               type: object
                             secretRef:
                               description: A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.

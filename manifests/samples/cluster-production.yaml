@@ -65,7 +65,7 @@ spec:
   repair:
     notReadyAfter: 10m
   clientService:
-    trafficDistribution: PreferSameZone
+    trafficDistribution: PreferClose
   monitoring:
     labels:
       release: prometheus

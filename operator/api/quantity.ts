@@ -22,7 +22,7 @@ const BINARY: Readonly<Record<string, bigint>> = {
   Pi: 1n << 50n,
   Ei: 1n << 60n,
 };
-const FORM =
+export const QUANTITY_FORM: RegExp =
   /^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$/;
 
 /**
@@ -35,7 +35,7 @@ export function parseQuantity(quantity: string | number): number | null {
 
 /** `scale`: the result counts 10^-scale of the unit. */
 function parseScaled(quantity: string | number, scale: number): number | null {
-  const match = FORM.exec(String(quantity));
+  const match = QUANTITY_FORM.exec(String(quantity));
   if (match === null) return null;
   const [, sign = "", digits = "", suffix = "", exponent] = match;
   const [whole = "", fraction = ""] = digits.split(".");

@@ -57,7 +57,7 @@ export interface StorageSpec {
 export interface PrefixLimit {
   /** Beginning of the keys, such as "/registry/example.com/widgets/". */
   readonly prefix: string;
-  /** Size of the current keys and values, without their history. */
+  /** Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki. */
   readonly size: string | number;
 }
 
@@ -449,7 +449,10 @@ export interface ClientServiceSpec {
   readonly spec?: JsonObject;
   /** Annotations to add. */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** Which members the Service prefers; absent: none. */
+  /**
+   * Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no
+   * preference.
+   */
   readonly trafficDistribution?: "PreferClose" | "PreferSameZone" | "PreferSameNode";
 }
 
@@ -883,7 +886,10 @@ export interface DefaultedClientServiceSpec {
   readonly spec?: JsonObject;
   /** Annotations to add. */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** Which members the Service prefers; absent: none. */
+  /**
+   * Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no
+   * preference.
+   */
   readonly trafficDistribution?: "PreferClose" | "PreferSameZone" | "PreferSameNode";
 }
 

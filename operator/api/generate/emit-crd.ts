@@ -1,6 +1,7 @@
 /** Generates the CustomResourceDefinitions: OpenAPI schemas with defaults and validation rules. */
 import { stringify } from "yaml";
 import { GROUP, VERSION } from "../../kube/resources.ts";
+import { QUANTITY_FORM } from "../quantity.ts";
 import { fillIn } from "../schema/fill-in.ts";
 import { celString } from "../schema/shared.ts";
 import type {
@@ -128,6 +129,9 @@ function typeOf(node: Node): Schema {
         "x-kubernetes-int-or-string": true,
         anyOf: [{ type: "integer" }, { type: "string" }],
         maxLength: QUANTITY_LENGTH_MAX,
+        ...(node.minimum === undefined
+          ? {}
+          : { minimum: node.minimum, pattern: QUANTITY_FORM.source }),
       };
     case "list":
       return listSchema(node);
@@ -158,13 +162,13 @@ function listSchema({ item, minItems, maxItems, keys }: ListNode): Schema {
 
 function objectSchema({ fields, atomic }: ObjectNode): Schema {
   const required = Object.keys(fields).filter((name) => fields[name]?.required === true);
+  const properties = Object.entries(fields).map(([name, field]) => [name, schemaOf(field)]);
   return withoutUndefined({
     type: "object",
     "x-kubernetes-map-type": atomic === true ? "atomic" : undefined,
     required: required.length === 0 ? undefined : required,
-    properties: Object.fromEntries(
-      Object.entries(fields).map(([name, field]) => [name, schemaOf(field)]),
-    ),
+    // The API server drops an empty map, and GitOps tools would then apply the definition forever.
+    properties: properties.length === 0 ? undefined : Object.fromEntries(properties),
   });
 }
 

@@ -157,11 +157,10 @@ export const clientService: ObjectNode = object(
     }),
     ...SERVICE_FIELDS,
     annotations: annotations("Annotations to add.", 32),
-    trafficDistribution: choice("Which members the Service prefers; absent: none.", [
-      "PreferClose",
-      "PreferSameZone",
-      "PreferSameNode",
-    ]),
+    trafficDistribution: choice(
+      "Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.",
+      ["PreferClose", "PreferSameZone", "PreferSameNode"],
+    ),
   },
   { value: {} },
 );

@@ -168,6 +168,9 @@ const autoCompaction: ObjectNode = object(
   },
 );
 
+/** A smaller limit is reached at once. */
+export const PREFIX_LIMIT_BYTES_MIN = 1024;
+
 const prefixLimits: ReturnType<typeof list> = list(
   "Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the members, one at a time.",
   object("PrefixLimit", "Above its size, a prefix gets no new or clearly larger keys.", {
@@ -181,10 +184,13 @@ const prefixLimits: ReturnType<typeof list> = list(
         says: "must be printable ASCII without spaces, commas, or dollar signs",
       },
     }),
-    size: quantity("Size of the current keys and values, without their history.", {
-      required: true,
-      rules: sizeRules("1Ki", "a smaller limit is reached at once"),
-    }),
+    size: quantity(
+      'Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki.',
+      {
+        required: true,
+        minimum: PREFIX_LIMIT_BYTES_MIN,
+      },
+    ),
   }),
   { maxItems: 32, keys: ["prefix"] },
 );

@@ -64,6 +64,12 @@ export interface BooleanNode extends Common {
 /** A Kubernetes quantity: a number or a string. */
 export interface QuantityNode extends Common {
   readonly kind: "quantity";
+  /**
+   * Checks the value without rules: an integer must be at least this large, and a string must have the form of a quantity. Use it
+   * in lists. Before 1.34, Kubernetes ignores `maxLength` when it estimates the cost of a rule for a quantity, and rejects the
+   * whole definition. The operator must then check the size of a string.
+   */
+  readonly minimum?: number;
 }
 
 export interface ListNode extends Common {

@@ -57,6 +57,8 @@ export const REMEDIES = {
   setVersion: (): string => "set spec.version to it",
   useLayout: (layouts: string): string => `use ${layouts}`,
   correctTimeZone: (): string => "correct the name; no update window opens until you do",
+  raisePrefixLimit: (): string =>
+    'use a size such as "100Mi"; the prefix has no limit until you do',
   restartPods: (): string => "delete the pods one at a time",
   refusePlaintext: (url: string): string =>
     `move them to ${url}, then remove unsafe.acceptPlaintext`,

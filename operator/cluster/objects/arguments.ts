@@ -1,6 +1,7 @@
 /** The command line of a member, the same for every member. */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";
+import { PREFIX_LIMIT_BYTES_MIN } from "../../api/schema/cluster-server.ts";
 import { releasesOf } from "../../../src/base/releases.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import type { PinnedSettings } from "../model/journal.ts";
@@ -56,10 +57,15 @@ export function knowsPrefixLimits(version: string): boolean {
   return releasesOf(version)[0]?.series !== "0.1";
 }
 
+/** The API server cannot check this for a string. "100m" is a tenth of a byte, and would block all writes to the prefix. */
+export function isTooSmall({ size }: { readonly size: string | number }): boolean {
+  return quantityOf(size) < PREFIX_LIMIT_BYTES_MIN;
+}
+
 function limitArguments({ server: { prefixLimits = [] } }: DefaultedClusterSpec): string[] {
-  const limits = prefixLimits.map(
-    ({ prefix, size }) => `${prefix}=${Math.min(quantityOf(size), Number.MAX_SAFE_INTEGER)}`,
-  );
+  const limits = prefixLimits
+    .filter((limit) => !isTooSmall(limit))
+    .map(({ prefix, size }) => `${prefix}=${Math.min(quantityOf(size), Number.MAX_SAFE_INTEGER)}`);
   return limits.length === 0 ? [] : [`--prefix-limits=${limits.toSorted().join(",")}`];
 }
 

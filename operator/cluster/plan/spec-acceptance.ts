@@ -15,7 +15,7 @@ import { hasCertificates } from "../model/transport.ts";
 import { majorMinorOf, minorOf, refuseVersionSkew, olderVersionsOnDisk } from "./version-skew.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { withPossibleQuota } from "../model/volumes.ts";
-import { knowsPrefixLimits } from "../objects/arguments.ts";
+import { isTooSmall, knowsPrefixLimits } from "../objects/arguments.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { specOf } from "../model/observed-state.ts";
 
@@ -116,6 +116,12 @@ export function acceptSpec(
     (spec.server.prefixLimits ?? []).length === 0 || knowsPrefixLimits(pinned.version)
       ? null
       : `spec.server.prefixLimits has no effect in version ${pinned.version}: ${REMEDIES.goToVersion("0.2")}`,
+    ...(spec.server.prefixLimits ?? [])
+      .filter(isTooSmall)
+      .map(
+        ({ prefix, size }) =>
+          `spec.server.prefixLimits gives ${prefix} the size ${size}, which is less than 1Ki: ${REMEDIES.raisePrefixLimit()}`,
+      ),
     isTimeZone(spec.update.timeZone)
       ? null
       : `spec.update.timeZone ${spec.update.timeZone} is not a known time zone: ${REMEDIES.correctTimeZone()}`,

@@ -12,6 +12,14 @@ import { tool, until } from "../../support/tools.ts";
 
 export const TOKEN = "conformance";
 
+/** An end of the range of Kubernetes versions that the manual supports. */
+export type End = "oldest" | "newest";
+
+/** The name of a program of Kubernetes at that end. */
+export function programAt(end: End, name: "kube-apiserver" | "kubectl"): string {
+  return end === "oldest" ? `oldest-${name}` : name;
+}
+
 export interface Answer {
   readonly status: number;
   readonly body: unknown;
@@ -84,7 +92,7 @@ export class ApiServerCaller {
     this.#url = url;
   }
 
-  /** Sends one request. Rejects if there is no response within 5 s. */
+  /** Sends one request. Rejects if there is no response within 30 s. */
   call(
     method: string,
     path: string,
@@ -96,7 +104,7 @@ export class ApiServerCaller {
       const headers = { authorization: `Bearer ${TOKEN}`, "content-type": contentType, ...more };
       const outgoing = request(
         `${this.#url}${path}`,
-        { method, headers, agent: this.#agent, timeout: 5000 },
+        { method, headers, agent: this.#agent, timeout: 30_000 },
         (incoming) => {
           const chunks: Buffer[] = [];
           incoming.on("data", (chunk: Buffer) => chunks.push(chunk));
@@ -108,7 +116,7 @@ export class ApiServerCaller {
           });
         },
       );
-      outgoing.on("timeout", () => outgoing.destroy(new Error("no answer within 5 s")));
+      outgoing.on("timeout", () => outgoing.destroy(new Error("no answer within 30 s")));
       outgoing.on("error", reject);
       outgoing.end(body === undefined ? undefined : JSON.stringify(body));
     });
@@ -130,6 +138,7 @@ export class ControlPlane {
     etcdServers: readonly string[],
     options: {
       readonly controllers?: boolean;
+      readonly end?: End;
       readonly flags?: readonly string[];
       readonly managerFlags?: readonly string[];
     } = {},
@@ -137,7 +146,7 @@ export class ControlPlane {
     const [port = 0, ...more] = await freePorts(2);
     const plane = new ControlPlane(port);
     try {
-      await plane.#startServer(etcdServers, options.flags ?? []);
+      await plane.#startServer(options.end ?? "newest", etcdServers, options.flags ?? []);
       if (options.controllers !== false)
         plane.#startControllers(more[0] ?? 0, options.managerFlags ?? []);
     } catch (thrown) {
@@ -165,10 +174,14 @@ export class ControlPlane {
     return this.#file("kubeconfig");
   }
 
-  async #startServer(etcdServers: readonly string[], flags: readonly string[]): Promise<void> {
+  async #startServer(
+    end: End,
+    etcdServers: readonly string[],
+    flags: readonly string[],
+  ): Promise<void> {
     for (const [name, text] of Object.entries(controlPlaneFiles(this.url)))
       writeFileSync(this.#file(name), text);
-    this.#spawn("kube-apiserver", [
+    this.#spawn(programAt(end, "kube-apiserver"), [
       `--etcd-servers=${etcdServers.join(",")}`,
       "--bind-address=127.0.0.1",
       ...apiServerFlags(this.#folders, this.#port),

@@ -317,6 +317,12 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
         follow: edit({ update: { timeZone: "Europe/Berlin" } }),
       },
     ],
+    raisePrefixLimit: [
+      {
+        problem: problems.edited({ server: { prefixLimits: [{ prefix: "/a/", size: "100m" }] } }),
+        follow: edit({ server: { prefixLimits: [{ prefix: "/a/", size: "100Mi" }] } }),
+      },
+    ],
     restartPods: [
       {
         problem: problems.tlsByHand,

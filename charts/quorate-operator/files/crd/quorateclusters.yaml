@@ -301,12 +301,9 @@ spec:
                               - type: integer
                               - type: string
                             maxLength: 64
-                            description: Size of the current keys and values, without their history.
-                            x-kubernetes-validations:
-                              - rule: isQuantity(string(self))
-                                message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'
-                              - rule: "!isQuantity(string(self)) || quantity(string(self)).compareTo(quantity('1Ki')) >= 0"
-                                message: "must be at least 1Ki: a smaller limit is reached at once"
+                            minimum: 1024
+                            pattern: ^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$
+                            description: Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki.
                         description: Above its size, a prefix gets no new or clearly larger keys.
                       description: Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the members, one at a time.
                     autoCompaction:
@@ -400,7 +397,6 @@ spec:
                           properties:
                             operatorCA:
                               type: object
-                              properties: {}
                               description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
                             certManager:
                               type: object
@@ -568,7 +564,6 @@ spec:
                           properties:
                             operatorCA:
                               type: object
-                              properties: {}
                               description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
                             certManager:
                               type: object
@@ -1457,7 +1452,7 @@ spec:
                         - PreferClose
                         - PreferSameZone
                         - PreferSameNode
-                      description: "Which members the Service prefers; absent: none."
+                      description: Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.
                   description: The Service <name>-client.
                   default:
                     type: ClusterIP

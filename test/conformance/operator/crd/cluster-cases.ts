@@ -176,7 +176,18 @@ function server(table: Table): void {
   const limit = "spec.server.prefixLimits[0]";
   table.accept("a prefix limit is accepted", limits("/registry/example.com/my-widgets_v=1/"));
   table.accept("a prefix limit in bytes is accepted", limits("/a/", 2048));
-  table.refuse("a prefix limit of 0 is refused", limits("/a/", 0), `${limit}.size`, "at least 1Ki");
+  table.refuse(
+    "a prefix limit of 0 is refused",
+    limits("/a/", 0),
+    `${limit}.size`,
+    "or equal to 1024",
+  );
+  table.refuse(
+    "a prefix limit of 1GB is refused",
+    limits("/a/", "1GB"),
+    `${limit}.size`,
+    "should match",
+  );
   for (const prefix of ["/a,b/", "/$(POD_NAME)/", "/a b/"])
     table.refuse(`a limit for ${prefix} is refused`, limits(prefix), `${limit}.prefix`, "commas");
   for (const [heartbeat, election] of [

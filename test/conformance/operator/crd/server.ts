@@ -9,7 +9,7 @@ import { systemTime } from "../../../../src/process/time.ts";
 import { apiVersion } from "../../../../operator/kube/resources.ts";
 import type { Json, JsonObject } from "../../../../operator/api/schema/node.ts";
 import { Cluster } from "../../../support/cluster.ts";
-import { type Answer, ControlPlane } from "../../support/kubernetes.ts";
+import { type Answer, ControlPlane, type End, programAt } from "../../support/kubernetes.ts";
 import { type Finished, run, tool } from "../../../support/tools.ts";
 
 const MANIFESTS = join(import.meta.dirname, "../../../../manifests");
@@ -32,23 +32,27 @@ export interface Verdict {
 export class ApiServer {
   /** The operator's own client. */
   readonly client: KubeClient;
+  readonly kubectlCommand: readonly string[];
   readonly #credentials: Credentials;
   readonly #store: Cluster;
   readonly #plane: ControlPlane;
   #names = 0;
 
-  static async start(): Promise<ApiServer> {
+  static async start({ end = "newest" as End, hasDefinitions = true } = {}): Promise<ApiServer> {
     const store = await Cluster.start({
       product: "quorate",
       members: 1,
       flags: ["--log-level=error"],
     });
     const urls = store.members.map(({ clientUrl }) => clientUrl);
-    const plane = await ControlPlane.start(urls, { controllers: false }).catch(async (thrown) => {
-      await store.stop({ keep: true });
-      throw thrown;
-    });
-    const server = new ApiServer(store, plane);
+    const plane = await ControlPlane.start(urls, { controllers: false, end }).catch(
+      async (thrown) => {
+        await store.stop({ keep: true });
+        throw thrown;
+      },
+    );
+    const server = new ApiServer(store, plane, end);
+    if (!hasDefinitions) return server;
     await server.#install().catch(async (thrown) => {
       await server.stop();
       throw thrown;
@@ -56,7 +60,8 @@ export class ApiServer {
     return server;
   }
 
-  private constructor(store: Cluster, plane: ControlPlane) {
+  private constructor(store: Cluster, plane: ControlPlane, end: End) {
+    this.kubectlCommand = [tool(programAt(end, "kubectl")), `--kubeconfig=${plane.kubeconfig}`];
     this.#store = store;
     this.#plane = plane;
     this.#credentials = new Credentials({ kubeconfig: plane.kubeconfig }, systemTime);
@@ -84,12 +89,12 @@ export class ApiServer {
   }
 
   kubectl(...words: readonly string[]): Promise<Finished> {
-    return run([tool("kubectl"), `--kubeconfig=${this.#plane.kubeconfig}`, ...words]);
+    return run([...this.kubectlCommand, ...words]);
   }
 
   /** Runs `kubectl apply` with one object as JSON. */
   apply(object: string, flags: readonly string[]): Promise<Finished> {
-    const command = [tool("kubectl"), `--kubeconfig=${this.#plane.kubeconfig}`, "apply", ...flags];
+    const command = [...this.kubectlCommand, "apply", ...flags];
     return run([...command, "-f", "-"], { stdin: object });
   }
 

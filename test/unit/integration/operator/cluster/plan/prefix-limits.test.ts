@@ -12,7 +12,10 @@ const prefixLimits = [
   { prefix: "/a=b/", size: "7Ei" },
 ];
 
-async function acceptedAt(version: string): Promise<{ flags: string[]; refusal: string | null }> {
+async function acceptedAt(
+  version: string,
+  more: typeof prefixLimits = [],
+): Promise<{ flags: string[]; refusal: string | null }> {
   const sandbox = new Sandbox(3);
   const stop = new AbortController();
   sandbox.create({ server: { prefixLimits } });
@@ -22,7 +25,11 @@ async function acceptedAt(version: string): Promise<{ flags: string[]; refusal: 
   await sandbox.time.run(10);
   await operating;
   assert.ok(sandbox.journal !== null);
-  const spec = specOf(sandbox.cluster);
+  const stored = specOf(sandbox.cluster);
+  const spec = {
+    ...stored,
+    server: { ...stored.server, prefixLimits: [...prefixLimits, ...more] },
+  };
   const { pinned, accepted } = acceptSpec(spec, 1, { ...sandbox.journal.pinned, version }, null);
   const args = buildArguments({ namespace: "default", name: "store" }, spec, pinned);
   return { flags: args.filter((arg) => arg.includes("prefix-limits")), refusal: accepted.refusal };
@@ -36,6 +43,12 @@ describe("spec.server.prefixLimits", () => {
       { prefix: "/a=b/", limitBytes: Number.MAX_SAFE_INTEGER },
       { prefix: "/registry/events/", limitBytes: 2 ** 29 },
     ]);
+  });
+
+  it("leaves out and reports a size below 1Ki, which the API server cannot reject", async () => {
+    const { flags, refusal } = await acceptedAt("0.2.0", [{ prefix: "/b/", size: "100m" }]);
+    assert.equal(loadConfig(flags, {}).prefixLimits.length, 2);
+    assert.match(refusal ?? "", /gives \/b\/ the size 100m, which is less than 1Ki/);
   });
 
   it("is reported instead if the members would not start with the flag", async () => {

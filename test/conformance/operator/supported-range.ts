@@ -1,0 +1,147 @@
+/** What must hold at both ends of the supported range of Kubernetes, with both major versions of Helm. No pod ever runs. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { parse } from "yaml";
+import { QUORATE_CLUSTER, SERVICE, STATEFUL_SET } from "../../../operator/kube/resources.ts";
+import { succeed, tool, until } from "../../support/tools.ts";
+import { ROOT } from "../../unit/conventions/scan.ts";
+import { CHART, objectsOf } from "../support/helm.ts";
+import type { End } from "../support/kubernetes.ts";
+import { check } from "./crd/case.ts";
+import { changeCases } from "./crd/change-cases.ts";
+import { clusterCases } from "./crd/cluster-cases.ts";
+import { ApiServer, samples } from "./crd/server.ts";
+import { OperatorProcess } from "./process.ts";
+
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+const INSTALL = read("manifests/install.yaml");
+const PAGE = read("docs/kubernetes.md");
+const HELM_4_FLAG = /With Helm 4, also add `(\S+)`/.exec(PAGE)?.[1] ?? "";
+const TAKEOVERS = { helm: ["--take-ownership"], "helm-4": ["--take-ownership", HELM_4_FLAG] };
+
+/** The paths at which `stored` differs from `applied`. The API server may add fields, and omit empty strings. */
+function lost(applied: unknown, stored: unknown, path: string): string[] {
+  if (typeof applied !== "object" || applied === null)
+    return applied === (stored ?? "") ? [] : [path];
+  if (typeof stored !== "object" || stored === null) return [path];
+  return Object.entries(applied).flatMap(([key, value]) =>
+    lost(value, stored[key], `${path}.${key}`),
+  );
+}
+
+export function describeEnd(end: End): void {
+  let server: ApiServer;
+  before(async () => (server = await ApiServer.start({ end, hasDefinitions: false })));
+  after(() => server.stop());
+
+  const kubectl = (words: string, stdin = ""): Promise<string> =>
+    succeed([...server.kubectlCommand, ...words.split(" ")], { stdin });
+  const install = async (manifest = INSTALL): Promise<void> => {
+    await kubectl("apply --server-side --force-conflicts -f -", manifest);
+    await kubectl("wait --for=condition=Established --timeout=120s crd --all");
+  };
+  const helm = (program: string, command: string, ...words: string[]): Promise<string> => {
+    const where = [`--kubeconfig=${server.kubeconfig}`, "--namespace=quorate-system"];
+    return succeed([tool(program), command, "quorate-operator", ...where, ...words]);
+  };
+  const setTag = (tag: string): string => `--set=image.repository=example,image.tag=${tag}`;
+  const image = (): Promise<string> =>
+    kubectl("get deployment quorate-operator -n quorate-system -o jsonpath={..image}");
+
+  if (end === "oldest")
+    it("is the oldest version that the manual and the chart allow", async () => {
+      const { serverVersion } = JSON.parse(await kubectl("version -o json"));
+      const minor = `${serverVersion.major}.${serverVersion.minor}`;
+      assert.ok(PAGE.includes(`requires Kubernetes ${minor} or newer`), minor);
+      assert.equal(parse(read("charts/quorate-operator/Chart.yaml")).kubeVersion, `>=${minor}.0-0`);
+    });
+
+  for (const program of Object.keys(TAKEOVERS))
+    it(`${program} installs, upgrades, rolls back, and uninstalls the chart`, async () => {
+      await helm(
+        program,
+        "install",
+        CHART,
+        "--create-namespace",
+        "--set=crds.keep=false",
+        setTag("v1"),
+      );
+      await helm(program, "upgrade", CHART, "--reset-then-reuse-values", setTag("v2"));
+      await helm(program, "rollback");
+      assert.equal(await image(), "example:v1");
+      await helm(program, "uninstall");
+      await until(
+        "the definitions are gone",
+        120_000,
+        async () => (await kubectl("get crd -o name")) === "",
+        250,
+      );
+    });
+
+  describe("the install manifest", () => {
+    before(() => install());
+
+    // Argo CD applies an object again and again if the API server drops a part of it.
+    it("is stored without the loss of any field", async () => {
+      const { items } = JSON.parse(await kubectl("get -o json -f -", INSTALL));
+      const differences = objectsOf(INSTALL).flatMap((object, at) =>
+        lost(object, items[at], `${object.kind}/${object.metadata.name}`),
+      );
+      assert.deepEqual(differences, []);
+    });
+
+    it("makes the API server accept every sample", async () => {
+      await kubectl(`create --dry-run=server -f ${join(ROOT, "manifests/samples")}`);
+    });
+
+    // crd.test.ts has all cases for the newest version. The libraries for rules and the API server's own messages differ.
+    if (end === "oldest")
+      it("makes the API server judge clusters and changes as the newest version does", async () => {
+        for (const { refused, ...rest } of [...clusterCases(), ...changeCases()]) {
+          const judged = { ...rest, refused: refused && { ...refused, says: "" } };
+          await check(server, judged).catch((error) => assert.fail(`${judged.claim}: ${error}`));
+        }
+      });
+
+    it("lets the operator create the objects of every sample cluster", async (context) => {
+      const { kubeconfig, client } = server;
+      const operator = await OperatorProcess.start({ name: "a", namespace: "default", kubeconfig });
+      context.after(() => operator.end("SIGKILL"));
+      const clusters = samples()
+        .filter((path) => basename(path).startsWith("cluster-"))
+        .map((path) => parse(readFileSync(path, "utf8")));
+      for (const [at, sample] of clusters.entries()) {
+        // These fields make the operator wait for other objects and programs.
+        const {
+          bootstrap: _from,
+          follow: _source,
+          tls: _issuer,
+          auth: _root,
+          ...spec
+        } = sample.spec;
+        const metadata = { namespace: "default", name: `sample-${at}` };
+        await client.create(QUORATE_CLUSTER, { ...sample, metadata, spec });
+        const service = { ...metadata, name: `${metadata.name}-client` };
+        await until(
+          `the objects of ${sample.metadata.name} exist`,
+          120_000,
+          async () =>
+            (await client.get(STATEFUL_SET, metadata)) !== null &&
+            (await client.get(SERVICE, service)) !== null,
+          250,
+        ).catch((error) => assert.fail(`${error}\n${operator.log}`));
+      }
+    });
+  });
+
+  for (const [program, takeover] of Object.entries(TAKEOVERS))
+    it(`${program} takes over from kubectl as the manual says, and upgrades afterward`, async () => {
+      await install(INSTALL.replaceAll(/ghcr\.io\/quorate\/quorate:.*/g, "example:v1"));
+      await helm(program, "install", CHART, setTag("v1"), ...takeover);
+      await helm(program, "upgrade", CHART, "--reset-then-reuse-values", setTag("v2"));
+      assert.equal(await image(), "example:v2");
+      await helm(program, "uninstall");
+    });
+}
