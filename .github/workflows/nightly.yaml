@@ -3,7 +3,6 @@ on:
   schedule:
     - cron: 17 2 * * *
   workflow_dispatch:
-  workflow_call:
 permissions:
   contents: read
 jobs:
@@ -11,7 +10,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]
+        arguments:
+          - all
+          - search --minutes 120
     uses: ./.github/workflows/run.yaml
     with:
-      arguments: all ${{ matrix.shard }}
+      arguments: ${{ matrix.arguments }}

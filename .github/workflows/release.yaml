@@ -17,7 +17,20 @@ jobs:
           [ "$GITHUB_REF_NAME" = "$version" ] || { echo "the tag is $GITHUB_REF_NAME, but package.json has $version" >&2; exit 1; }
   test:
     needs: version
-    uses: ./.github/workflows/nightly.yaml
+    strategy:
+      fail-fast: false
+      matrix:
+        arguments:
+          - all
+          - release packaging
+          - release kubeadm
+          - release upgrades
+          - release mutants
+          - release sweep
+          - search --minutes 120
+    uses: ./.github/workflows/run.yaml
+    with:
+      arguments: ${{ matrix.arguments }}
   publish:
     needs: test
     runs-on: ubuntu-24.04

@@ -11,7 +11,7 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     # The test cluster needs root on Debian 12, with namespaces and control groups.
     container:
       image: node:24-bookworm
@@ -21,7 +21,7 @@ jobs:
     env:
       Q8S_CACHE: /var/tmp/programs
     steps:
-      # Upgrade tests build the released commits, and the number of commits selects the share.
+      # Upgrade tests build the released commits.
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
@@ -30,6 +30,10 @@ jobs:
         with:
           go-version: stable
           cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       # Each run builds only the programs that it needs, and adds them to the newest cache.
       - uses: actions/cache@v4
         with:
@@ -37,6 +41,7 @@ jobs:
             /var/tmp/programs/bin
             /var/tmp/programs/src/azurite
             /var/tmp/programs/src/python
+            /var/tmp/programs/src/*-node
           key: programs-${{ inputs.arguments }}-${{ github.run_id }}
           restore-keys: |
             programs-${{ inputs.arguments }}-

@@ -1,5 +1,5 @@
 /**
- * `npm run generate:kubernetes`: derives the table of Kubernetes' stored types from the Go module k8s.io/api. Its struct tags
+ * `node node/dev/kubernetes-types.ts`: derives the table of Kubernetes' stored types from the Go module k8s.io/api. Its struct tags
  * have both the protobuf number and the JSON name of a field, which neither generated.proto nor OpenAPI has. Needs Go.
  */
 import { execFileSync } from "node:child_process";
@@ -120,7 +120,7 @@ export function tableText(): string {
     }
   }
   const rows = [...table.messages].map(([id, fields]) => `  "${id}": "${fields}",\n`).toSorted();
-  return `// Written by \`npm run generate:kubernetes\`. Do not edit. ../kubernetes/protobuf.ts explains the notation.
+  return `// Written by \`node node/dev/kubernetes-types.ts\`. Do not edit. ../kubernetes/protobuf.ts explains the notation.
 // Derived from k8s.io/api and k8s.io/apimachinery ${VERSION}: Copyright The Kubernetes Authors, Apache License 2.0.
 export const RELEASE: string = "${VERSION.replace(/^v0(\.\d+).*/, "1$1")}";
 

@@ -1,6 +1,6 @@
 /**
  * `npm run generate`: writes the chart's copies of other files, the reference and the install manifest. Tests check that they are
- * up to date. helm renders the manifest only if the templates have changed, or with `--helm` (`npm run generate:install`).
+ * up to date. helm renders the manifest only if the templates have changed, or with `--helm` (`npm run generate -- --helm`).
  */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";

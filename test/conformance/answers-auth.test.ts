@@ -1,3 +1,4 @@
+// @always
 /** Permissions: users send the same requests to etcd and Quorate while users and roles change, and get the same responses. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

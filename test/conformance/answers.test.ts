@@ -1,3 +1,4 @@
+// @always
 /** Sends generated requests to etcd and Quorate, in the same order on new clusters, and compares the responses. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

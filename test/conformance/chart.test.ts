@@ -1,3 +1,4 @@
+// @always
 // @needs helm
 /** Checks the chart with helm, and compares its output with files. `UPDATE_GOLDEN=1` rewrites them. */
 import assert from "node:assert/strict";

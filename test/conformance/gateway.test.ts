@@ -1,3 +1,4 @@
+// @always
 /** The JSON gateway responds as etcd's does: paths, statuses, headers, fields, texts, streams and WebSockets. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

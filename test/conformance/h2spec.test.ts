@@ -1,3 +1,4 @@
+// @always
 // @needs h2spec
 /**
  * h2spec's generic, http2 and hpack suites against the engine. Install it with

@@ -11,7 +11,8 @@ for (const name of ["deploy", "undeploy", "release", "tarball"])
   it(`npm run ${name} installs the dependencies until that has succeeded once`, async () => {
     using standIns = new StandIns({ npm: "", node: "" }, ["sh"]);
     const { folder } = standIns;
-    cpSync(join(ROOT, "package.json"), join(folder, "package.json"));
+    for (const file of ["package.json", "operator/deploy/run.sh"])
+      cpSync(join(ROOT, file), join(folder, file));
     const command = [process.execPath, tool("npm"), "--prefix", folder, "run", name];
     // As an interrupted installation leaves it.
     mkdirSync(join(folder, "node_modules"));

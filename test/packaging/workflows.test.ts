@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { parse } from "yaml";
 import { ROOT, readTree } from "../unit/conventions/scan.ts";
-import { SHARDS } from "../support/runner/plan.ts";
+import { readOrder } from "../support/runner/command-line.ts";
+import { RELEASE_PARTS } from "../support/runner/suites.ts";
 import { run, tool } from "../support/tools.ts";
 
 const WORKFLOWS = readTree([".github/workflows"], /\.yaml$/);
@@ -14,10 +15,16 @@ it("actionlint accepts the workflows", async () => {
   assert.equal(code, 0, stdout + stderr);
 });
 
-it("the nightly workflow runs every shard", () => {
-  const { jobs } = parse(WORKFLOWS.find(({ path }) => path.endsWith("/nightly.yaml")).text);
-  assert.deepEqual(
-    jobs.test.strategy.matrix.shard,
-    Array.from({ length: SHARDS }, (_, at) => at + 1),
-  );
+const commandsOf = (name) =>
+  parse(WORKFLOWS.find(({ path }) => path.endsWith(`/${name}.yaml`)).text).jobs.test.strategy.matrix
+    .arguments;
+
+it("a release waits for `all`, every part of `release`, and a search", () => {
+  const parts = Object.keys(RELEASE_PARTS).map((part) => `release ${part}`);
+  assert.deepEqual(commandsOf("release"), ["all", ...parts, "search --minutes 120"]);
+});
+
+it("the runner accepts the arguments of every workflow", () => {
+  for (const line of ["nightly", "weekly", "release"].flatMap(commandsOf))
+    assert.equal(readOrder(line.split(" "), []).command, line.split(" ")[0]);
 });

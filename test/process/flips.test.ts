@@ -1,4 +1,3 @@
-// @search
 /**
  * Flips bytes in the files of one member, both stopped and running, while the cluster takes writes. Each damage must be found and
  * never served, and the member rebuilt from its peers. FLIPS sets the number of flips (200 take about 15 minutes), and SEED

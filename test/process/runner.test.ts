@@ -5,8 +5,6 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { it } from "node:test";
 import { ROOT } from "../unit/conventions/scan.ts";
-import { unmetNeeds } from "../support/runner/needs.ts";
-import { SHARES } from "../support/runner/plan.ts";
 import { run, succeed, until } from "../support/tools.ts";
 
 const COPIED = ["unit/conventions/scan.ts", "support"];
@@ -26,7 +24,6 @@ function repositoryWith(context, tests) {
     JSON.stringify({ type: "module", scripts: { build: "true", test: "true", check: "true" } }),
   );
   write("test/support/seed.ts", "");
-  write("test/support/runner/failed-seeds.tsv", "job\tseed\n");
   for (const [name, text] of Object.entries<string>(tests))
     write(`test/new/${name}.test.ts`, `${IMPORTS}\n${text}`);
   // With that variable, `node --test` would take itself for a test file.
@@ -36,6 +33,8 @@ function repositoryWith(context, tests) {
     "NODE_TEST_CONTEXT",
     "-u",
     "SEED",
+    "-u",
+    "TEST_SECONDS_SPENT",
     process.execPath,
     "test/support/runner/main.ts",
   ];
@@ -44,6 +43,7 @@ function repositoryWith(context, tests) {
       succeed(["git", "-c", "user.name=test", "-c", "user.email=test@example.com", ...words], {
         cwd: root,
       }),
+    write,
     read: (path) => readFileSync(join(root, path), "utf8"),
     runner: (...words) =>
       run([...main, ...words], { cwd: root, env: { TMPDIR: root }, timeoutMs: 120_000 }),
@@ -95,17 +95,6 @@ it("a file fails if it has no tests, exits early, or excuses a failure as to do"
   assert.match((await runner("test/new")).stdout, /^\d+ passed, 3 failed$/m);
 });
 
-it("the seed of a job that crashes is kept with the job's variables", async (context) => {
-  const { runner, read } = repositoryWith(context, {
-    a: `// @long 1\nimport "../support/seed.ts"; it("a", () => {}); if (process.env.TEST_LONG) process.kill(process.pid, "SIGKILL");`,
-  });
-  await runner("--long", "test/new");
-  assert.equal(
-    read("test/support/runner/failed-seeds.tsv"),
-    "job\tseed\ntest/new/a.test.ts TEST_LONG=1 TEST_PART=1/1\t1\n",
-  );
-});
-
 it("a file fails if it uses a program that it has not declared", async (context) => {
   const { runner } = repositoryWith(context, {
     a: `import { tool } from "../support/tools.ts"; it("a", () => tool("promtool"));`,
@@ -113,42 +102,62 @@ it("a file fails if it uses a program that it has not declared", async (context)
   assert.match((await runner("test/new")).stdout, /uses promtool: add prometheus/);
 });
 
-it("a file that needs a quiet machine starts when the others have ended", async (context) => {
-  const { runner, read } = repositoryWith(context, {
-    a: `// @needs quiet\nfs.appendFileSync("order", "quiet ");`,
-    b: `setTimeout(() => fs.appendFileSync("order", "other "), 1000);`,
+it("--failed runs only the jobs that have not passed", async (context) => {
+  const { runner, read, write } = repositoryWith(context, {
+    good: `it("a", () => fs.appendFileSync("ran", "good "));`,
+    bad: `it("a", () => fs.readFileSync("fix"));`,
   });
-  await runner("test/new");
-  assert.equal(read("order"), "other quiet ");
-});
-
-it("a file that starts kubelets runs after the other quiet files, even if it is longer", async (context) => {
-  if (unmetNeeds().includes("kubelets")) return context.skip("this machine cannot run kubelets");
-  const { runner, read } = repositoryWith(context, {
-    long: `// @needs quiet, kubelets\n// @parts 1\nfs.appendFileSync("order", "kubelets "); it("a", () => {});`,
-    short: `// @needs quiet\nfs.appendFileSync("order", "quiet "); it("a", () => {});`,
-  });
-  await runner("test/new");
-  assert.equal(read("order"), "quiet kubelets ");
-});
-
-it("the commit selects the share and the seed, and a seed that has failed runs again later", async (context) => {
-  const { runner, git } = repositoryWith(context, {
-    seeded: `// @always\nimport "../support/seed.ts"; it("a", () => { throw new Error("with " + process.env.SEED); });`,
-  });
-  await git("init");
-  await git("commit", "--allow-empty", "--message=first");
-  const first = await runner();
-  const [, seed] =
-    new RegExp(`^== share 2 of ${SHARES}, SEED=(\\d+)`).exec(first.stdout) ??
-    assert.fail(first.stdout + first.stderr);
+  const first = await runner("all");
   assert.equal(first.code, 1);
-  assert.ok(first.stdout.includes(`with ${seed}`));
+  assert.match(first.stdout, /3 of 4 jobs have passed\. Add --failed/);
+  assert.equal((await runner("all", "--failed")).code, 1);
+  write("fix", "");
+  const fixed = await runner("all", "--failed");
+  assert.equal(fixed.code, 0, fixed.stdout);
+  assert.match(fixed.stdout, /^4 of 4 jobs have passed$/m);
+  assert.equal(read("ran"), "good ");
+  await runner("all");
+  assert.equal(read("ran"), "good good ");
+});
 
-  await git("commit", "--allow-empty", "--message=second");
-  const second = await runner();
-  assert.match(second.stdout, new RegExp(`^== share 3 of ${SHARES},`));
-  assert.match(second.stdout, /^jobs left out: 1 not selected/m);
-  assert.ok(!second.stdout.includes(seed));
-  assert.ok((await runner("all", "1")).stdout.includes(`with ${seed}`));
+it("every commit runs the same jobs, and those that its paths add", async (context) => {
+  const { runner, git, write } = repositoryWith(context, { fixed: "// @always", other: "" });
+  write("test/packaging/image.test.ts", "");
+  await git("init");
+  const commit = async (path) => {
+    write(path, "text");
+    await git("add", ".");
+    await git("commit", `--message=${path}`);
+  };
+  const listed = async (...words) => (await runner("--list", ...words)).stdout.match(/\w+\.test/g);
+  await commit("first");
+  assert.deepEqual(await listed(), ["fixed.test"]);
+  await commit("Dockerfile");
+  assert.deepEqual(await listed(), ["fixed.test", "image.test"]);
+  await commit("third");
+  assert.deepEqual(await listed(), ["fixed.test"]);
+  assert.deepEqual(await listed("--base=HEAD~2"), ["fixed.test", "image.test"]);
+});
+
+const SEEDED = `\nimport "../support/seed.ts";\n`;
+
+it("a search names the seed of a failure, and ends when no file is left", async (context) => {
+  const { runner } = repositoryWith(context, {
+    bad: `${SEEDED}it("a", () => { throw new Error("with " + process.env.SEED + "."); });`,
+  });
+  const { code, stdout } = await runner("search", "--minutes=60");
+  assert.equal(code, 1);
+  const [, seed] = /^FAILED test\/new\/bad\.test\.ts SEED=(\d+)/m.exec(stdout) ?? [];
+  assert.ok(stdout.includes(`with ${seed}.`), stdout);
+});
+
+it("the deadline of a search ends a running job, which does not count", async (context) => {
+  const { runner, write } = repositoryWith(context, {
+    endless: `${SEEDED}it("a", () => new Promise(() => setInterval(() => {}, 1000)));`,
+  });
+  write("test/support/runner/durations.tsv", "test/new/endless.test.ts\t1\n");
+  const { code, stdout } = await runner("search", "--minutes=0.5");
+  assert.equal(code, 1);
+  assert.deepEqual(new Set(stdout.match(/^FAILED \S+/gm)), new Set(["FAILED search"]));
+  assert.match(stdout, /no job had the time to finish/);
 });

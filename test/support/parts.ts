@@ -6,9 +6,3 @@ export const IS_LONG: boolean = process.env["TEST_LONG"] !== undefined;
 export function partOf<T>(items: readonly T[]): T[] {
   return items.filter((_, at) => at % parts === part - 1);
 }
-
-/** This part of `total` consecutive numbers. */
-export function partOfRange(first: number, total: number): { first: number; count: number } {
-  const count = Math.ceil(total / parts);
-  return { first: first + (part - 1) * count, count };
-}

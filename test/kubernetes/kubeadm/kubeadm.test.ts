@@ -1,4 +1,4 @@
-// @needs quiet, kubelets, etcd, control-plane, nodes, kubeadm
+// @needs kubelets, etcd, control-plane, nodes, kubeadm
 // @long 2
 /** Real kubeadm with real kubelets, and the commands of docs/kubeadm.md. The short form has two nodes, the long form three. */
 import assert from "node:assert/strict";

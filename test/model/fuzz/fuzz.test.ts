@@ -1,10 +1,11 @@
+// @search 3
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fuzz } from "./fuzz.ts";
 import { TARGETS } from "./targets.ts";
 import { SEED } from "../../support/seed.ts";
 
-/** To try more: `npm run fuzz -- --seconds 600`. */
+/** To try more: see run.ts. */
 const INPUTS = 3_000;
 const MILLISECONDS_MAX = 4_000;
 

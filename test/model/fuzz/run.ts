@@ -1,5 +1,7 @@
 /**
- * Fuzzes all parsers from the command line: npm run fuzz -- [--seconds 10] [--seed 1] [--only REGEXP]. The process has little
+ * Fuzzes all parsers from the command line:
+ *   node --max-old-space-size=512 test/model/fuzz/run.ts [--seconds 10] [--seed 1] [--only REGEXP]
+ * The process has little
  * memory, so an input that takes much of it ends the run.
  */
 import { parseArgs } from "node:util";

@@ -1,4 +1,3 @@
-// @always
 /** Drains at every moment of the operator's work. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

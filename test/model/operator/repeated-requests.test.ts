@@ -1,4 +1,3 @@
-// @always
 /** Tasks and backups whose objects are created again without UID and status, as Velero and GitOps tools do. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

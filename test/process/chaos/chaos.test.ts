@@ -1,6 +1,7 @@
 // @needs root, judge
 // @always
-/** One short round of `npm run chaos`. */
+// @search 2
+/** One short round of `run.ts`. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";

@@ -1,6 +1,6 @@
 /**
  * Real members under faults, on networks of their own:
- *   npm run chaos -- [--minutes 1] [--clusters 1] [--seed 1] [--members 3] [--judge]
+ *   node test/process/chaos/run.ts [--minutes 1] [--clusters 1] [--seed 1] [--members 3] [--judge]
  *
  * Clients use all members at once, and the same checks as in the simulation judge what they were told. With --judge, etcd's own
  * model judges the requests as well; `test/support/cluster/build judge` builds it. A new cluster begins every

@@ -1,4 +1,4 @@
-/** `npm run soak:store -- [--records N] [--seed N]`. A run that fails keeps its store. */
+/** `node test/process/soak/run.ts [--records N] [--seed N]`. A run that fails keeps its store. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

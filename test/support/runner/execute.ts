@@ -34,6 +34,9 @@ export interface Result {
   readonly output: string;
 }
 
+/** The failure of a command that the signal has ended begins with this word. */
+export const INTERRUPTED = "interrupted";
+
 /** How long a process that was told to stop may take. */
 const GRACE_MS = 5000;
 
@@ -60,7 +63,7 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
     failures.push(why);
     killTree(child);
   };
-  const onAbort = (): void => end("interrupted");
+  const onAbort = (): void => end(INTERRUPTED);
   const timer = setTimeout(end, limitSeconds * 1000, `not finished after ${limitSeconds} s`);
   signal?.addEventListener("abort", onAbort);
   const [code, endSignal] = await once(child, "exit").catch((error: Error) => [error.message]);
@@ -74,14 +77,15 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
   const output = readFileSync(log, "utf8");
   if (failures.length === 0 && lastWords?.test(output) === false)
     failures.push("did not report that all its tests passed");
-  if (failures.length > 0)
+  // The files of an interrupted command explain no failure, and every search would leave some.
+  if (failures.length > 0 && failures[0] !== INTERRUPTED)
     return { name, failure: `${failures.join("; ")} (see ${log})`, seconds, output };
   try {
     for (const path of [folder, log]) rmSync(path, { recursive: true, force: true });
-    return { name, failure: null, seconds, output };
   } catch (error) {
-    return { name, failure: `left files in use: ${String(error)}`, seconds, output };
+    failures.push(`left files in use: ${String(error)}`);
   }
+  return { name, failure: failures.length > 0 ? failures.join("; ") : null, seconds, output };
 }
 
 /** Returns the command line of each process that it had to kill. */

@@ -1,7 +1,7 @@
 /** Turns test files into jobs, by the `// @` lines at their top. test/README.md explains those lines. */
 import type { SourceFile } from "../../unit/conventions/scan.ts";
 import { FOLDER_NEEDS, NEEDS } from "./needs.ts";
-import { isIn } from "./selection.ts";
+import { isAmong, QUICK_FOLDERS, suiteOf } from "./suites.ts";
 
 /** One run of one test file. */
 export interface Job {
@@ -10,25 +10,14 @@ export interface Job {
   readonly path: string;
   readonly env: Readonly<Record<string, string>>;
   readonly needs: readonly string[];
-  /** On every commit, in one of the shares, or only in `.ci/run all`, as the long form of another job. */
-  readonly when: "always" | "share" | "long";
+  /** See `suiteOf`. */
+  readonly suite: string;
+  readonly isLong: boolean;
+  /** Whether `npm test` runs the file with the same input. */
+  readonly isQuick: boolean;
+  /** How often each round of the search repeats the job. Zero if a seed changes nothing. */
+  readonly turns: number;
 }
-
-export interface KeptSeed {
-  /** The name of the job that failed, since its variables also decide what the seed does. */
-  readonly job: string;
-  readonly seed: string;
-}
-
-/** The folders that `npm test` runs. */
-export const QUICK_FOLDERS: readonly string[] = [
-  "unit/conventions",
-  "unit/property",
-  "unit/src",
-  "unit/node",
-  "unit/operator",
-  "unit/test",
-];
 
 const COUNT = /^[1-9]\d*$/;
 const NEED = `(${NEEDS.join("|")})`;
@@ -39,6 +28,7 @@ const TAGS: Readonly<Record<string, RegExp>> = {
   threads: /^$/,
   parts: COUNT,
   long: COUNT,
+  search: COUNT,
 };
 
 function tagsOf({ path, text }: SourceFile): Map<string, string> {
@@ -58,35 +48,32 @@ function partsOf(count = "0"): { TEST_PART: string }[] {
   return Array.from({ length: Number(count) }, (_, at) => ({ TEST_PART: `${at + 1}/${count}` }));
 }
 
-export function isSeeded({ text }: SourceFile): boolean {
-  return /support\/(seed|runs)\.ts"/.test(text);
+export function nameOf(path: string, env: Job["env"]): string {
+  return [path, ...Object.entries(env).map((pair) => pair.join("="))].join(" ");
 }
 
-export function jobsOf(file: SourceFile, kept: readonly KeptSeed[]): Job[] {
+export function jobsOf(file: SourceFile): Job[] {
   const { path, text } = file;
-  const isBelow = (folder: string): boolean => isIn(path, `test/${folder}`);
-  const folder = Object.keys(FOLDER_NEEDS).findLast(isBelow) ?? "";
   const tags = tagsOf(file);
+  const folder = Object.keys(FOLDER_NEEDS).findLast((each) => isAmong(path, [each])) ?? "";
   const needs = [...(FOLDER_NEEDS[folder] ?? []), ...(tags.get("needs")?.split(", ") ?? [])];
-  const job = (when: Job["when"], env: Job["env"]): Job => {
-    const name = [path, ...Object.entries(env).map((pair) => pair.join("="))].join(" ");
-    return { name, path, env, needs, when };
+  const imports = (name: string): boolean =>
+    new RegExp(`^import .*/support/${name}\\.ts";`, "m").test(text);
+  const isQuick = isAmong(path, QUICK_FOLDERS) && !imports("runs");
+  const turns = Number(tags.get("search") ?? (imports("(seed|runs)") ? 1 : 0));
+  const job = (env: Job["env"]): Job => {
+    const isLong = "TEST_LONG" in env;
+    const suite = suiteOf(path, { isAlways: tags.has("always"), isLong });
+    return { name: nameOf(path, env), path, env, needs, suite, isLong, isQuick, turns: 0 };
   };
-  const repeats = kept.flatMap(({ job: name, seed }) => {
-    const [failed, ...pairs] = name.split(" ");
-    const env = Object.fromEntries(pairs.map((pair) => pair.split("=")));
-    return failed === path
-      ? job("TEST_LONG" in env ? "long" : "share", { ...env, SEED: seed })
-      : [];
-  });
-  // `npm test` has run such a file in full, unless it tries more inputs here.
-  if (QUICK_FOLDERS.some(isBelow) && !text.includes("support/runs.ts")) return repeats;
-
-  const when = tags.has("always") || isBelow("released") ? "always" : "share";
   return [
-    ...(tags.has("parts") ? partsOf(tags.get("parts")) : [{}]).map((env) => job(when, env)),
-    ...(tags.has("threads") ? [job("share", { QUORATE_NETWORK_THREADS: "2" })] : []),
-    ...partsOf(tags.get("long")).map((part) => job("long", { TEST_LONG: "1", ...part })),
-    ...repeats,
+    ...(tags.has("parts") ? partsOf(tags.get("parts")) : [{}]).map((env) => ({
+      ...job(env),
+      turns,
+    })),
+    ...(tags.has("threads")
+      ? [{ ...job({ QUORATE_NETWORK_THREADS: "2" }), suite: "all", isQuick: false }]
+      : []),
+    ...partsOf(tags.get("long")).map((part) => job({ TEST_LONG: "1", ...part })),
   ];
 }

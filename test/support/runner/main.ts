@@ -1,167 +1,155 @@
 /** The runner behind `.ci/run`. It finds every test file; test/README.md explains which of them it runs. */
 import { setMaxListeners } from "node:events";
-import { join, relative, resolve } from "node:path";
-import { parseArgs } from "node:util";
+import { join } from "node:path";
 import { ROOT, readTree } from "../../unit/conventions/scan.ts";
-import { isIn } from "./selection.ts";
-import { commitHeight, commitSeed, nearestTests } from "./commit.ts";
-import type { Result } from "./execute.ts";
-import { isSeeded, jobsOf } from "./jobs.ts";
+import { commitName } from "./changes.ts";
+import { type Order, readOrder } from "./command-line.ts";
+import { INTERRUPTED, type Result } from "./execute.ts";
+import { type Job, jobsOf } from "./jobs.ts";
 import { unmetNeeds } from "./needs.ts";
-import {
-  ALWAYS_SHARD,
-  type PlannedJob,
-  planCommit,
-  planShards,
-  SHARDS,
-  SHARES,
-  shareOf,
-} from "./plan.ts";
-import { keepSeed, readKeptSeeds, readRecords, writeRecords } from "./records.ts";
-import { Schedule } from "./schedule.ts";
+import { Passed, readDurations, SHORT_SECONDS, writeDurations } from "./records.ts";
+import { checkOf, Schedule, type Task, taskOf } from "./schedule.ts";
+import { Search } from "./search.ts";
 import { Summary } from "./summary.ts";
 
-interface Selection {
-  readonly title: string;
-  readonly jobs: readonly PlannedJob[];
-  /** Whether `CHECKS` run too. */
-  readonly hasChecks: boolean;
-}
+const CHECKS = ["npm test", "npm run check"];
+/** A search keeps this much of its time for ending the jobs that are still running. */
+const WIND_DOWN_SECONDS = 20;
 
-const CHECKS = ["node test/support/runner/link.ts", "npm test", "npm run check"];
-
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    share: { type: "string" },
-    base: { type: "string", default: "HEAD~" },
-    long: { type: "boolean", default: false },
-    list: { type: "boolean", default: false },
-    verbose: { type: "boolean", default: false },
-    record: { type: "boolean", default: false },
-    balance: { type: "boolean", default: false },
-  },
-});
-const isAll = positionals[0] === "all";
-const seed = (process.env["SEED"] ??= String(commitSeed()));
 process.env["NODE_COMPILE_CACHE"] = join(ROOT, "node_modules/.cache/node");
-const files = readTree(["src", "node", "operator", "test"], /\.ts$/);
-const records = readRecords();
-if (values.balance) for (const [name, each] of records) records.set(name, { ...each, shard: null });
-const kept = readKeptSeeds();
-const everyJob = planShards(
-  files.filter(({ path }) => path.endsWith(".test.ts")).flatMap((file) => jobsOf(file, kept)),
-  records,
-);
+const everyJob = readTree(["test"], /\.test\.ts$/).flatMap(jobsOf);
+const durations = readDurations();
+const interruption = new AbortController();
 
 function reject(message: string): never {
   console.error(message);
   process.exit(2);
 }
 
-function numberUpTo(max: number, what: string, text: string): number {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text);
-  return reject(`a ${what} is a number from 1 to ${max}, not "${text}"`);
+function secondsOf({ name }: Pick<Job, "name">): number {
+  return durations.get(name) ?? SHORT_SECONDS;
 }
 
-function selectCommit(): Selection {
-  const share = numberUpTo(SHARES, "share", values.share ?? String(shareOf(commitHeight())));
-  const jobs = planCommit(everyJob, share, nearestTests(values.base, files));
-  return { title: `share ${share} of ${SHARES}`, jobs, hasChecks: true };
+function tasksOf({ command, jobs }: Order): Task[] {
+  const checks = command === "commit" || command === "all" ? CHECKS : [];
+  return [
+    ...checks.map((name) => checkOf(name, secondsOf({ name }))),
+    ...jobs.map((job) => taskOf(job, secondsOf(job))),
+  ];
 }
 
-function selectShards(words: readonly string[]): Selection {
-  if (words.length === 0) return { title: "all shards", jobs: everyJob, hasChecks: true };
-  const shards = words.map((word) => numberUpTo(SHARDS, "shard", word));
-  return {
-    title: `shard ${shards.join(", ")} of ${SHARDS}`,
-    jobs: everyJob.filter(({ shard }) => shards.includes(shard)),
-    hasChecks: shards.includes(ALWAYS_SHARD),
+/** Members run from a build, as users run them. They also start in half the time. */
+async function buildQuorate(schedule: Schedule): Promise<void> {
+  if ("QUORATE_COMMAND" in process.env) return;
+  if (!(await schedule.step("npm run build"))) interruption.abort();
+  process.env["QUORATE_COMMAND"] = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
+  process.env["TEST_OPERATOR"] = join(ROOT, "dist/bin/quorate-operator.js");
+}
+
+/** Runs each job of the order once. Returns notes for the summary. */
+async function runOnce(order: Order, summary: Summary): Promise<string[]> {
+  const passed = new Passed(order.command);
+  const selected = tasksOf(order);
+  if (!order.failed) passed.forget(selected.map(({ name }) => name));
+  const left = (): Task[] => {
+    const names = passed.read();
+    return selected.filter(({ name }) => !names.has(name));
   };
+  const tasks = left();
+  console.log(`== ${order.command}: ${tasks.length} jobs`);
+  const schedule = new Schedule((result) => {
+    const hasPassed = summary.add(result);
+    if (hasPassed && tasks.some(({ name }) => name === result.name)) passed.add(result.name);
+    return hasPassed;
+  }, interruption.signal);
+  await schedule.buildPrograms(tasks);
+  await buildQuorate(schedule);
+  if (tasks.some(({ path }) => path === null))
+    await schedule.step("node test/support/runner/link.ts");
+  await schedule.runAll(tasks);
+
+  if (order.record) record(summary.results);
+  const count = left().length;
+  const advice = count > 0 ? `. Add --failed to run only the other ${count}` : "";
+  return [`${selected.length - count} of ${selected.length} jobs have passed${advice}`];
 }
 
-/** Each word is a folder, a file, or the name of a job. */
-function selectNamed(words: readonly string[]): Selection {
-  const jobs = words.flatMap((word) => {
-    const path = relative(ROOT, resolve(word));
-    const found = everyJob.filter(
-      (job) => job.name === word || ((job.when !== "long" || values.long) && isIn(job.path, path)),
-    );
-    return found.length > 0
-      ? found
-      : reject(`no job for ${word}; \`npm test\` runs the quick tests`);
-  });
-  return { title: "named tests", jobs: [...new Set(jobs)], hasChecks: false };
+function record(results: readonly Result[]): void {
+  for (const { name, seconds, failure } of results)
+    if (failure === null) durations.set(name, seconds);
+  const names = new Set([...CHECKS, ...everyJob.map(({ name }) => name)]);
+  writeDurations(new Map([...durations].filter(([name]) => names.has(name))));
 }
 
-function record(results: Summary["results"]): void {
-  const entries = everyJob.map(({ name, shard }) => {
-    const passed = results.find((result) => result.name === name && result.failure === null);
-    return [name, { shard, seconds: (passed ?? records.get(name))?.seconds ?? null }] as const;
-  });
-  writeRecords(new Map(entries));
+/** Repeats the jobs of the order with fresh seeds. Returns notes for the summary. */
+async function search({ jobs, minutes }: Order, summary: Summary): Promise<string[]> {
+  console.log(`== search at ${commitName()}: ${jobs.length} jobs, ${minutes} minutes`);
+  // `.ci/run` passes the time that it has spent on the installation.
+  const spent = Number(process.env["TEST_SECONDS_SPENT"] ?? 0) + process.uptime();
+  const setup = new Schedule((result) => summary.add(result), interruption.signal);
+  await setup.buildPrograms(jobs);
+  // The first build of the other projects' programs does not count.
+  const end = process.uptime() + minutes * 60 - spent - WIND_DOWN_SECONDS;
+  const secondsLeft = (): number => end - process.uptime();
+  await buildQuorate(setup);
+
+  const onNodes = jobs.filter(({ needs }) => needs.includes("kubernetes"));
+  const others = jobs.filter((job) => !onNodes.includes(job));
+  const withNodes = new Search(onNodes, secondsOf, secondsLeft);
+  const withoutNodes = new Search(others, secondsOf, secondsLeft);
+  const deadline = AbortSignal.timeout(Math.max(0, Math.floor(secondsLeft() * 1000)));
+  const signal = AbortSignal.any([interruption.signal, deadline]);
+  setMaxListeners(0, signal);
+  let finished = 0;
+  const schedule = new Schedule((result) => {
+    if (deadline.aborted && result.failure?.startsWith(INTERRUPTED) === true) return false;
+    if (result.name.includes(" SEED=")) finished++;
+    if (summary.add(result)) return true;
+    for (const each of [withNodes, withoutNodes]) each.drop(result.name);
+    return false;
+  }, signal);
+  await schedule.runFrom(
+    () => withoutNodes.next(),
+    () => schedule.onKubernetes(onNodes, () => withNodes.next()),
+  );
+  if (finished === 0) {
+    const failure = "no job had the time to finish";
+    summary.add({ name: "search", failure, seconds: minutes * 60, output: "" });
+  }
+  const repeat = "To repeat a failure, run `SEED=N npm run test:jobs -- FILE` at that commit";
+  return [
+    `${finished} jobs ran with fresh seeds at ${commitName()}`,
+    ...(summary.failed.length > 0 ? [repeat] : []),
+  ];
 }
 
-/** `npm test` runs many files. The reporter names those with a failed test, and those that crashed. */
-function jobsThatFailed({ name, output }: Result): string[] {
-  if (!CHECKS.includes(name)) return [name];
-  const named = output.matchAll(/^(?:FAILED|not ok:) (\S+\.test\.ts)/gm);
-  return [...new Set(Array.from(named, ([, path = ""]) => path))];
-}
-
-function keepSeeds({ failed }: Summary): string[] {
-  const seeded = new Set(files.filter(isSeeded).map(({ path }) => path));
-  return failed
-    .flatMap(jobsThatFailed)
-    .filter((job) => seeded.has(job.split(" ")[0] ?? "") && !job.includes(" SEED="))
-    .map((job) => {
-      keepSeed({ job, seed });
-      return `added seed ${seed} of ${job} to test/support/runner/failed-seeds.tsv: commit it with the fix`;
-    });
-}
-
-async function run({ title, jobs, hasChecks }: Selection): Promise<boolean> {
+async function run(order: Order): Promise<boolean> {
+  const { command, jobs } = order;
+  const isComplete = command === "all" || command === "release";
   const unmet = unmetNeeds().filter((need) => jobs.some(({ needs }) => needs.includes(need)));
-  if (isAll && unmet.length > 0) reject(`${title}: this machine lacks ${unmet.join(" and ")}`);
+  if (isComplete && unmet.length > 0) reject(`this machine lacks ${unmet.join(" and ")}`);
   const possible = jobs.filter(({ needs }) => !needs.some((need) => unmet.includes(need)));
-  const heading = `${title}, SEED=${seed}: ${possible.length} of ${everyJob.length} jobs`;
-  console.log(`== ${heading}`);
 
-  const interruption = new AbortController();
   setMaxListeners(0, interruption.signal);
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
     process.on(signal, () => interruption.abort());
-  const summary = new Summary({ failsOnSkip: isAll, isVerbose: values.verbose });
-  const schedule = new Schedule(possible, summary, interruption.signal);
-  // Members run from a build, as users run them. They also start in half the time.
-  if (!("QUORATE_COMMAND" in process.env)) {
-    if (!(await schedule.step("npm", "run", "build"))) interruption.abort();
-    process.env["QUORATE_COMMAND"] = `${process.execPath} ${join(ROOT, "dist/bin/quorate.js")}`;
-    process.env["TEST_OPERATOR"] = join(ROOT, "dist/bin/quorate-operator.js");
-  }
-  await schedule.runJobs(hasChecks ? CHECKS : []);
-
-  if (values.record) record(summary.results);
-  const lacking =
-    unmet.length === 0 ? "" : `, ${jobs.length - possible.length} that need ${unmet.join(" or ")}`;
-  const unstarted = possible.filter(
-    (job) => !summary.results.some(({ name }) => name === job.name),
-  );
-  summary.print([
-    ...(interruption.signal.aborted ? [] : keepSeeds(summary)),
-    heading,
-    `jobs left out: ${everyJob.length - jobs.length} not selected${lacking}, ${unstarted.length} not started`,
-  ]);
+  const summary = new Summary({ failsOnSkip: isComplete, isVerbose: order.verbose });
+  const runner = command === "search" ? search : runOnce;
+  const notes = await runner({ ...order, jobs: possible }, summary);
+  if (unmet.length > 0)
+    notes.push(`left out: ${jobs.length - possible.length} jobs that need ${unmet.join(" or ")}`);
+  summary.print(notes);
   return summary.failed.length === 0 && !interruption.signal.aborted;
 }
 
-function select(): Selection {
-  if (isAll) return selectShards(positionals.slice(1));
-  return positionals.length > 0 ? selectNamed(positionals) : selectCommit();
+function readArguments(): Order {
+  try {
+    return readOrder(process.argv.slice(2), everyJob);
+  } catch (error) {
+    return reject((error as Error).message);
+  }
 }
 
-if (values.balance) record([]);
-else if (values.list)
-  for (const { shard, seconds, name } of select().jobs)
-    console.log(`${shard}\t${seconds}\t${name}`);
-else process.exitCode = (await run(select())) ? 0 : 1;
+const order = readArguments();
+if (order.list) for (const { seconds, name } of tasksOf(order)) console.log(`${seconds}\t${name}`);
+else process.exitCode = (await run(order)) ? 0 : 1;

@@ -1,6 +1,5 @@
 /** What a test file can ask for with `// @needs`. */
 import { spawnSync } from "node:child_process";
-import { isIn } from "./selection.ts";
 
 /**
  * The groups of `test/support/cluster/build`, in the order in which they are built, with the programs that tests may then
@@ -21,6 +20,7 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   ],
   "oldest-kubernetes": ["oldest-kube-apiserver", "oldest-kubectl"],
   helm: ["helm", "helm-4"],
+  buildah: [],
   nodes: [],
   kubeadm: ["kubeadm"],
   s3: ["versitygw"],
@@ -49,35 +49,18 @@ const PROBES: Readonly<Record<string, string>> = {
   kubernetes: HAS_NODES,
   /** Machines of test/support/cluster, which the file starts itself. */
   kubelets: HAS_NODES,
-  /** No other test runs at the same time. */
-  quiet: "true",
 };
 
 export const NEEDS: readonly string[] = [...Object.keys(PROBES), ...Object.keys(PROGRAMS)];
 
-/** What every file in a folder needs. */
+const ON_KUBERNETES = ["kubernetes", "etcd", "control-plane", "helm", "nodes"];
+/** What every file in a folder needs. The last matching entry applies. */
 export const FOLDER_NEEDS: Readonly<Record<string, readonly string[]>> = {
   conformance: ["etcd"],
-  kubernetes: ["kubernetes", "etcd", "control-plane", "helm", "nodes"],
+  kubernetes: ON_KUBERNETES,
   "kubernetes/kubeadm": [],
-  "packaging/deploy.test.ts": ["kubernetes", "etcd", "control-plane", "helm", "nodes"],
-  "process/excess": ["quiet"],
+  "packaging/deploy.test.ts": ON_KUBERNETES,
 };
-
-/** The tests in these folders have a simulated clock, or only generous deadlines. */
-const PATIENT_FOLDERS = [
-  "model",
-  "process/sweep",
-  "unit/integration/operator/cluster",
-  "unit/integration/src/mvcc",
-  "unit/integration/src/state-machine",
-  "unit/property",
-];
-
-/** Whether the test passes with a small share of a processor. */
-export function isPatient({ path }: { readonly path: string }): boolean {
-  return PATIENT_FOLDERS.some((folder) => isIn(path, `test/${folder}`));
-}
 
 export function unmetNeeds(): string[] {
   return Object.entries(PROBES)

@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { join, relative, resolve } from "node:path";
 import { ROOT, readTree } from "../../unit/conventions/scan.ts";
-import { QUICK_FOLDERS } from "./jobs.ts";
 import { testsFor } from "./selection.ts";
+import { QUICK_FOLDERS } from "./suites.ts";
 
 const QUICK = `test/{${QUICK_FOLDERS.join(",")}}/**/*.test.ts`;
 /** Options whose value may be the next argument. Any other value needs `=`. */

@@ -1,37 +1,51 @@
-/** The two committed files that the runner writes: the shard and duration of each job, and the seeds that have failed. */
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
-import type { KeptSeed } from "./jobs.ts";
-import type { Recorded } from "./plan.ts";
+/** The files that the runner keeps between runs: how long each job takes, and what has passed in the last run of a command. */
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { ROOT } from "../../unit/conventions/scan.ts";
 
 const DURATIONS = new URL("durations.tsv", import.meta.url);
-const SEEDS = new URL("failed-seeds.tsv", import.meta.url);
+/** The order of shorter jobs does not matter, so they are not recorded. */
+export const SHORT_SECONDS = 20;
 
-/** Without the header. */
-function rowsOf(file: URL): string[][] {
-  const lines = readFileSync(file, "utf8").split(/\r?\n/).slice(1);
-  return lines.filter((line) => line !== "").map((line) => line.split("\t"));
+function linesOf(file: string | URL): string[] {
+  return readFileSync(file, "utf8")
+    .split(/\r?\n/)
+    .filter((line) => line !== "");
 }
 
-export function readRecords(): Map<string, Recorded> {
-  const number = (text = ""): number | null => (/^\d+$/.test(text) ? Number(text) : null);
-  return new Map(
-    rowsOf(DURATIONS).map(([name = "", shard, seconds]) => [
-      name,
-      { shard: number(shard), seconds: number(seconds) },
-    ]),
-  );
+/** Seconds by the name of the job. They decide when a job starts, and never whether a commit runs it. */
+export function readDurations(): Map<string, number> {
+  const rows = linesOf(DURATIONS).map((line) => line.split("\t"));
+  return new Map(rows.map(([name = "", seconds]) => [name, Number(seconds)]));
 }
 
-export function writeRecords(records: ReadonlyMap<string, Recorded>): void {
-  const rows = [...records].map(([name, each]) => `${name}\t${each.shard}\t${each.seconds ?? "?"}`);
-  writeFileSync(DURATIONS, ["job\tshard\tseconds", ...rows.toSorted(), ""].join("\n"));
+export function writeDurations(durations: ReadonlyMap<string, number>): void {
+  const rows = [...durations].filter(([, seconds]) => seconds > SHORT_SECONDS);
+  const lines = rows.map((row) => `${row.join("\t")}\n`);
+  writeFileSync(DURATIONS, lines.toSorted().join(""));
 }
 
-export function readKeptSeeds(): KeptSeed[] {
-  return rowsOf(SEEDS).map(([job = "", seed = ""]) => ({ job, seed }));
-}
+/** The names of the jobs that have passed. Each is written at once, so the list also survives a run that is killed. */
+export class Passed {
+  readonly #file: string;
 
-export function keepSeed({ job, seed }: KeptSeed): void {
-  if (!readKeptSeeds().some((kept) => kept.job === job && kept.seed === seed))
-    appendFileSync(SEEDS, `${job}\t${seed}\n`);
+  /** Each command has its own list. */
+  constructor(command: string) {
+    this.#file = join(ROOT, ".ci/passed", command);
+    mkdirSync(dirname(this.#file), { recursive: true });
+  }
+
+  read(): Set<string> {
+    return new Set(existsSync(this.#file) ? linesOf(this.#file) : []);
+  }
+
+  add(name: string): void {
+    appendFileSync(this.#file, `${name}\n`);
+  }
+
+  /** Keeps the other names, which belong to other parts of the command. */
+  forget(names: readonly string[]): void {
+    const kept = [...this.read().difference(new Set(names))];
+    writeFileSync(this.#file, kept.map((name) => `${name}\n`).join(""));
+  }
 }

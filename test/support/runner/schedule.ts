@@ -1,25 +1,35 @@
-/** Builds the programs that jobs need, and then runs the jobs side by side. */
+/** Builds the programs that jobs need, and runs the jobs side by side. */
 import { availableParallelism } from "node:os";
-import { type Command, execute } from "./execute.ts";
-import { isPatient, PROGRAMS } from "./needs.ts";
-import type { PlannedJob } from "./plan.ts";
-import type { Summary } from "./summary.ts";
+import { type Command, execute, type Result } from "./execute.ts";
+import type { Job } from "./jobs.ts";
+import { PROGRAMS } from "./needs.ts";
 
-/** One job more than there are processors, since members often wait for each other. */
-const SLOTS = availableParallelism() + 1;
-const KUBERNETES_SLOTS = 2;
+/** A job or a check, ready to run. */
+export interface Task extends Command {
+  readonly needs: readonly string[];
+  /** The expected duration. */
+  readonly seconds: number;
+  /** The test file. Null for a check. */
+  readonly path: string | null;
+}
+
+/** More slots than processors, since members often wait for each other. The jobs on Kubernetes share one of the slots. */
+const SLOTS = availableParallelism() + 2;
 const SETUP_SECONDS = 3000;
-const E2E = "test/kubernetes/here";
+const KUBERNETES = "test/kubernetes/here";
 
-function commandOf({ name, path, env, needs, seconds }: PlannedJob): Command {
+export function taskOf({ name, path, env, needs }: Job, seconds: number): Task {
   const limit = Math.max(900, 4 * seconds);
   const options = [
     "--test-reporter=./test/support/runner/reporter.ts",
     "--test-global-setup=./test/support/runner/time-limit.ts",
   ];
-  const prefix = needs.includes("kubernetes") ? [E2E, "--run"] : [];
+  const prefix = needs.includes("kubernetes") ? [KUBERNETES, "--run"] : [];
   return {
     name,
+    path,
+    needs,
+    seconds,
     words: [...prefix, process.execPath, "--test", ...options, path],
     env: {
       TEST_FULL: "1",
@@ -34,69 +44,80 @@ function commandOf({ name, path, env, needs, seconds }: PlannedJob): Command {
   };
 }
 
+export function checkOf(line: string, seconds = 0): Task {
+  const words = line.split(" ");
+  return { name: line, path: null, needs: [], seconds, words, limitSeconds: SETUP_SECONDS };
+}
+
+/** Returns the next task, or undefined if there is none. */
+export type Source = () => Task | undefined;
+
 export class Schedule {
-  readonly #summary: Summary;
+  readonly #report: (result: Result) => boolean;
   readonly #signal: AbortSignal;
-  /** Longest first, so that no long job runs alone at the end. */
-  readonly #jobs: readonly PlannedJob[];
 
-  constructor(jobs: readonly PlannedJob[], summary: Summary, signal: AbortSignal) {
-    this.#summary = summary;
+  /** `report` returns whether the result counts as passed. */
+  constructor(report: (result: Result) => boolean, signal: AbortSignal) {
+    this.#report = report;
     this.#signal = signal;
-    this.#jobs = jobs.toSorted((a, b) => b.seconds - a.seconds);
   }
 
-  /** Runs a command that is not a job. Resolves with whether it passed. */
-  step(...words: readonly string[]): Promise<boolean> {
-    return this.#run({ name: words.join(" "), words, limitSeconds: SETUP_SECONDS });
+  /** Runs a command that prepares others. Resolves with whether it passed. */
+  step(line: string): Promise<boolean> {
+    return this.#run(checkOf(line));
   }
 
-  /** Pods and the members of other tests would make each other time out, so only patient jobs run beside Kubernetes. */
-  async runJobs(checks: readonly string[]): Promise<void> {
-    // The compiler keeps all processors busy, so jobs beside it would gain nothing, and could time out.
+  /** The compiler keeps all processors busy, so jobs beside it would gain nothing. */
+  async buildPrograms(tasks: readonly Pick<Task, "needs">[]): Promise<void> {
     for (const group of Object.keys(PROGRAMS))
-      if (this.#jobs.some(({ needs }) => needs.includes(group)))
-        await this.step("test/support/cluster/build", group);
-    const lanes = Object.groupBy(
-      this.#jobs,
-      ({ needs }) => ["kubernetes", "quiet"].find((need) => needs.includes(need)) ?? "others",
+      if (tasks.some(({ needs }) => needs.includes(group)))
+        await this.step(`test/support/cluster/build ${group}`);
+  }
+
+  /** Runs each task once. The longest start first, so that none runs alone at the end. */
+  async runAll(tasks: readonly Task[]): Promise<void> {
+    const {
+      kubernetes = [],
+      kubelets = [],
+      others = [],
+    } = Object.groupBy(
+      tasks.toSorted((a, b) => b.seconds - a.seconds),
+      ({ needs }) => ["kubernetes", "kubelets"].find((need) => needs.includes(need)) ?? "others",
     );
-    const { kubernetes = [], quiet = [], others = [] } = lanes;
-    let hasCluster = true;
-    const onKubernetes = this.#onKubernetes(kubernetes).finally(() => (hasCluster = false));
-    for (const check of checks) await this.step(...check.split(" "));
-    const fill = async (slot: number): Promise<void> => {
-      if (slot >= KUBERNETES_SLOTS) await this.#work(others, (job) => hasCluster && isPatient(job));
-      await onKubernetes;
-      await this.#work(others);
-    };
-    await Promise.all(Array.from({ length: SLOTS }, (_, slot) => fill(slot)));
-    // The disk can stall for minutes after a job with kubelets, which would spoil the timings of the next job.
-    await this.#work(quiet, ({ needs }) => !needs.includes("kubelets"));
-    await this.#work(quiet);
+    await this.runFrom(
+      () => others.shift(),
+      async () => {
+        await this.onKubernetes(kubernetes, () => kubernetes.shift());
+        await this.#work(() => kubelets.shift());
+      },
+    );
+  }
+
+  /** Fills all slots from `next`. One slot runs `first` before that, for the jobs that need the machine's only set of nodes. */
+  async runFrom(next: Source, first: () => Promise<void>): Promise<void> {
+    const slots = Array.from({ length: SLOTS }, async (_, slot) => {
+      if (slot === 0) await first();
+      await this.#work(next);
+    });
+    await Promise.all(slots);
+  }
+
+  /** Starts a cluster with the images that the files of `tasks` use, and runs what `next` returns in it. */
+  async onKubernetes(tasks: readonly Pick<Task, "path">[], next: Source): Promise<void> {
+    if (tasks.length === 0 || this.#signal.aborted) return;
+    const up = checkOf([KUBERNETES, "--up", ...tasks.map(({ path }) => path)].join(" "));
+    if (await this.#run({ ...up, name: `${KUBERNETES} --up` })) await this.#work(next);
+    // This runs after an interruption too.
+    this.#report(await execute(checkOf("test/support/cluster/down")));
   }
 
   async #run(command: Command): Promise<boolean> {
     if (this.#signal.aborted) return false;
-    return this.#summary.add(await execute(command, this.#signal));
+    return this.#report(await execute(command, this.#signal));
   }
 
-  /** Takes jobs from the queue until it has none that may run. */
-  async #work(
-    queue: PlannedJob[],
-    mayRun: (job: PlannedJob) => boolean = () => true,
-  ): Promise<void> {
-    for (let job = queue.find(mayRun); job !== undefined; job = queue.find(mayRun)) {
-      queue.splice(queue.indexOf(job), 1);
-      await this.#run(commandOf(job));
-    }
-  }
-
-  async #onKubernetes(jobs: PlannedJob[]): Promise<void> {
-    if (jobs.length === 0 || this.#signal.aborted) return;
-    if (await this.step(E2E, "--up", ...jobs.map(({ path }) => path))) await this.#work(jobs);
-    // This runs after an interruption too.
-    const down = "test/support/cluster/down";
-    this.#summary.add(await execute({ name: down, words: [down], limitSeconds: 300 }));
+  async #work(next: Source): Promise<void> {
+    for (let task = next(); task !== undefined && !this.#signal.aborted; task = next())
+      await this.#run(task);
   }
 }

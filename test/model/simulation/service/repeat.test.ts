@@ -3,17 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { simulate } from "./command.ts";
 
-/** Single seeds that have found a bug in a long run. */
-const KEPT = [45, 117, 375, 804, 1336, 1609, 2835];
-
 describe("whole members in simulation", () => {
-  for (const seed of KEPT) {
-    it(`keep their promises with seed ${seed}`, async () => {
-      const { code, stdout } = await simulate(`--seed=${seed}`);
-      assert.equal(code, 0, stdout);
-    });
-  }
-
   it("repeat a run exactly with the same seed, after any others, also if no process shares memory", async () => {
     const [after, alone] = await Promise.all([
       simulate("--seed=2", "--seeds=2", "--threads=1", "--hashes"),

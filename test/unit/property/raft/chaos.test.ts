@@ -1,4 +1,3 @@
-// @always
 /**
  * Random steps, lost and repeated messages, crashes and membership changes never violate an invariant of Raft. One seed
  * determines a run; the first line of a failure contains the command that repeats it.

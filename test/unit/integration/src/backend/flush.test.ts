@@ -1,4 +1,3 @@
-// @always
 /** A flush counts only if the files of the store show it. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

@@ -1,6 +1,6 @@
-// @always
+// @search 3
 // @long 1
-/** `npm run soak:store` as a test. */
+/** The soak of test/process/soak as a test. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

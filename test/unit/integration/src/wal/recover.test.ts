@@ -1,4 +1,3 @@
-// @always
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertDefined } from "../../../../../src/base/assert.ts";
