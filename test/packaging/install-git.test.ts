@@ -1,4 +1,4 @@
-// @needs control-plane
+// @needs control-plane, oldest-node
 /** The slower ways to install quorate on Node 20: from a git URL, globally, and without install scripts. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { succeed } from "../support/tools.ts";
 import { ApiServer } from "../conformance/operator/crd/server.ts";
-import { Machine, NODE_20, assertProgramsWork } from "../conformance/support/installation.ts";
+import { Machine, assertProgramsWork } from "../conformance/support/installation.ts";
 
 describe("the package quorate", () => {
   const machine = new Machine();
@@ -16,7 +16,7 @@ describe("the package quorate", () => {
   let server: ApiServer;
 
   before(async () => {
-    await machine.prepare();
+    machine.prepare();
     await inCheckout("git", "init");
     await inCheckout("git", "add", ".");
     await inCheckout(
@@ -40,7 +40,7 @@ describe("the package quorate", () => {
     const application = machine.application("from-git");
     await machine.install(application, url);
     await assertProgramsWork(machine, join(application, "node_modules/.bin"), server);
-    assert.equal(await machine.nodeOfScripts(application), `v${NODE_20}`);
+    assert.match(await machine.nodeOfScripts(application), /^v20\./);
   });
 
   it("works globally from the tarball of a git URL, also if npm runs no install scripts", async () => {

@@ -1,4 +1,4 @@
-// @needs control-plane
+// @needs control-plane, oldest-node
 /** The two packages from `npm pack`, installed by npm in applications on Node 20. */
 import assert from "node:assert/strict";
 import {
@@ -18,14 +18,14 @@ import { Cluster } from "../support/cluster.ts";
 import { clientPrograms } from "../support/package.ts";
 import { succeed } from "../support/tools.ts";
 import { ApiServer } from "../conformance/operator/crd/server.ts";
-import { Machine, NODE_20, assertProgramsWork } from "../conformance/support/installation.ts";
+import { Machine, assertProgramsWork } from "../conformance/support/installation.ts";
 
 const machine = new Machine();
 const inCheckout = (...words: readonly string[]): Promise<string> =>
   succeed(machine.command(machine.checkout, words));
 
 before(async () => {
-  await machine.prepare();
+  machine.prepare();
   symlinkSync(join(ROOT, "node_modules"), join(machine.checkout, "node_modules"));
 });
 after(() => machine.delete());
@@ -104,9 +104,9 @@ describe("the package quorate", () => {
   });
 
   it("does not change which Node the application's scripts run, also after the next npm install", async () => {
-    assert.equal(await machine.nodeOfScripts(application), `v${NODE_20}`);
+    assert.match(await machine.nodeOfScripts(application), /^v20\./);
     await machine.install(application);
-    assert.equal(await machine.nodeOfScripts(application), `v${NODE_20}`);
+    assert.match(await machine.nodeOfScripts(application), /^v20\./);
   });
 
   it("needs no registry once it is installed", async () => {

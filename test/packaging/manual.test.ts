@@ -1,4 +1,4 @@
-// @needs etcd, shells
+// @needs etcd, shells, oldest-node
 /**
  * Types the commands of README.md and of the pages in docs/, as a new user would: in a copy of the checkout, on terminals, page
  * after page in the order of README's table. The pages about Kubernetes and kubeadm have their own tests.
@@ -31,6 +31,7 @@ import { ROOT } from "../unit/conventions/scan.ts";
 import { KUBEADM_PAGE, PAGES } from "../support/kubernetes-pages.ts";
 import { type CodeBlock, codeBlocks, sectionOf } from "../support/markdown.ts";
 import { tool } from "../support/tools.ts";
+import { oldestNode } from "../conformance/support/installation.ts";
 import { Namespace } from "../conformance/support/namespace.ts";
 import { Shell, writeHome } from "../conformance/support/shell.ts";
 
@@ -131,12 +132,14 @@ describe("the commands of the manual", () => {
   async function open({ isOnline = false } = {}): Promise<Shell> {
     const folders = (process.env["PATH"] ?? "").split(delimiter);
     // Without the checkout's own programs, as a user has it.
-    const own = folders.filter((folder) => !folder.includes("node_modules"));
+    const own = [oldestNode(), ...folders.filter((folder) => !folder.includes("node_modules"))];
     const environment = {
       HOME: home,
       // On a busy machine a command may need longer than the five seconds that it has by default.
       ETCDCTL_COMMAND_TIMEOUT: "60s",
       ETCDCTL_DIAL_TIMEOUT: "60s",
+      // Otherwise, each command would compile the sources again.
+      NODE_COMPILE_CACHE: join(home, "compiled"),
       // Without colors and moving cursors.
       TERM: "dumb",
       // `quorate` without npx is the program that docs/running.md installs.
@@ -205,6 +208,15 @@ describe("the commands of the manual", () => {
     const typed = pagesToType().flatMap((page) => codeBlocks(read(page)));
     const reasons = new Set(typed.flatMap(({ code }) => commandsIn(code).map(leftOut)));
     for (const start of Object.keys(LEFT_OUT)) assert.ok(reasons.has(start), `unused: ${start}`);
+  });
+
+  it("run on the oldest Node that the README allows", async () => {
+    const [, major] = /Node (\d+) or newer/.exec(read("README.md")) ?? [];
+    const shell = await open();
+    await typeInto(shell, "node --version");
+    const { shown } = shell;
+    await shell.close();
+    assert.ok(shown.includes(`v${major}.`), shown);
   });
 
   for (const page of pagesToType()) it(`work as ${page} says`, () => tryPage(page));

@@ -7,6 +7,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  realpathSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
@@ -14,11 +15,15 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { ROOT } from "../../unit/conventions/scan.ts";
 import { Cluster, freePorts } from "../../support/cluster.ts";
-import { Running, run, succeed, until } from "../../support/tools.ts";
+import { Running, run, succeed, tool, until } from "../../support/tools.ts";
 import type { ApiServer } from "../operator/crd/server.ts";
 
-export const NODE_20 = "20.20.2";
 const WAIT_MS_MAX = 600_000;
+
+/** The folder in which `node` is the oldest version that the README allows. */
+export function oldestNode(): string {
+  return dirname(realpathSync(tool("oldest-node")));
+}
 
 export class Machine {
   readonly home: string = mkdtempSync(join(tmpdir(), "quorate-install-"));
@@ -26,16 +31,14 @@ export class Machine {
   readonly checkout: string = join(this.home, "quorate");
   /** The folder of each `node`. */
   readonly nodes: Readonly<Record<20 | 24, string>> = {
-    20: join(this.home, "node-20/node_modules/.bin"),
+    20: oldestNode(),
     24: dirname(process.execPath),
   };
 
-  async prepare(): Promise<void> {
+  prepare(): void {
     const tracked = execFileSync("git", ["ls-files", "-z"], { cwd: ROOT, encoding: "utf8" });
     for (const file of tracked.split("\0").filter((each) => /^(?!test\/)./.test(each)))
       cpSync(join(ROOT, file), join(this.checkout, file));
-    const install = ["npm", "install", `node-linux-${process.arch}@${NODE_20}`];
-    await succeed(this.command(this.application("node-20"), install, 24));
   }
 
   /** Makes the folder of an application, whose script `which` prints the version of Node. */
