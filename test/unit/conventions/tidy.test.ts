@@ -27,7 +27,8 @@ const PACKAGE = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as 
 
 /** Files that a user, npm or a worker starts. */
 function entryPoints(): string[] {
-  const commands = Object.values(PACKAGE.scripts).join(" ");
+  const shellScripts = readTree(PRODUCT, /\.sh$/).map(({ text }) => text);
+  const commands = [...Object.values(PACKAGE.scripts), ...shellScripts].join(" ");
   const started = [...commands.matchAll(/[\w./-]+\.[jt]s\b/g)].map((match) =>
     match[0].replace("./", ""),
   );
