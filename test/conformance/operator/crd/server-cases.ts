@@ -1,7 +1,6 @@
 /** Valid and invalid values of `spec.server`. */
 import { OWNED_FLAGS } from "../../../../operator/api/owned-flags.ts";
 import type { Table } from "./bases.ts";
-import type { Edits } from "./case.ts";
 
 export function server(table: Table): void {
   const limits = (prefix: string, size: string | number = "1Gi") => ({
