@@ -1,0 +1,247 @@
+// @needs old-etcd
+/** What the manual promises for etcd 3.4 to 3.6: adoption and `revert`, snapshots in both directions, and live migration. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { Client } from "../../src/client/client.ts";
+import { commandOf, type Member } from "../support/cluster.ts";
+import { awaitEqual, followStatus, rowsOf, switchTo } from "../support/following.ts";
+import { succeed, tool, until } from "../support/tools.ts";
+import { ROOT, Site } from "./support/directories.ts";
+import { quorate } from "./support/migration.ts";
+import type { Fields } from "./support/twin-client.ts";
+
+const WAIT_MS = 120_000;
+const READER = { name: "ann", password: "reads config/" };
+const AS_ROOT = `--user=${ROOT.name}:${ROOT.password}`;
+const CHEAP_PASSWORDS = "--bcrypt-cost=4";
+const LEASE = 7001n;
+
+/** etcd 3.4 has no etcdutl yet. */
+const VERSIONS = [
+  { version: "3.4", restorer: "etcdctl-3.4" },
+  { version: "3.5", restorer: "etcdutl-3.5" },
+  { version: "3.6", restorer: "etcdutl-3.6" },
+];
+
+function connect({ endpoint }: Member, user: typeof READER | null = ROOT): Client {
+  const login = user === null ? {} : { user };
+  return new Client({
+    endpoints: [endpoint],
+    timeoutMs: WAIT_MS,
+    attemptTimeoutMs: WAIT_MS,
+    ...login,
+  });
+}
+
+/** Writes keys with history, a compaction, a large value, a lease, users and roles. */
+async function fill(member: Member): Promise<void> {
+  await using client = connect(member, null);
+  const { kv, leases, auth } = client;
+  for (let at = 0; at < 20; at++) await kv.put(`config/${at % 12}`, `${at}`);
+  await kv.compact(10, { physical: true });
+  await kv.delete({ prefix: "config/1" });
+  await kv.put("large", Buffer.alloc(1_200_000, "0123456789abcdef"));
+  await leases.grant(100_000, { id: LEASE });
+  await kv.put("session", "alive", { lease: LEASE });
+  for (const { name, password } of [ROOT, READER]) {
+    await auth.addRole(name);
+    await auth.addUser(name, password);
+    await auth.grantRole(name, name);
+  }
+  await auth.grantPermission(READER.name, "read", { prefix: "config/" });
+  await auth.enable();
+}
+
+/** What the member stores, as far as etcd 3.4 can be asked for it. */
+async function contentOf(member: Member): Promise<Fields> {
+  await using client = connect(member);
+  const { auth, cluster, leases, maintenance } = client;
+  const { header, hash, compactRevision } = await maintenance.hashKv();
+  const { clusterId, memberId, revision } = header ?? assert.fail("there is no header");
+  const content: Record<string, unknown> = { clusterId, memberId, revision, hash, compactRevision };
+  for (const id of await leases.list()) {
+    const lease = await leases.timeToLive(id, { keys: true });
+    content[`lease ${id}`] = [
+      lease?.grantedTtl,
+      lease?.keys.map((key) => Buffer.from(key).toString()),
+    ];
+  }
+  for (const user of await auth.users()) content[`user ${user}`] = await auth.rolesOf(user);
+  // Before 3.6, etcd does not list the permission that the role root always has.
+  for (const role of await auth.roles())
+    content[`role ${role}`] = role === "root" || (await auth.permissionsOf(role));
+  for (const { id, peerUrls } of await cluster.list()) content[`member ${id}`] = peerUrls;
+  return { ...content, alarms: await maintenance.alarms(), rows: await rowsOf(client) };
+}
+
+/** A restore creates a new cluster, with other IDs and URLs. */
+function withoutIdentity(content: Fields): Fields {
+  return Object.fromEntries(
+    Object.entries(content).filter(([name]) => !/^(cluster|member)/.test(name)),
+  );
+}
+
+async function assertReaderIsLimited(member: Member): Promise<void> {
+  await using reader = connect(member, READER);
+  assert.equal((await reader.kv.get("config/0"))?.text, "12");
+  await assert.rejects(reader.kv.get("large"), /permission denied/);
+}
+
+async function restore(
+  program: readonly string[],
+  file: string,
+  { member }: Site,
+  ...flags: string[]
+): Promise<void> {
+  await succeed([
+    ...program,
+    "snapshot",
+    "restore",
+    file,
+    `--name=${member.name}`,
+    `--data-dir=${member.dataDir}`,
+    `--initial-cluster=${member.name}=${member.peerUrl}`,
+    `--initial-advertise-peer-urls=${member.peerUrl}`,
+    ...flags,
+  ]);
+}
+
+for (const { version, restorer } of VERSIONS)
+  describe(`etcd ${version}`, () => {
+    const etcd = [tool(`etcd-${version}`)];
+    const etcdctl = ({ endpoint }: Member, ...words: string[]): Promise<string> =>
+      succeed([
+        tool(`etcdctl-${version}`),
+        `--endpoints=${endpoint}`,
+        "--dial-timeout=60s",
+        "--command-timeout=60s",
+        AS_ROOT,
+        ...words,
+      ]);
+    const startEtcd = async (site: Site): Promise<void> =>
+      assert.ok(await site.tryStart(etcd, CHEAP_PASSWORDS), site.log);
+    /** An etcd that was killed, and what it served then. */
+    let original: Site;
+    let content: Fields;
+    let backup: string;
+
+    before(async () => {
+      original = await Site.open();
+      backup = join(original.folder, "backup.db");
+      await startEtcd(original);
+      await fill(original.member);
+      await etcdctl(original.member, "snapshot", "save", backup);
+      content = await contentOf(original.member);
+      await original.member.stop("SIGKILL");
+    });
+    after(() => original[Symbol.asyncDispose]());
+
+    it("leaves a directory that Quorate adopts, and gets it back with the later writes", async () => {
+      await using site = await Site.open();
+      await site.copy(original);
+      await site.start("quorate");
+      assert.deepEqual(await contentOf(site.member), content);
+      await assertReaderIsLimited(site.member);
+      await site.put("later", "from Quorate");
+      const later = await contentOf(site.member);
+      await site.member.stop("SIGTERM");
+      assert.equal(await site.tryStart(etcd), false, "etcd is kept out");
+
+      await quorate("revert", ...site.directories);
+      await startEtcd(site);
+      assert.deepEqual(await contentOf(site.member), later);
+      await assertReaderIsLimited(site.member);
+      await site.put("last", "from etcd");
+      const last = await contentOf(site.member);
+      await site.member.stop("SIGTERM");
+      await site.start("quorate");
+      assert.deepEqual(await contentOf(site.member), last);
+    });
+
+    for (const [by, program] of [
+      ["Quorate", commandOf("quorate")],
+      [restorer, [tool(restorer)]],
+    ] as const)
+      it(`saves a snapshot that Quorate serves after a restore by ${by}`, async () => {
+        await using site = await Site.open();
+        await restore(program, backup, site);
+        await site.start("quorate");
+        assert.deepEqual(withoutIdentity(await contentOf(site.member)), withoutIdentity(content));
+        await assertReaderIsLimited(site.member);
+      });
+
+    if (version === "3.6")
+      it("restores a snapshot that Quorate has saved after `downgrade enable`", async () => {
+        await using from = await Site.open();
+        await using to = await Site.open();
+        await restore(commandOf("quorate"), backup, from);
+        await from.start("quorate");
+        await from.put("later", "from Quorate");
+        const flags = [`--endpoints=${from.member.endpoint}`, AS_ROOT];
+        await quorate("ctl", "downgrade", "enable", "3.6", ...flags);
+        await until("the storage version is 3.6.0", WAIT_MS, async () => {
+          return (await from.call("Maintenance/Status"))["storageVersion"] === "3.6.0";
+        });
+        const file = join(from.folder, "back.db");
+        await quorate("snapshot", "save", file, ...flags);
+        await restore([tool(restorer)], file, to);
+        await startEtcd(to);
+        const [there, here] = [await contentOf(from.member), await contentOf(to.member)];
+        assert.deepEqual(withoutIdentity(here), withoutIdentity(there));
+        await assertReaderIsLimited(to.member);
+      });
+
+    it("is followed, stays frozen after the switch, and takes writes again after a rollback", async () => {
+      await using old = await Site.open();
+      await using next = await Site.open();
+      await old.copy(original);
+      await startEtcd(old);
+      const source = [`--endpoints=${old.member.endpoint}`, AS_ROOT];
+      await quorate("ctl", "follow", "check", ...source);
+      const file = join(next.folder, "backup.db");
+      await quorate("snapshot", "save", file, ...source);
+      await old.put("missed", "before the start");
+      await restore(commandOf("quorate"), file, next, "--follow=etcd");
+      const passwordFile = join(next.folder, "password");
+      writeFileSync(passwordFile, ROOT.password);
+      const login = [`--follow-user=${ROOT.name}`, `--follow-password-file=${passwordFile}`];
+      await next.start("quorate", `--follow-endpoints=${old.member.clientUrl}`, ...login);
+
+      await using from = connect(old.member);
+      await using to = connect(next.member);
+      await from.leases.grant(50_000, { id: LEASE + 1n });
+      await from.kv.put("second session", "alive", { lease: LEASE + 1n });
+      await from.kv.delete("large");
+      // etcd 3.4 does not report changes to users.
+      if (version !== "3.4") await from.auth.addUser("late", "comer");
+      await awaitEqual(from, to, WAIT_MS);
+      await assert.rejects(to.kv.put("early", "no"), /follow/);
+      await until(
+        "the data is reported as equal",
+        WAIT_MS,
+        async () => {
+          const { problem, hashEqualRevision } = await followStatus(to);
+          return problem === "" && hashEqualRevision > 0;
+        },
+        200,
+      );
+
+      await from.kv.put("last", "before the switch");
+      const last = await contentOf(old.member);
+      await switchTo(to);
+      assert.deepEqual(withoutIdentity(await contentOf(next.member)), withoutIdentity(last));
+      await assertReaderIsLimited(next.member);
+      await to.kv.put("color", "green");
+      await assert.rejects(from.kv.put("color", "black"), /corrupt cluster/);
+      await old.member.stop("SIGTERM");
+      await startEtcd(old);
+      await assert.rejects(old.put("color", "black"), /corrupt cluster/);
+
+      await next.member.stop("SIGTERM");
+      await quorate("ctl", "alarm", "disarm", ...source);
+      assert.deepEqual(await contentOf(old.member), last);
+      await old.put("color", "blue");
+    });
+  });
