@@ -61,7 +61,10 @@ async function assertSameData(cluster: UpgradeCluster, root: Client): Promise<vo
   assert.deepEqual(found, [found[0], found[0], found[0]]);
 }
 
-describe("members that go back without a downgrade", { skip: NO_RELEASED_BUILD }, () => {
+// One cluster can work while another one waits for an election.
+const OPTIONS = { skip: NO_RELEASED_BUILD, concurrency: 2 };
+
+describe("members that go back without a downgrade", OPTIONS, () => {
   for (const release of RELEASES)
     it(`to ${release} apply their own log, and what they have missed, like the others`, async () => {
       await UpgradeCluster.with(release, async (cluster) => {

@@ -6,7 +6,7 @@ import type { Client } from "../../src/client/client.ts";
 import type { Release } from "../released/releases.ts";
 import { Cluster, commandOf, type Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
-import { QUICK } from "./support.ts";
+import { STABLE } from "./support.ts";
 import { unpackReleasedBuild } from "./released-build.ts";
 
 export type Build = "released" | "current";
@@ -56,7 +56,7 @@ export class UpgradeCluster {
   async begin(build: Build, flags: readonly string[] = []): Promise<void> {
     for (let at = 0; at < VOTERS; at++) {
       this.member(at).command = this.#commands[build];
-      this.member(at).start(this.#initial(VOTERS), "new", [...QUICK, ...flags]);
+      this.member(at).start(this.#initial(VOTERS), "new", [...STABLE, ...flags]);
     }
     await Promise.all(this.voters.map((member) => member.awaitHealthy(60_000)));
   }
@@ -65,7 +65,7 @@ export class UpgradeCluster {
   async restart(at: number, build: Build, flags: readonly string[] = []): Promise<void> {
     await this.member(at).stop("SIGTERM");
     this.member(at).command = this.#commands[build];
-    this.member(at).start(this.#initial(VOTERS), "new", [...QUICK, ...flags]);
+    this.member(at).start(this.#initial(VOTERS), "new", [...STABLE, ...flags]);
     await this.member(at).awaitHealthy(60_000);
   }
 
@@ -79,7 +79,7 @@ export class UpgradeCluster {
     this.member(VOTERS).command = this.#commands[build];
     const member = this.member(VOTERS);
     const id = await addLearner(client, member.peerUrl);
-    const start = (): void => member.start(this.#initial(PLACES), "existing", QUICK);
+    const start = (): void => member.start(this.#initial(PLACES), "existing", STABLE);
     start();
     await until(`a new member in the ${build} build has the state`, 60_000, async () => {
       // After an election during a transfer, the first release may reject every further snapshot until it is restarted.
