@@ -6,7 +6,7 @@ import { type Fields, findLeader, MemberClient } from "../support/client.ts";
 import { Cluster, type Member, STABLE } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 
-/** For a test that waits for an election timeout, or needs short leases. A busy machine causes further elections, which it must bear. */
+/** For a test that waits for an election timeout, or needs short leases. It must bear further elections on a busy machine. */
 export const QUICK: readonly string[] = ["--heartbeat-interval=50", "--election-timeout=500"];
 export { STABLE };
 
