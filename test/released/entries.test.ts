@@ -39,6 +39,7 @@ const MACHINES: Readonly<Record<Release, readonly [file: string, name: string]>>
   ca9daa4: ["src/machine/machine.ts", "Machine"],
   "9eda67a4": ["src/state-machine/state-machine.ts", "StateMachine"],
   "743dfa22": ["src/state-machine/state-machine.ts", "StateMachine"],
+  c00d1e95: ["src/state-machine/state-machine.ts", "StateMachine"],
 };
 const [READ, WRITE, READ_WRITE] = [0, 1, 2];
 const USERS = ["root", "writer", "editor"];

@@ -8,31 +8,34 @@ import { QUORATE_VERSION } from "../../src/base/version.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { readTree } from "../unit/conventions/scan.ts";
 
-/** Never edit an entry. Raise the minor version, and add one. */
+const FORMATS_OF_0_2 = [
+  'author-file.ts: MAGIC = Buffer.from("QAUTHOR1", "latin1")',
+  "checkpoint.ts: CHECKPOINT_FORMAT = 1",
+  "data-dir.ts: FORMATS = { log: 1, store: 2, snapshot: 1 }",
+  'event-file.ts: MAGIC = Buffer.from("QEVENTS1", "latin1")',
+  "format.ts: MAGIC = 0x4c415751",
+  "format.ts: MAGIC = 0xed0cdaed",
+  "format.ts: VERSION = 1",
+  "format.ts: VERSION = 2",
+  "format.ts: VOTE_MAGIC = 0x544f5651",
+  "handshake.ts: PROTOCOL_MAX = 5",
+  "handshake.ts: PROTOCOL_MIN = 1",
+  "lease-record.ts: VERSION = 1",
+  'sealing.ts: SEALED_MAGIC = Buffer.from("QSEA")',
+  "sealing.ts: VERSION = 1",
+  "segment.ts: MAGIC = 0x514c4f47",
+  "segment.ts: VERSION = 1",
+  "snapshot-format.ts: SNAPSHOT_FORMAT = 1",
+  "state.ts: VERSION = 1",
+  "table.ts: MAGIC = 0xdb4775248b80fb57n",
+  "usage-file.ts: VERSION = 1",
+  "commands: 4,5,6,7,8,9,10,11,16,17,18,19,20,21,22,23,24,32,33,35,36,39,40,41,42,43,46,47,48",
+];
+
+/** Never edit the formats of a version that was released. Raise the minor version, and give it a list of its own. */
 const RECORDED: Readonly<Record<string, readonly string[]>> = {
-  "0.2": [
-    'author-file.ts: MAGIC = Buffer.from("QAUTHOR1", "latin1")',
-    "checkpoint.ts: CHECKPOINT_FORMAT = 1",
-    "data-dir.ts: FORMATS = { log: 1, store: 2, snapshot: 1 }",
-    'event-file.ts: MAGIC = Buffer.from("QEVENTS1", "latin1")',
-    "format.ts: MAGIC = 0x4c415751",
-    "format.ts: MAGIC = 0xed0cdaed",
-    "format.ts: VERSION = 1",
-    "format.ts: VERSION = 2",
-    "format.ts: VOTE_MAGIC = 0x544f5651",
-    "handshake.ts: PROTOCOL_MAX = 5",
-    "handshake.ts: PROTOCOL_MIN = 1",
-    "lease-record.ts: VERSION = 1",
-    'sealing.ts: SEALED_MAGIC = Buffer.from("QSEA")',
-    "sealing.ts: VERSION = 1",
-    "segment.ts: MAGIC = 0x514c4f47",
-    "segment.ts: VERSION = 1",
-    "snapshot-format.ts: SNAPSHOT_FORMAT = 1",
-    "state.ts: VERSION = 1",
-    "table.ts: MAGIC = 0xdb4775248b80fb57n",
-    "usage-file.ts: VERSION = 1",
-    "commands: 4,5,6,7,8,9,10,11,16,17,18,19,20,21,22,23,24,32,33,35,36,39,40,41,42,43,46,47,48",
-  ],
+  "0.2": FORMATS_OF_0_2,
+  "0.3": FORMATS_OF_0_2,
 };
 
 const DECLARATION =

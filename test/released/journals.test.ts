@@ -1,8 +1,9 @@
 /** Journals of the operator that releases wrote, one for each step of each operation. */
 import assert from "node:assert/strict";
-import { it } from "node:test";
+import { describe, it } from "node:test";
 import { revised } from "../../operator/cluster/model/journal.ts";
 import { parseJournal, journalText } from "../../operator/cluster/model/stored-journal.ts";
+import { abandonReplacement } from "./operator-scenes.ts";
 import { jsonOf, RELEASES } from "./releases.ts";
 
 /** Paths with another value now. Added fields do not count. */
@@ -29,6 +30,33 @@ for (const release of RELEASES)
       assert.deepEqual(changed(stored, written, name), [`${name}.revision`]);
     }
   });
+
+describe("what 0.2.0 has added to the journal", () => {
+  const journals = Object.values(jsonOf("c00d1e95", "journals.json.gz") as object).map((stored) =>
+    parseJournal(JSON.stringify(stored)),
+  );
+
+  it("is read under the same names", () => {
+    const restores = journals.flatMap(({ operation }) =>
+      operation?.type === "Restore" ? [operation] : [],
+    );
+    assert.ok(journals.some(({ upgradedFrom }) => upgradedFrom?.commit === "9eda67a4"));
+    assert.ok(journals.some(({ surge }) => surge?.ordinal !== undefined));
+    assert.ok(journals.some(({ accepted }) => accepted.spec.server.prefixLimits?.length === 1));
+    for (const field of ["stage", "isFirstSpare", "isRelayed", "lacksOperatorImage"] as const)
+      assert.ok(
+        restores.some((restore) => restore[field] !== undefined),
+        field,
+      );
+  });
+
+  it("has each field that this operator needs of an abandoned replacement", async () => {
+    const [stored] = journals.flatMap(({ abandonedReplacements = [] }) => abandonedReplacements);
+    const [now] = await abandonReplacement();
+    assert.deepEqual(Object.keys(stored ?? {}), Object.keys(now ?? assert.fail()));
+    assert.deepEqual([stored?.member, stored?.reason], [now?.member, now?.reason]);
+  });
+});
 
 it("the divergent member of a repair, which no recorded journal has, keeps its stored name", () => {
   const [stored] = Object.values(jsonOf("9eda67a4", "journals.json.gz") as object);

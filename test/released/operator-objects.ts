@@ -1,4 +1,4 @@
-/** Collects the journals and custom resources that the operator writes in the randomized runs of its model. */
+/** Collects the journals and custom resources that the operator writes in its model. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -6,9 +6,16 @@ import { parseAllDocuments } from "yaml";
 import type { Journal } from "../../operator/cluster/model/journal.ts";
 import { Watches } from "../model/operator/fake-api/watches.ts";
 import { runSchedule } from "../model/operator/schedule.ts";
+import {
+  abandonReplacement,
+  replaceWithSurge,
+  restoreThroughRelay,
+  upgradeWithLimits,
+} from "./operator-scenes.ts";
 import { invalidFields, type Resource } from "./validation.ts";
 
 const RUNS = 66;
+const SCENES = [abandonReplacement, replaceWithSurge, upgradeWithLimits, restoreThroughRelay];
 const SAMPLES = new URL("../../manifests/samples/", import.meta.url);
 
 /** Keeps the objects that have a field which no earlier one had. */
@@ -55,6 +62,7 @@ export async function recordOperatorObjects(target: string): Promise<void> {
     offer(change.last);
     publish.call(this, change);
   };
+  for (const scene of SCENES) await scene();
   for (let seed = 0; seed < RUNS; seed++) await runSchedule(seed, { strokes: 8 });
   writeFileSync(
     join(target, "journals.json.gz"),

@@ -49,5 +49,6 @@ export async function offlineHash(...source: readonly string[]): Promise<number>
 }
 
 export function pack(folder: string, names: readonly string[], file: string): void {
-  execFileSync("tar", ["-czf", file, "-C", folder, ...names]);
+  const flags = ["--sparse", "--owner=0", "--group=0", "--numeric-owner"];
+  execFileSync("tar", [...flags, "-czf", file, "-C", folder, ...names]);
 }

@@ -1,8 +1,12 @@
-/** `npm run build && node test/released/record.ts FOLDER` writes what this checkout stores and offers to FOLDER. */
+/**
+ * `npm run build && node test/released/record.ts FOLDER` writes what this checkout stores and offers to FOLDER. It needs etcd. If
+ * the release's own recorder misses something, extend this one, and copy the folder `test` into the checkout of the release.
+ */
 import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { ROOT } from "../unit/conventions/scan.ts";
+import { recordAdopted } from "./adopted.ts";
 import { recordCopies } from "./copies.ts";
 import { recordMembers } from "./members.ts";
 import { recordOperatorObjects } from "./operator-objects.ts";
@@ -24,6 +28,7 @@ pack(built, types, join(target, "client-types.tar.gz"));
 
 const folder = mkdtempSync(join(tmpdir(), "released-"));
 try {
+  await recordAdopted(folder, target);
   await recordValueFiles(folder, target);
   await recordMembers(folder, target);
   await recordCopies(folder, target);

@@ -4,6 +4,8 @@ import type { BootReport } from "../../../src/api/boot.ts";
 import { releasesOf } from "../../../src/base/releases.ts";
 import { versionInTag } from "../../../src/base/version.ts";
 
+const COMMIT = "0123abcd";
+
 export class Releases {
   /** What the image 0.1.0 holds. */
   first: "9eda67a4" | "743dfa22" = "9eda67a4";
@@ -23,6 +25,10 @@ export class Releases {
     const version = versionInTag(report.version);
     if (version === "0.1.0") return this.first === "743dfa22" ? { ...rest, memory } : rest;
     const needs = { store: this.stores.get(report.name) ?? 1, protocol: this.protocol };
-    return { ...report, version, ...(releasesOf(version).length > 0 ? { needs } : {}) };
+    return {
+      ...report,
+      version,
+      ...(releasesOf(version).length > 0 ? { needs, commit: COMMIT } : {}),
+    };
   }
 }

@@ -1,0 +1,83 @@
+/** Leads the operator's model into states that store fields which its randomized runs rarely reach. */
+import type { AbandonedReplacement } from "../../operator/cluster/model/journal.ts";
+import { KubeError } from "../../operator/kube/api.ts";
+import { PERSISTENT_VOLUME_CLAIM, POD } from "../../operator/kube/resources.ts";
+import { SPARE_NODE } from "../model/operator/restores.ts";
+import { MINUTE, settled, started } from "../model/operator/settled.ts";
+import { Topology } from "../model/operator/topology.ts";
+import { at } from "./request-records.ts";
+
+/** A replacement cannot delete its claim, and is abandoned for a newer spec. Returns what the journal records of it. */
+export async function abandonReplacement(): Promise<readonly AbandonedReplacement[]> {
+  let records: readonly AbandonedReplacement[] = [];
+  await settled(2, async (sandbox) => {
+    const { api, time, world } = sandbox;
+    api.faults.hook = ({ verb, name }, when) => {
+      if (when === "before" && verb === "delete" && name === "data-kv-0")
+        throw new KubeError("forbidden", "a policy protects claims");
+    };
+    const uid = api.store.get(PERSISTENT_VOLUME_CLAIM, at("data-kv-0"))?.metadata.uid ?? "";
+    Object.assign(world.disks.get(uid) ?? {}, { isDamaged: true });
+    world.stop("kv-0");
+    await time.until("it is stalled", 5 * MINUTE, () => sandbox.condition("Stalled") === "True");
+    // During a crash loop, the spec would be accepted without abandoning the replacement.
+    api.store.mergePatch(POD, at("kv-0"), { metadata: { finalizers: ["a.example/b"] } }, "other");
+    api.store.delete(POD, at("kv-0"));
+    sandbox.onAction = (action) => {
+      if (action.kind === "journal") records = action.document.abandonedReplacements ?? records;
+    };
+    sandbox.edit({ image: { pullPolicy: "Always" } });
+    await time.until("it is abandoned", 5 * MINUTE, () => records.length > 0);
+    await time.run(MINUTE);
+  });
+  return records;
+}
+
+/** After it, the journal has the earlier build, and the status has the commit and the store format. */
+export function upgradeWithLimits(): Promise<void> {
+  const prefixLimits = [{ prefix: "/registry/events/", size: "100Mi" }];
+  return settled(
+    3,
+    async (sandbox) => {
+      sandbox.edit({ version: "0.2.0", server: { prefixLimits } });
+      await sandbox.time.until("it is upgraded", 10 * MINUTE, () => sandbox.isSettled(3));
+    },
+    { version: "0.1.0" },
+  );
+}
+
+/** A healthy member is replaced, and a fourth one stands in meanwhile. */
+export function replaceWithSurge(): Promise<void> {
+  return started(1, async (sandbox) => {
+    const { time } = sandbox;
+    new Topology(sandbox, ["a1", "b1", "c1"]).start();
+    await time.until("it is settled", 20 * MINUTE, () => sandbox.isSettled(3));
+    sandbox.task("replace", { replaceMember: { member: "kv-2" } });
+    await time.until("a surge begins", 20 * MINUTE, () => sandbox.journal?.surge !== undefined);
+    await time.until("it ends", 20 * MINUTE, () => sandbox.journal?.surge === undefined);
+  });
+}
+
+/** The backup is on another node, and Jobs cannot get the operator's image. */
+export function restoreThroughRelay(): Promise<void> {
+  return settled(
+    17,
+    async (sandbox) => {
+      sandbox.restores.images.set(sandbox.reconciler().defaults.image, "private");
+      sandbox.volumes.makeLocal(SPARE_NODE);
+      const spec = { accessModes: ["ReadWriteOnce"] };
+      const claim = {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        metadata: at("shelf"),
+        spec,
+      };
+      sandbox.api.store.create(PERSISTENT_VOLUME_CLAIM, claim, "person");
+      const from = { pvc: { claimName: "shelf", path: "kv.db" } };
+      sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
+      const isDone = (): boolean => sandbox.taskStatus("back")?.phase === "Complete";
+      await sandbox.time.until("it is restored", 30 * MINUTE, isDone);
+    },
+    { version: "1.3.0" },
+  );
+}
