@@ -77,7 +77,7 @@ function planUnfinishedCopy({ claims }: ObservedState): Action | null {
   return null;
 }
 
-/** After the loss of a journal, members keep their image unless the spec asks for another version, which must not skip a minor one. */
+/** After the loss of a journal, members keep their image unless the spec asks for a version that may follow theirs. */
 function acceptFirstSpec(
   observed: ObservedState,
   generation: number,
