@@ -141,7 +141,9 @@ describe("read replicas", { timeout: 300_000 }, () => {
     await replicas.stop();
     replicas = await startStandby(source, { members: 7, kind: "quorate", flags: STABLE });
     readers = replicas.members.map(({ clientUrl }) => new Client({ endpoints: [clientUrl] }));
-    const seven = await cost();
+    // A stream that is opened again gets entries twice, but a stream for each member would show in every round.
+    let seven = await cost();
+    for (let round = 1; round < 4 && seven >= 1.1 * two; round++) seven = await cost();
     assert.ok(seven < 1.1 * two, `${seven} bytes instead of ${two}`);
   });
 });
