@@ -1,6 +1,7 @@
 /**
  * `node node/dev/kubernetes-types.ts`: derives the table of Kubernetes' stored types from the Go module k8s.io/api. Its
- * struct tags have both the protobuf number and the JSON name of a field, which neither generated.proto nor OpenAPI has. Needs Go.
+ * struct tags have both the protobuf number and the JSON name of a field, which neither generated.proto nor OpenAPI has.
+ * Needs Go.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, readdirSync, writeFileSync } from "node:fs";

@@ -257,7 +257,7 @@ describe("npm run deploy", () => {
     await kubectl(`apply --server-side --filename=${join(ROOT, "manifests/install.yaml")}`);
     await kubectl(`create --filename=${join(ROOT, "manifests/samples/cluster-smallest.yaml")}`);
     await kubectl(
-      'patch qc kv --subresource=status --type=merge --patch={"status":{"image":"old.example/quorate:0.1.0"}}',
+      'patch qc kv --subresource=status --type=merge --patch={"status":{"image":"old.example/quorate:0.2.0"}}',
     );
     const images = async (): Promise<string[]> =>
       (await kubectl("get deployments --all-namespaces --output=yaml")).match(
