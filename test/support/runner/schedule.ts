@@ -13,8 +13,10 @@ export interface Task extends Command {
   readonly path: string | null;
 }
 
-/** More slots than processors, since members often wait for each other. The jobs on Kubernetes share one of the slots. */
+/** More slots than processors, since members often wait for each other. */
 const SLOTS = availableParallelism() + 2;
+/** The jobs that need nodes run one at a time, and take this many slots. */
+const NODE_SLOTS = 2;
 const SETUP_SECONDS = 3000;
 const KUBERNETES = "test/kubernetes/here";
 
@@ -93,10 +95,11 @@ export class Schedule {
     );
   }
 
-  /** Fills all slots from `next`. One slot runs `first` before that, for the jobs that need the machine's only set of nodes. */
-  async runFrom(next: Source, first: () => Promise<void>): Promise<void> {
+  /** Fills the slots from `next`, while `onNodes` runs the jobs that need the machine's only set of nodes. */
+  async runFrom(next: Source, onNodes: () => Promise<void>): Promise<void> {
+    const nodesAreFree = onNodes();
     const slots = Array.from({ length: SLOTS }, async (_, slot) => {
-      if (slot === 0) await first();
+      if (slot < NODE_SLOTS) await nodesAreFree;
       await this.#work(next);
     });
     await Promise.all(slots);
