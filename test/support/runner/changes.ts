@@ -16,6 +16,9 @@ export function commitName(): string {
 export function changedPaths(base: string): string[] {
   const since = (commit: string): string | null =>
     git("diff", "--name-only", "--no-renames", "-z", commit, "--");
-  // The base of a new or rewritten branch is not in the clone.
-  return (since(base) ?? since("HEAD~") ?? "").split("\0").filter((path) => path !== "");
+  const changed = since(base);
+  // The base of a new or rewritten branch is not in the clone, which is no reason to fail.
+  if (changed === null)
+    console.error(`this clone has no commit ${base}: testing only the last commit's paths`);
+  return (changed ?? since("HEAD~") ?? "").split("\0").filter((path) => path !== "");
 }

@@ -21,6 +21,9 @@ export interface Order {
 /** Starting a Kubernetes cluster takes several minutes, which a shorter search spends better. */
 const KUBERNETES_MINUTES_MIN = 30;
 
+export const USAGE =
+  "usage: .ci/run [--base=COMMIT | all | search --minutes N | release [PART…] | FILE…] [--failed] [--list]; see test/README.md";
+
 const OPTIONS = {
   base: { type: "string" },
   minutes: { type: "string" },
@@ -57,7 +60,10 @@ export function readOrder(args: readonly string[], everyJob: readonly Job[]): Or
     release: () => forRelease(everyJob, rest),
     named: () => named(everyJob, positionals, values.long),
   };
-  return { ...values, command, minutes, jobs: select[command]() };
+  const jobs = select[command]();
+  if (command === "search" && rest.length > 0 && jobs.length === 0)
+    throw new Error(`${rest.join(" ")} has no test that a search of ${minutes} minutes runs`);
+  return { ...values, command, minutes, jobs };
 }
 
 function forCommit(jobs: readonly Job[], base: string): Job[] {

@@ -31,6 +31,8 @@ export interface Result {
   /** Why it failed. Null if it passed. */
   readonly failure: string | null;
   readonly seconds: number;
+  /** Of the command and the processes that it has waited for. Pods do not count. */
+  readonly cpuSeconds: number;
   readonly output: string;
 }
 
@@ -67,6 +69,7 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
   const timer = setTimeout(end, limitSeconds * 1000, `not finished after ${limitSeconds} s`);
   signal?.addEventListener("abort", onAbort);
   const [code, endSignal] = await once(child, "exit").catch((error: Error) => [error.message]);
+  const cpuSeconds = takeCpuSeconds();
   clearTimeout(timer);
   signal?.removeEventListener("abort", onAbort);
   if (code !== 0 && failures.length === 0) failures.push(`ended with ${code ?? endSignal}`);
@@ -79,13 +82,37 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
     failures.push("did not report that all its tests passed");
   // The files of an interrupted command explain no failure, and every search would leave some.
   if (failures.length > 0 && failures[0] !== INTERRUPTED)
-    return { name, failure: `${failures.join("; ")} (see ${log})`, seconds, output };
+    return { name, failure: `${failures.join("; ")} (see ${log})`, seconds, cpuSeconds, output };
   try {
     for (const path of [folder, log]) rmSync(path, { recursive: true, force: true });
   } catch (error) {
     failures.push(`left files in use: ${String(error)}`);
   }
-  return { name, failure: failures.length > 0 ? failures.join("; ") : null, seconds, output };
+  return {
+    name,
+    failure: failures.length > 0 ? failures.join("; ") : null,
+    seconds,
+    cpuSeconds,
+    output,
+  };
+}
+
+let ticksTaken = 0;
+
+/** The CPU time of the children that have ended since the last call. Linux counts it in hundredths of a second. */
+function takeCpuSeconds(): number {
+  const [user = 0, system = 0] = statOf("self").slice(13, 15).map(Number);
+  const ticks = user + system - ticksTaken;
+  ticksTaken += ticks;
+  return Math.round(ticks / 100);
+}
+
+/** The fields that follow the name of the process, which may contain spaces. */
+function statOf(pid: string): string[] {
+  return procFile(pid, "stat")
+    .join("")
+    .replace(/^.*\) /s, "")
+    .split(" ");
 }
 
 /** Returns the command line of each process that it had to kill. */
@@ -107,10 +134,7 @@ async function endLeftovers(job: string, session?: number): Promise<string[]> {
 function processesOf(job: string, session?: number): string[] {
   const pids = existsSync("/proc") ? readdirSync("/proc").filter((name) => /^\d+$/.test(name)) : [];
   return pids.filter((pid) => {
-    const [state, , , own] = procFile(pid, "stat")
-      .join("")
-      .replace(/^.*\) /s, "")
-      .split(" ");
+    const [state, , , own] = statOf(pid);
     const isInSession = state !== "Z" && own === String(session);
     return isInSession || procFile(pid, "environ").includes(`TEST_JOB=${job}`);
   });

@@ -3,7 +3,7 @@ import { setMaxListeners } from "node:events";
 import { join } from "node:path";
 import { ROOT, readTree } from "../../unit/conventions/scan.ts";
 import { commitName } from "./changes.ts";
-import { type Order, readOrder } from "./command-line.ts";
+import { type Order, readOrder, USAGE } from "./command-line.ts";
 import { INTERRUPTED, type Result } from "./execute.ts";
 import { type Job, jobsOf } from "./jobs.ts";
 import { unmetNeeds } from "./needs.ts";
@@ -114,7 +114,13 @@ async function search({ jobs, minutes }: Order, summary: Summary): Promise<strin
   );
   if (finished === 0) {
     const failure = "no job had the time to finish";
-    summary.add({ name: "search", failure, seconds: minutes * 60, output: "" });
+    summary.add({
+      name: "search",
+      failure,
+      seconds: Math.round(process.uptime()),
+      cpuSeconds: 0,
+      output: "",
+    });
   }
   const repeat = "To repeat a failure, run `SEED=N npm run test:jobs -- FILE` at that commit";
   return [
@@ -146,7 +152,7 @@ function readArguments(): Order {
   try {
     return readOrder(process.argv.slice(2), everyJob);
   } catch (error) {
-    return reject((error as Error).message);
+    return reject(`${(error as Error).message}\n${USAGE}`);
   }
 }
 

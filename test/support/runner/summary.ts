@@ -17,11 +17,11 @@ function countSkipped(results: readonly Result[]): number {
 }
 
 function lineOf(result: Result): string {
-  const { name, failure, seconds } = result;
+  const { name, failure, seconds, cpuSeconds } = result;
   if (failure !== null) return `FAILED ${name} after ${seconds} s: ${failure}`;
   const [passed, skipped] = [count("pass", [result]), countSkipped([result])];
   const sums = [passed > 0 && `${passed} passed`, skipped > 0 && `${skipped} skipped`];
-  return `ok     ${name}: ${[...sums.filter(Boolean), `${seconds} s`].join(", ")}`;
+  return `ok     ${name}: ${[...sums.filter(Boolean), `${seconds} s`, `${cpuSeconds} s of CPU`].join(", ")}`;
 }
 
 function excerptOf({ output }: Result): string[] {
