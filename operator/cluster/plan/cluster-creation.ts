@@ -3,7 +3,6 @@ import { versionInTag } from "../../../src/base/version.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
 import { wantedTag } from "./image-tag.ts";
-import { skipsMinor } from "./version-skew.ts";
 import { listOf } from "../objects/overlay.ts";
 import { acceptSpec, refuseVersion } from "./spec-acceptance.ts";
 import { type ObservedState, specOf } from "../model/observed-state.ts";
@@ -86,29 +85,36 @@ function acceptFirstSpec(
   const wanted = initialSettings(observed);
   const running = runningImage(observed);
   if (running === null) return acceptSpec(spec, generation, wanted, null);
+  const isKept = [undefined, running.version, versionInTag(running.version)].includes(spec.version);
+  const version = isKept ? running.version : wanted.version;
   const { repository, ...image } = spec.image;
-  const { version } = running;
-  if (spec.version !== undefined && skipsMinor(version, spec.version)) {
-    // The repository of a refused version may not have the current one.
-    const refusal = refuseVersion(version, wanted.version, null);
+  const refusal = refuseVersion(running.version, version, null);
+  // The repository of a refused version may not have the current one.
+  if (refusal !== null)
     return acceptSpec({ ...spec, image }, generation, { ...wanted, ...running }, refusal);
-  }
-  const isKept = [undefined, version, versionInTag(version)].includes(spec.version);
-  const kept = repository === undefined ? running : { version };
-  return acceptSpec(spec, generation, isKept ? { ...wanted, ...kept } : wanted, null);
+  const kept = repository === undefined ? running : wanted;
+  return acceptSpec(spec, generation, { ...wanted, repository: kept.repository, version }, null);
 }
 
-/** Null without a StatefulSet, or if `spec.podTemplate` names the image. */
-function runningImage({
-  cluster,
+/** The template of existing members, or else one of their pods. */
+function existingPod({
   statefulSet,
-}: ObservedState): Pick<PinnedSettings, "repository" | "version"> | null {
+  pods,
+}: ObservedState): Parameters<typeof layoutOf>[0] | undefined {
+  return statefulSet?.spec.template ?? [...pods.values()][0];
+}
+
+/** Null if no members exist, or if `spec.podTemplate` names the image. */
+function runningImage(
+  observed: ObservedState,
+): Pick<PinnedSettings, "repository" | "version"> | null {
   const imageIn = (template: unknown): unknown => {
     const { spec } = (template ?? {}) as { readonly spec?: { readonly containers?: unknown } };
     return listOf(spec?.containers).find(({ name }) => name === CONTAINER)?.["image"];
   };
-  if (imageIn(cluster.spec.podTemplate) !== undefined) return null;
-  const found = /^([^@]+):(\d+\.\d+\.[^:/]+)$/.exec(String(imageIn(statefulSet?.spec.template)));
+  if (imageIn(observed.cluster.spec.podTemplate) !== undefined) return null;
+  // An admission webhook may have added a digest.
+  const found = /^([^@]+):(\d+\.\d+\.[^:/@]+)(?:@|$)/.exec(String(imageIn(existingPod(observed))));
   const [, repository, version] = found ?? [];
   return repository === undefined || version === undefined ? null : { repository, version };
 }
@@ -117,7 +123,7 @@ function initialSettings(observed: ObservedState): PinnedSettings {
   const { cluster, defaults, served } = observed;
   const assignsIds = served.has(SECURITY_CONTEXT_CONSTRAINTS.kind);
   // The loss of the journal must restart no member.
-  const existing = observed.statefulSet?.spec.template ?? [...observed.pods.values()][0];
+  const existing = existingPod(observed);
   const layout = existing === undefined ? defaults.layoutRevision : layoutOf(existing);
   return {
     version: wantedTag(specOf(cluster), defaults, null) ?? defaults.version,

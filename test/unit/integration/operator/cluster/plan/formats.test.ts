@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { findCondition } from "../../../../../../operator/api/conditions.ts";
 import type { QuorateClusterSpec } from "../../../../../../operator/api/gen/types.ts";
 import type { Pod } from "../../../../../../operator/cluster/model/kube-types.ts";
-import { CONFIG_MAP, POD } from "../../../../../../operator/kube/resources.ts";
+import { CONFIG_MAP, POD, STATEFUL_SET } from "../../../../../../operator/kube/resources.ts";
 import { versionOf } from "../../../../../model/operator/pod-status.ts";
 import { at } from "../../../../../model/operator/problems.ts";
 import { Sandbox } from "../../../../../model/operator/sandbox.ts";
@@ -169,6 +169,30 @@ describe("the operator of 0.3.0", () => {
     await assertRefused(sandbox, { ...OLD, image }, /before 0\.3\.0-aaaaaaaa: go to 0\.2 first/);
     assert.equal(await change(sandbox, { ...NEW, image }), NEW.version);
     assert.equal(await change(sandbox, OLD), OLD.version);
+  });
+
+  it("still refuses to go back by two versions after the loss of the journal", async (test) => {
+    const sandbox = await takeOver(test.signal, BUILD, {});
+    const refusal = /skips a minor version before 0\.3\.0/;
+    await assertRefused(sandbox, OLD, refusal);
+    sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
+    await assertRefused(sandbox, {}, refusal);
+  });
+
+  it("keeps the repository if the journal is lost while an upgrade begins", async (test) => {
+    const sandbox = await takeOver(test.signal, OLD.version, {});
+    sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
+    await change(sandbox, NEW);
+    assert.equal(sandbox.cluster.status?.image, "example.org/quorate:0.2.0");
+  });
+
+  it("takes the image from the pods if the journal and the StatefulSet are lost", async (test) => {
+    const sandbox = await takeOver(test.signal, OLD.version, {});
+    sandbox.api.store.delete(CONFIG_MAP, at("kv-journal"));
+    sandbox.api.store.delete(STATEFUL_SET, at("kv"), { propagation: "Orphan" });
+    await sandbox.time.run(5 * MINUTE);
+    assert.ok(sandbox.isSettled(3));
+    assert.equal(tags(sandbox), OLD.version);
   });
 
   it("rolls back a failed upgrade from 0.2.0, and returns from a good one without a task", async (test) => {
