@@ -11,9 +11,15 @@ import { withQuorate } from "./support/twins.ts";
 
 const MISSED = timedSize(200_000, 8_000);
 const PUTS_PER_SECOND = timedSize(300, 50);
+/** The log is released in whole files of at least 4 MiB, so the missed writes must fill several. */
+const VALUE_BYTES = timedSize(256, 2_048);
 /** The log must be too short for the missing entries. */
 const KEPT = timedSize(5_000, 1_000);
-const FLAGS = [`--snapshot-count=${KEPT}`, `--snapshot-catchup-entries=${KEPT}`];
+const FLAGS = [
+  `--snapshot-count=${KEPT}`,
+  `--snapshot-catchup-entries=${KEPT}`,
+  ...(IS_TIMED ? [] : ["--wal-segment-bytes=4194304"]),
+];
 
 async function bulkLoad(endpoints: readonly string[], total: number): Promise<void> {
   const { code, stdout, stderr } = await run(
@@ -26,7 +32,7 @@ async function bulkLoad(endpoints: readonly string[], total: number): Promise<vo
       `--total=${total}`,
       "--key-space-size=50000",
       "--key-size=16",
-      "--val-size=256",
+      `--val-size=${VALUE_BYTES}`,
     ],
     { timeoutMs: 240_000 },
   );
@@ -125,6 +131,13 @@ describe("catch-up", () => {
       const learner = await addLearner(cluster);
       const joined = await catchUp(writer, first, learner);
       await writer.finish([first, second, third]);
+      for (const { name, clientUrl } of [third, learner]) {
+        const metrics = await (await fetch(`${clientUrl}/metrics`)).text();
+        assert.ok(
+          /^quorate_snapshot_received_bytes_total [1-9]/m.test(metrics),
+          `${name} got no snapshot`,
+        );
+      }
       if (IS_TIMED) {
         context.diagnostic(
           `${MISSED} writes missed: back after ${returned.ms.toFixed(0)} ms, learner after ${joined.ms.toFixed(0)} ms; ` +

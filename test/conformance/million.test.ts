@@ -1,9 +1,10 @@
 /** A member with many keys restarts after SIGKILL, and puts continue while all are read. The benchmark uses a million. */
 import assert from "node:assert/strict";
+import { globSync } from "node:fs";
 import { describe, it } from "node:test";
 import { Client } from "../../src/client/client.ts";
-import { recordTiming, timedSize } from "../support/timings.ts";
-import { run, tool } from "../support/tools.ts";
+import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
+import { run, tool, until } from "../support/tools.ts";
 import { withQuorate } from "./support/twins.ts";
 
 const KEYS = timedSize(1_000_000, 30_000);
@@ -36,6 +37,10 @@ describe(`${KEYS} keys`, () => {
       async (cluster) => {
         const member = cluster.member(0);
         await load(member.endpoint);
+        // The small load has only just made a checkpoint due, and the restart must use one.
+        const hasCheckpoint = (): boolean =>
+          globSync("member/*/INDEX", { cwd: member.dataDir }).length > 0;
+        if (!IS_TIMED) await until("the index has a checkpoint", 120_000, hasCheckpoint, 100);
         await member.stop("SIGKILL");
         const began = performance.now();
         cluster.restart(member);

@@ -31,6 +31,8 @@ const FLAGS: readonly string[] = [
   "--wal-segment-bytes=4194304",
   "--snapshot-catchup-entries=300",
 ];
+/** Whether the member runs during the flip, or how it has stopped. */
+const STATES: readonly string[] = ["running", "SIGTERM", "SIGKILL"];
 const REBUILT = "rebuilt this member from its peers";
 const SCRUBBED = "scrubbed log and store";
 
@@ -118,9 +120,9 @@ async function round(
   cluster: Cluster,
   member: Member,
   kind: Kind,
+  how: string,
   random: Prng,
 ): Promise<Outcome | null> {
-  const how = ["running", "SIGTERM", "SIGKILL"][random.between(0, 3)] ?? "";
   const logFrom = statSync(member.logFile).size;
   const said = (): string => readFileSync(member.logFile, "utf8").slice(logFrom);
   if (how !== "running") await member.stop(how as NodeJS.Signals);
@@ -175,12 +177,15 @@ describe("flipped bytes", () => {
       const outcomes: Outcome[] = [];
       const wrong: string[] = [];
       let reads = 0;
-      // The kinds of files take turns, so that a few flips reach all of them.
-      for (let turn = 0; outcomes.length < FLIPS; turn++) {
+      // Kinds of files and states take turns, so that a few flips reach all of them, and twelve reach every pair.
+      for (let turn = SEED; outcomes.length < FLIPS; turn++) {
         const member = cluster.member(random.between(0, 3));
         const kind = KINDS[turn % KINDS.length] ?? "table";
+        const how = STATES[turn % STATES.length] ?? "running";
         const reader = new Reader(member);
-        const outcome = await round(cluster, member, kind, random).finally(() => reader.stop());
+        const outcome = await round(cluster, member, kind, how, random).finally(() =>
+          reader.stop(),
+        );
         reads += reader.reads;
         wrong.push(...reader.wrong);
         if (outcome !== null) outcomes.push(outcome);
@@ -197,6 +202,7 @@ describe("flipped bytes", () => {
       );
       assert.deepEqual(wrong.slice(0, 3), []);
       assert.deepEqual(ends.missed ?? [], []);
+      assert.ok(ends.rebuilt !== undefined, "no flip has led to a rebuild");
       await cluster.awaitHealthy();
       await writer.finish(client, cluster.members);
       assert.equal(new Set(await hashes(endpoints)).size, 1);
