@@ -1,5 +1,5 @@
-// @needs control-plane, helm
-/** The chart on a real API server: upgrades from earlier versions, and several releases side by side. No pod ever runs. */
+// @needs oldest-kubernetes, helm
+/** The chart on the oldest API server: upgrades from earlier versions, and several releases side by side. No pod ever runs. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -14,14 +14,14 @@ const NAME = "quorate-operator";
 const OWNER =
   "jsonpath={.metadata.annotations.meta\\.helm\\.sh/release-namespace}/{.metadata.annotations.meta\\.helm\\.sh/release-name}";
 
-describe("releases of the chart", { timeout: 300_000 }, () => {
+describe("releases of the chart", () => {
   let store: Cluster;
   let plane: ControlPlane;
 
   before(async () => {
     store = await Cluster.start({ product: "quorate", members: 1, flags: ["--log-level=error"] });
     const urls = store.members.map(({ clientUrl }) => clientUrl);
-    plane = await ControlPlane.start(urls, { controllers: false });
+    plane = await ControlPlane.start(urls, { controllers: false, end: "oldest" });
   });
   after(async () => {
     await plane.stop();
@@ -40,7 +40,7 @@ describe("releases of the chart", { timeout: 300_000 }, () => {
   };
   const kubectl = async (...words: string[]): Promise<string> => {
     const flags = [`--kubeconfig=${plane.kubeconfig}`, ...words];
-    const { code, stdout, stderr } = await run([tool("kubectl"), ...flags]);
+    const { code, stdout, stderr } = await run([tool("oldest-kubectl"), ...flags]);
     assert.equal(code, 0, stderr);
     return stdout;
   };

@@ -1,3 +1,4 @@
+// @always
 /** Drains at every moment of the operator's work. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

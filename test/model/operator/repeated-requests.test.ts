@@ -1,3 +1,4 @@
+// @always
 /** Tasks and backups whose objects are created again without UID and status, as Velero and GitOps tools do. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @always
 // @search 8
 /** The controllers' real code on a modeled cluster, killed before and after its awaits, in many randomized runs. */
 import assert from "node:assert/strict";

@@ -12,7 +12,13 @@ export const QUICK_FOLDERS: readonly string[] = [
 ];
 
 /** Every commit runs these, and the files that are tagged `@always`. */
-const ALWAYS: readonly string[] = ["unit", "model/operator", "released"];
+const ALWAYS: readonly string[] = [
+  ...QUICK_FOLDERS,
+  "unit/integration/changed-node.test.ts",
+  "unit/integration/node",
+  "unit/integration/src",
+  "released",
+];
 
 /** The parts of `.ci/run release`. `sweep` also has the long forms of all files outside these parts. */
 export const RELEASE_PARTS: Readonly<Record<string, readonly string[]>> = {
@@ -28,12 +34,16 @@ const SEARCH_ONLY: readonly string[] = ["kubernetes/chaos.test.ts"];
 
 /**
  * What a change adds to the tests of a commit. A path is a folder or a file below the root. The time limit of `.ci/run` must hold
- * when all rows apply, so no row may need Kubernetes nodes.
+ * when all rows apply, so no row may need the newest Kubernetes, whose build takes ten minutes.
  */
 export const CHANGES: readonly { paths: readonly string[]; adds: readonly string[] }[] = [
   {
-    paths: ["operator", "charts", "manifests"],
-    adds: ["conformance/operator", "conformance/operator-alerts.test.ts"],
+    paths: ["operator", "test/model/operator"],
+    adds: ["model/operator", "unit/integration/operator", "model/mutants/operator.test.ts"],
+  },
+  {
+    paths: ["charts", "manifests"],
+    adds: ["conformance/operator/releases.test.ts", "conformance/operator-alerts.test.ts"],
   },
   { paths: ["Dockerfile", ".dockerignore"], adds: ["packaging/image.test.ts"] },
   { paths: ["README.md", "docs"], adds: ["packaging/manual.test.ts"] },
@@ -52,8 +62,6 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     paths: ["test/model/simulation", "test/support/history"],
     adds: ["model/mutants/members.test.ts"],
   },
-  { paths: ["test/model/operator"], adds: ["model/mutants/operator.test.ts"] },
-  { paths: ["test/process/sweep"], adds: ["model/mutants/disk-faults.test.ts"] },
 ];
 
 export function isAmong(path: string, entries: readonly string[]): boolean {

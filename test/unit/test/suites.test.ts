@@ -56,20 +56,21 @@ describe("the tests of this repository", () => {
     assert.ok(!paths.includes("test/kubernetes/chaos.test.ts"));
   });
 
-  it("that a change adds exist, and need no nodes", () => {
+  it("that a change adds exist, and need no build of Kubernetes", () => {
     for (const { paths, adds } of CHANGES) {
       for (const path of paths) assert.ok(existsSync(join(ROOT, path)), path);
       for (const entry of adds) {
         const jobs = everyJob.filter(({ path }) => isAmong(path, [entry]));
         assert.ok(jobs.length > 0, entry);
-        assert.ok(!jobs.some(({ needs }) => needs.includes("nodes")), entry);
+        assert.ok(!jobs.some(({ needs }) => needs.includes("control-plane")), entry);
       }
     }
   });
 });
 
 it("a change to the chart or the Dockerfile adds its tests, and one to a member adds none", () => {
-  assert.ok(addedBy(["charts/quorate-operator/values.yaml"]).includes("conformance/operator"));
+  const forChart = addedBy(["charts/quorate-operator/values.yaml"]);
+  assert.ok(forChart.includes("conformance/operator/releases.test.ts"));
   assert.deepEqual(addedBy(["Dockerfile"]), ["packaging/image.test.ts"]);
   assert.deepEqual(addedBy(["src/raft/raft.ts", "docs-of-another-kind"]), []);
 });
