@@ -1,5 +1,4 @@
 // @needs oldest-kubernetes, helm
-// @always
 /** The operator can be installed on the oldest Kubernetes that the manual supports. */
 import { describeEnd } from "./supported-range.ts";
 

@@ -42,6 +42,10 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
     adds: ["model/operator", "unit/integration/operator", "model/mutants/operator.test.ts"],
   },
   {
+    paths: ["operator", "charts", "manifests"],
+    adds: ["conformance/operator/oldest-kubernetes.test.ts"],
+  },
+  {
     paths: ["charts", "manifests"],
     adds: ["conformance/operator/releases.test.ts", "conformance/operator-alerts.test.ts"],
   },
