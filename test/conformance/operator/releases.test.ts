@@ -1,5 +1,5 @@
-// @needs oldest-kubernetes, helm
-/** The chart on the oldest API server: upgrades from earlier versions, and several releases side by side. No pod ever runs. */
+// @needs control-plane, helm
+/** The chart on a real API server: upgrades from earlier versions, and several releases side by side. No pod ever runs. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -21,7 +21,7 @@ describe("releases of the chart", () => {
   before(async () => {
     store = await Cluster.start({ product: "quorate", members: 1, flags: ["--log-level=error"] });
     const urls = store.members.map(({ clientUrl }) => clientUrl);
-    plane = await ControlPlane.start(urls, { controllers: false, end: "oldest" });
+    plane = await ControlPlane.start(urls, { controllers: false });
   });
   after(async () => {
     await plane.stop();
@@ -40,7 +40,7 @@ describe("releases of the chart", () => {
   };
   const kubectl = async (...words: string[]): Promise<string> => {
     const flags = [`--kubeconfig=${plane.kubeconfig}`, ...words];
-    const { code, stdout, stderr } = await run([tool("oldest-kubectl"), ...flags]);
+    const { code, stdout, stderr } = await run([tool("kubectl"), ...flags]);
     assert.equal(code, 0, stderr);
     return stdout;
   };

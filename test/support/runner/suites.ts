@@ -47,7 +47,7 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
   },
   {
     paths: ["charts", "manifests"],
-    adds: ["conformance/operator/releases.test.ts", "conformance/operator-alerts.test.ts"],
+    adds: ["conformance/operator-alerts.test.ts"],
   },
   { paths: ["Dockerfile", ".dockerignore"], adds: ["packaging/image.test.ts"] },
   { paths: ["README.md", "docs"], adds: ["packaging/manual.test.ts"] },

@@ -70,7 +70,7 @@ describe("the tests of this repository", () => {
 
 it("a change to the chart or the Dockerfile adds its tests, and one to a member adds none", () => {
   const forChart = addedBy(["charts/quorate-operator/values.yaml"]);
-  assert.ok(forChart.includes("conformance/operator/releases.test.ts"));
+  assert.ok(forChart.includes("conformance/operator/oldest-kubernetes.test.ts"));
   assert.deepEqual(addedBy(["Dockerfile"]), ["packaging/image.test.ts"]);
   assert.deepEqual(addedBy(["src/raft/raft.ts", "docs-of-another-kind"]), []);
 });
