@@ -98,6 +98,8 @@ export async function execute(command: Command, signal?: AbortSignal): Promise<R
 }
 
 let ticksTaken = 0;
+// The shell that has become this process had children too.
+takeCpuSeconds();
 
 /** The CPU time of the children that have ended since the last call. Linux counts it in hundredths of a second. */
 function takeCpuSeconds(): number {
