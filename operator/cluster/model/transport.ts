@@ -2,6 +2,7 @@
  * TLS, plaintext, or both: what a member accepts and dials, and the steps by which a running cluster changes from one to the
  * other. How a running member serves is read from its pod's command line.
  */
+import { containerOf } from "./containers.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";
 
 export type Scheme = "http" | "https";
@@ -86,10 +87,7 @@ export function transportOf(pod: object | undefined, container: string): Transpo
 
 /** The arguments of a container in a pod or a pod template; null if it is not found. */
 export function argumentsOf(pod: object | undefined, container: string): readonly string[] | null {
-  const { spec } = (pod ?? {}) as {
-    spec?: { containers?: readonly { name: string; args?: readonly string[] }[] };
-  };
-  return spec?.containers?.find(({ name }) => name === container)?.args ?? null;
+  return containerOf(pod, container)?.args ?? null;
 }
 
 /** A pod, a member, or both. */

@@ -1,8 +1,8 @@
 /** The images of a restore's Jobs. Pure. */
+import { containerOf } from "../model/containers.ts";
 import { type Journal, templateSource } from "../model/journal.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { TRANSFER_CONTAINER } from "../model/transfer-pod.ts";
-import { listOf } from "./overlay.ts";
 import { imageOf } from "./stateful-set.ts";
 
 export interface RestoreImages {
@@ -18,8 +18,7 @@ export function restoreImagesOf(
   journal: Journal,
   lacksOperatorImage = false,
 ): RestoreImages {
-  const containers = listOf(cluster.spec.jobTemplate?.spec?.["containers"]);
-  const given = containers.find(({ name }) => name === TRANSFER_CONTAINER)?.["image"];
+  const given = containerOf(cluster.spec.jobTemplate, TRANSFER_CONTAINER)?.image;
   if (typeof given === "string") return { image: given, programImage: given };
   const { spec, pinned } = templateSource(journal);
   const image = imageOf(spec, pinned);

@@ -6,10 +6,10 @@ import {
   releasesOf,
 } from "../../../src/base/releases.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
+import { containerOf } from "../model/containers.ts";
 import { type Journal, type TemplateSource, templateSource } from "../model/journal.ts";
 import { CONTAINER } from "../model/names.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { listOf } from "../objects/overlay.ts";
 import { imageOf } from "../objects/stateful-set.ts";
 
 const FIRST_VERSION = "0.1.0";
@@ -22,8 +22,7 @@ export interface Build {
 }
 
 export function buildOf({ spec, pinned }: TemplateSource): Build {
-  const containers = listOf(spec.podTemplate?.spec?.["containers"]);
-  const image = containers.find(({ name }) => name === CONTAINER)?.["image"];
+  const image = containerOf(spec.podTemplate, CONTAINER)?.image;
   return typeof image === "string"
     ? { image, version: null }
     : { image: imageOf(spec, pinned), version: pinned.version };

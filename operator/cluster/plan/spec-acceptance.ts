@@ -12,7 +12,13 @@ import { cannotStart } from "./pod-diagnosis.ts";
 import { rolloutStateFor, pinnedBefore } from "./rollout-rollback.ts";
 import { write } from "../model/step.ts";
 import { hasCertificates } from "../model/transport.ts";
-import { majorMinorOf, minorOf, refuseVersionSkew, olderVersionsOnDisk } from "./version-skew.ts";
+import {
+  majorMinorOf,
+  skipsMinor,
+  minorOf,
+  refuseVersionSkew,
+  olderVersionsOnDisk,
+} from "./version-skew.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { withPossibleQuota } from "../model/volumes.ts";
 import { isTooSmall, knowsPrefixLimits } from "../objects/arguments.ts";
@@ -145,9 +151,9 @@ export function refuseVersion(from: string, to: string, downgradeTo: string | nu
   if (from === to) return null;
   if (major !== oldMajor)
     return `spec.version ${to} has a different major version than ${from}: ${REMEDIES.restoreIntoNewCluster()}`;
-  if (minor > oldMinor + 1)
+  if (skipsMinor(from, to))
     return `spec.version ${to} skips a minor version after ${from}: ${REMEDIES.goToVersion(`${major}.${oldMinor + 1}`)}`;
-  if (minor < oldMinor - 1)
+  if (skipsMinor(to, from))
     return `spec.version ${to} skips a minor version before ${from}: ${REMEDIES.goToVersion(`${major}.${oldMinor - 1}`)}`;
   if (minor < oldMinor && to !== downgradeTo)
     return `spec.version ${to} is older than ${from}: ${REMEDIES.allowDowngrade()}`;
