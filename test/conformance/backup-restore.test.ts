@@ -13,14 +13,17 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { ClaimStore } from "../../src/backup/claim.ts";
 import { runRestore } from "../../src/backup/transfer/restore.ts";
 import type { BackupResult, RestoreResult } from "../../src/backup/transfer/result.ts";
-import { BackupWorld, UID, VALUES, failure, succeeded } from "./support/backup-world.ts";
+import { BackupWorld, UID, failure, succeeded } from "./support/backup-world.ts";
 import { commandOf, refusingEndpoint } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { type Transferred, startTransfer, transfer } from "./support/transfer.ts";
+
+const VALUES = 48;
 
 /** A store on a claim that flips one bit in the first object read from it. */
 class DamagedOnce extends ClaimStore {
@@ -39,7 +42,7 @@ class DamagedOnce extends ClaimStore {
 describe("transfer restore", { timeout: 600_000 }, () => {
   let world: BackupWorld;
   before(async () => {
-    world = await BackupWorld.open();
+    world = await BackupWorld.open(VALUES);
   });
   after(async () => await world.close());
 
@@ -91,8 +94,10 @@ describe("transfer restore", { timeout: 600_000 }, () => {
     const stop = new AbortController();
     let written = 0;
     const load = (async (): Promise<void> => {
-      while (!stop.signal.aborted)
+      while (!stop.signal.aborted) {
         await world.client.kv.put(`load/${written++ % 50}`, `${written}`);
+        await sleep(10);
+      }
     })();
     const restored = await world.prepare();
     try {

@@ -23,7 +23,7 @@ import { startTransfer, transfer } from "./support/transfer.ts";
 describe("transfer backup", { timeout: 300_000 }, () => {
   let world: BackupWorld;
   before(async () => {
-    world = await BackupWorld.open();
+    world = await BackupWorld.open(480);
   });
   after(async () => await world.close());
 

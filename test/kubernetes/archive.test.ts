@@ -1,4 +1,5 @@
 // @needs s3
+// @shares
 /** Somebody deletes too much. The cluster goes back to the second before, beside the running one and in place. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";

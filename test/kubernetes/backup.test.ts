@@ -1,4 +1,5 @@
 // @needs s3
+// @shares
 /**
  * Backups to S3 and to a claim, by hand and by schedule, under load. They are restored to new clusters and in place, and a
  * damaged one is rejected.

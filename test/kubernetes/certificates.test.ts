@@ -1,3 +1,4 @@
+// @shares
 /** Certificates and the operator's CA are replaced under load, without restarting a member. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";

@@ -1,4 +1,5 @@
 // @needs prometheus
+// @shares
 /** A kube-apiserver keeps its state in a QuorateCluster, and the members restart while Deployments are created and deleted. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";

@@ -1,4 +1,5 @@
 // @needs prometheus
+// @shares
 /** Clusters that follow another one: a move from an etcd, read replicas, and a standby in another namespace, as another place. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";

@@ -1,3 +1,4 @@
+// @shares
 /**
  * Certificates from external issuers. For clients it is cert-manager, which the test replaces by filling the Secret of its
  * Certificate. For peers it is a Secret that the user provides.

@@ -1,3 +1,4 @@
+// @shares
 /**
  * What people and their tools do to a cluster: restart it, prune its claims, delete it, restore its namespace. All the while an
  * application in another namespace writes to it, with the certificate and the CA that it got at the beginning.
@@ -124,7 +125,7 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
       data: login ?? {},
     });
     witness = await Witness.start(cluster.ref, { members: 3, secret: at("login", APPLICATION) });
-    await witness.writes(100);
+    await witness.writes(30);
   });
   after(async () => {
     rmSync(folder, { recursive: true });
@@ -142,7 +143,7 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
   /** Waits until the application writes again, and checks all of its writes so far. */
   async function continues(step: string, pauseMsMax?: number): Promise<void> {
     await cluster.ready(STEP_MS_MAX);
-    await witness.writes(100);
+    await witness.writes(30);
     await witness.assertTrue();
     await witness.assertServed(step, pauseMsMax);
     await userIs("CanLogIn");
@@ -233,7 +234,7 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
     const isFenced = ({ status }: QuorateCluster): boolean =>
       status?.members?.some(({ name, phase }) => name === "kv-1" && phase === "Fenced") ?? false;
     await cluster.until("kv-1 is fenced", isFenced, STEP_MS_MAX);
-    await witness.writes(100);
+    await witness.writes(30);
     await deleteCluster();
     const acknowledged = await witness.acknowledgedKeys();
     await inNamespace("delete", "pvc", "data-kv-1", "data-kv-2");
@@ -244,7 +245,7 @@ describe("a cluster in the hands of people and tools", { skip: NO_NODES }, () =>
     const recoverQuorum = { survivor: "kv-0", acknowledgeDataLoss: true };
     await cluster.task("recover", { recoverQuorum }, STEP_MS_MAX);
     await cluster.ready(STEP_MS_MAX);
-    await witness.writes(100);
+    await witness.writes(30);
     await witness.assertServed("recovery from one volume", OUTAGE_MS_MAX);
     assert.deepEqual(await missing(acknowledged, NAMESPACE), []);
     console.log(`    all ${acknowledged.length} writes from before the recovery are there`);

@@ -1,3 +1,4 @@
+// @shares
 /**
  * Two of three members lose their disks for good. The operator only reports it, a user recovers the cluster, and an old member
  * that returns is rejected. Meanwhile, the test manages a second cluster with `kubectl quorate`.

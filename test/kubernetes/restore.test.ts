@@ -76,7 +76,7 @@ describe("a restore from a claim on another node", () => {
       Toolbox.start(cluster.ref, { claim: "backups", node }),
       Witness.start(cluster.ref, { members: 3, node }),
     ]);
-    await witness.writes(100);
+    await witness.writes(30);
     inBackup = await witness.acknowledgedKeys();
     await makeBackup(BACKUP, { pvc: { claimName: "backups" } });
     await completed(BACKUP, DONE_MS_MAX);

@@ -1,3 +1,4 @@
+// @shares
 /**
  * Scales from 1 to 3, 5, 3 and 1 members under load: no step interrupts writes for more than five seconds, and no write is lost.
  */

@@ -1,3 +1,4 @@
+// @shares
 /** Disks: full, too small, kept or deleted with their cluster, and hibernation. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";

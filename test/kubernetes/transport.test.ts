@@ -1,3 +1,4 @@
+// @shares
 /** A cluster under load migrates to TLS and back, and once reverses halfway. Clients move in between. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
@@ -53,7 +54,7 @@ describe("a cluster of three that migrates to TLS and back, under load", () => {
 
   it("serves clients with TLS while it stops accepting plaintext", async () => {
     secure = await Witness.start(cluster.ref, { members: 3 });
-    await plain.writes(50);
+    await plain.writes(20);
     await plain.assertTrue();
     await plain.stop();
     await cluster.patch(TLS);

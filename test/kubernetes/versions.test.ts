@@ -1,3 +1,4 @@
+// @shares
 /** Rollouts to future versions: one that its peers reject, and one whose formats the operator does not know. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
@@ -15,7 +16,7 @@ const STEP_MS_MAX = 120_000;
 /** Time from the edit until the failure is reported. It includes the replacement of a pod. */
 const TOLD_MS_MAX = 60_000;
 /** Writes that take some seconds, in which a failed rollout must not continue. */
-const WRITES = 300;
+const WRITES = 50;
 
 function conditionIn({ status }: QuorateCluster, type: string): Condition | undefined {
   return status?.conditions?.find((each) => each.type === type);

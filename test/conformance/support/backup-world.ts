@@ -1,5 +1,5 @@
 /**
- * Everything that transfers need: three members with TLS and about 30 MiB of data, an S3 server, and directories for restores.
+ * Everything that transfers need: three members with TLS and some data, an S3 server, and directories for restores.
  */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -19,7 +19,6 @@ import {
   transfer,
 } from "./transfer.ts";
 
-export const VALUES = 480;
 const VALUE_BYTES = 64 * 1024;
 export const UID = "7d0f3a52-65d6-4a0c-9b0e-0f5b4a1c2d3e";
 
@@ -32,14 +31,15 @@ export class BackupWorld {
   readonly client: Client;
   readonly s3: ReturnType<typeof s3Arguments>;
 
-  static async open(): Promise<BackupWorld> {
+  /** Each value has 64 KiB. One of them is deleted again. */
+  static async open(values: number): Promise<BackupWorld> {
     const folder = mkdtempSync(join(tmpdir(), "backup-"));
     const server = await S3Server.start();
     const pki = new Pki(join(folder, "pki"));
     const cluster = await Cluster.start({ product: "quorate", members: 3, tls: pki });
     const world = new BackupWorld(folder, server, pki, cluster);
     const prng = new Prng(1);
-    for (let at = 0; at < VALUES; at++) {
+    for (let at = 0; at < values; at++) {
       const words = Uint32Array.from({ length: VALUE_BYTES / 4 }, () => prng.bits());
       const value = new Uint8Array(words.buffer);
       await world.client.kv.put(`key/${at}`, value);

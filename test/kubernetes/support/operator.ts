@@ -24,13 +24,11 @@ export async function installOperator(...values: string[]): Promise<void> {
   await createNamespace(OPERATOR_NAMESPACE);
   const set = [`image.repository=${repository}`, `image.tag=${tag}`, ...values];
   const flags = ["--namespace", OPERATOR_NAMESPACE, "--wait", "--timeout=120s"];
-  const { code, stderr } = await helm(
-    "upgrade",
-    "--install",
-    RELEASE,
-    chart,
-    ...flags,
-    ...set.map((value) => `--set=${value}`),
+  const words = ["upgrade", "--install", RELEASE, chart, ...flags];
+  // Helm rejects an upgrade during another one, and two test files can run at the same time.
+  const { code, stderr } = await run(
+    ["flock", chart, tool("helm"), ...words, ...set.map((value) => `--set=${value}`)],
+    { timeoutMs: 300_000 },
   );
   if (code !== 0) throw new Error(`helm: ${stderr}\n${await operatorLogs()}`);
 }

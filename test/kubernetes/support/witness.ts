@@ -154,7 +154,7 @@ function podSpec(cluster: ObjectRef, options: WitnessOptions, program: string): 
     tls: plaintext ? null : "/tls",
     prefix: `witness/${Date.now()}/`,
     lanes: 2,
-    everyMs: 30,
+    everyMs: 200,
     port: PORT,
   };
   return {

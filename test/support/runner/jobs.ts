@@ -10,6 +10,8 @@ export interface Job {
   readonly path: string;
   readonly env: Readonly<Record<string, string>>;
   readonly needs: readonly string[];
+  /** Whether the job changes neither the nodes of Kubernetes nor the operator's installation. */
+  readonly sharesNodes: boolean;
   /** See `suiteOf`. */
   readonly suite: string;
   readonly isLong: boolean;
@@ -26,6 +28,7 @@ const TAGS: Readonly<Record<string, RegExp>> = {
   needs: new RegExp(`^${NEED}(, ${NEED})*$`),
   always: /^$/,
   threads: /^$/,
+  shares: /^$/,
   parts: COUNT,
   long: COUNT,
   search: COUNT,
@@ -61,10 +64,12 @@ export function jobsOf(file: SourceFile): Job[] {
     new RegExp(`^import .*/support/${name}\\.ts";`, "m").test(text);
   const isQuick = isAmong(path, QUICK_FOLDERS) && !imports("runs");
   const turns = Number(tags.get("search") ?? (imports("(seed|runs)") ? 1 : 0));
+  const sharesNodes = tags.has("shares");
   const job = (env: Job["env"]): Job => {
     const isLong = "TEST_LONG" in env;
     const suite = suiteOf(path, { isAlways: tags.has("always"), isLong });
-    return { name: nameOf(path, env), path, env, needs, suite, isLong, isQuick, turns: 0 };
+    const name = nameOf(path, env);
+    return { name, path, env, needs, sharesNodes, suite, isLong, isQuick, turns: 0 };
   };
   return [
     ...(tags.has("parts") ? partsOf(tags.get("parts")) : [{}]).map((env) => ({

@@ -45,7 +45,7 @@ const HAS_NODES = `${HAS_ROOT} && command -v apt-get && [ -w /sys/fs/cgroup ]`;
 const PROBES: Readonly<Record<string, string>> = {
   /** Mounts and network namespaces. */
   root: HAS_ROOT,
-  /** The three-node cluster of test/support/cluster, which one file uses at a time. */
+  /** The three-node cluster of test/support/cluster. */
   kubernetes: HAS_NODES,
   /** Machines of test/support/cluster, which the file starts itself. */
   kubelets: HAS_NODES,

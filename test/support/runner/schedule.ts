@@ -7,6 +7,7 @@ import { PROGRAMS } from "./needs.ts";
 /** A job or a check, ready to run. */
 export interface Task extends Command {
   readonly needs: readonly string[];
+  readonly sharesNodes?: boolean;
   /** The expected duration. */
   readonly seconds: number;
   /** The test file. Null for a check. */
@@ -15,12 +16,12 @@ export interface Task extends Command {
 
 /** More slots than processors, since members often wait for each other. */
 const SLOTS = availableParallelism() + 2;
-/** The jobs that need nodes run one at a time, and take this many slots. */
+/** The jobs that need nodes take this many slots. A job that does not share the nodes takes all of them. */
 const NODE_SLOTS = 2;
 const SETUP_SECONDS = 3000;
 const KUBERNETES = "test/kubernetes/here";
 
-export function taskOf({ name, path, env, needs }: Job, seconds: number): Task {
+export function taskOf({ name, path, env, needs, sharesNodes }: Job, seconds: number): Task {
   const limit = Math.max(900, 4 * seconds);
   const options = [
     "--test-reporter=./test/support/runner/reporter.ts",
@@ -31,6 +32,7 @@ export function taskOf({ name, path, env, needs }: Job, seconds: number): Task {
     name,
     path,
     needs,
+    sharesNodes,
     seconds,
     words: [...prefix, process.execPath, "--test", ...options, path],
     env: {
@@ -89,7 +91,13 @@ export class Schedule {
     await this.runFrom(
       () => others.shift(),
       async () => {
-        await this.onKubernetes(kubernetes, () => kubernetes.shift());
+        const sharing = kubernetes.filter(({ sharesNodes }) => sharesNodes);
+        const alone = kubernetes.filter((task) => !sharing.includes(task));
+        await this.onKubernetes(
+          kubernetes,
+          () => alone.shift(),
+          () => sharing.shift(),
+        );
         await this.#work(() => kubelets.shift());
       },
     );
@@ -105,11 +113,18 @@ export class Schedule {
     await Promise.all(slots);
   }
 
-  /** Starts a cluster with the images that the files of `tasks` use, and runs what `next` returns in it. */
-  async onKubernetes(tasks: readonly Pick<Task, "path">[], next: Source): Promise<void> {
+  /** Starts a cluster with the images that the files of `tasks` use. Runs the jobs that share it, and then the others. */
+  async onKubernetes(
+    tasks: readonly Pick<Task, "path">[],
+    nextAlone: Source,
+    nextSharing: Source = () => undefined,
+  ): Promise<void> {
     if (tasks.length === 0 || this.#signal.aborted) return;
     const up = checkOf([KUBERNETES, "--up", ...tasks.map(({ path }) => path)].join(" "));
-    if (await this.#run({ ...up, name: `${KUBERNETES} --up` })) await this.#work(next);
+    if (await this.#run({ ...up, name: `${KUBERNETES} --up` })) {
+      await Promise.all(Array.from({ length: NODE_SLOTS }, () => this.#work(nextSharing)));
+      await this.#work(nextAlone);
+    }
     // This runs after an interruption too.
     this.#report(await execute(checkOf("test/support/cluster/down")));
   }
