@@ -7,7 +7,7 @@ interface NamedContainer {
   readonly args?: readonly string[];
 }
 
-export function containerOf(pod: object | undefined, name: string): NamedContainer | undefined {
+export function findContainer(pod: object | undefined, name: string): NamedContainer | undefined {
   const { spec } = (pod ?? {}) as { readonly spec?: { readonly containers?: unknown } };
   const containers: readonly NamedContainer[] = Array.isArray(spec?.containers)
     ? spec.containers

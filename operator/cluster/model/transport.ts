@@ -2,7 +2,7 @@
  * TLS, plaintext, or both: what a member accepts and dials, and the steps by which a running cluster changes from one to the
  * other. How a running member serves is read from its pod's command line.
  */
-import { containerOf } from "./containers.ts";
+import { findContainer } from "./containers.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";
 
 export type Scheme = "http" | "https";
@@ -87,7 +87,7 @@ export function transportOf(pod: object | undefined, container: string): Transpo
 
 /** The arguments of a container in a pod or a pod template; null if it is not found. */
 export function argumentsOf(pod: object | undefined, container: string): readonly string[] | null {
-  return containerOf(pod, container)?.args ?? null;
+  return findContainer(pod, container)?.args ?? null;
 }
 
 /** A pod, a member, or both. */

@@ -1,5 +1,5 @@
 /** The images of a restore's Jobs. Pure. */
-import { containerOf } from "../model/containers.ts";
+import { findContainer } from "../model/containers.ts";
 import { type Journal, templateSource } from "../model/journal.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { TRANSFER_CONTAINER } from "../model/transfer-pod.ts";
@@ -18,7 +18,7 @@ export function restoreImagesOf(
   journal: Journal,
   lacksOperatorImage = false,
 ): RestoreImages {
-  const given = containerOf(cluster.spec.jobTemplate, TRANSFER_CONTAINER)?.image;
+  const given = findContainer(cluster.spec.jobTemplate, TRANSFER_CONTAINER)?.image;
   if (typeof given === "string") return { image: given, programImage: given };
   const { spec, pinned } = templateSource(journal);
   const image = imageOf(spec, pinned);

@@ -3,7 +3,7 @@ import { versionInTag } from "../../../src/base/version.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
 import { wantedTag } from "./image-tag.ts";
-import { containerOf } from "../model/containers.ts";
+import { findContainer } from "../model/containers.ts";
 import { acceptSpec, refuseVersion } from "./spec-acceptance.ts";
 import { type ObservedState, specOf } from "../model/observed-state.ts";
 import type { Journal, PinnedSettings } from "../model/journal.ts";
@@ -108,7 +108,7 @@ function existingPod({
 function runningImage(
   observed: ObservedState,
 ): Pick<PinnedSettings, "repository" | "version"> | null {
-  const imageIn = (pod: object | undefined): unknown => containerOf(pod, CONTAINER)?.image;
+  const imageIn = (pod: object | undefined): unknown => findContainer(pod, CONTAINER)?.image;
   if (imageIn(observed.cluster.spec.podTemplate) !== undefined) return null;
   // An admission webhook may have added a digest.
   const found = /^([^@]+):(\d+\.\d+\.[^:/@]+)(?:@|$)/.exec(String(imageIn(existingPod(observed))));

@@ -6,7 +6,7 @@ import {
   releasesOf,
 } from "../../../src/base/releases.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";
-import { containerOf } from "../model/containers.ts";
+import { findContainer } from "../model/containers.ts";
 import { type Journal, type TemplateSource, templateSource } from "../model/journal.ts";
 import { CONTAINER } from "../model/names.ts";
 import { REMEDIES } from "../model/remedies.ts";
@@ -22,7 +22,7 @@ export interface Build {
 }
 
 export function buildOf({ spec, pinned }: TemplateSource): Build {
-  const image = containerOf(spec.podTemplate, CONTAINER)?.image;
+  const image = findContainer(spec.podTemplate, CONTAINER)?.image;
   return typeof image === "string"
     ? { image, version: null }
     : { image: imageOf(spec, pinned), version: pinned.version };
