@@ -58,6 +58,12 @@ describe("a cluster that lost two of its three disks, and a healthy one", () => 
       ]),
     );
     await cluster.untilCondition("Available", "False", STEP_MS_MAX);
+    // The operator asks the members itself, so it can know of the loss before the kubelets have reported their pods.
+    await cluster.until(
+      "the lost members count as not ready",
+      ({ status }) => (status?.readyReplicas ?? 0) <= 1,
+      STEP_MS_MAX,
+    );
   });
 
   it("are listed by kubectl quorate, in a line each", async () => {
