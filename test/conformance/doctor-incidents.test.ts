@@ -1,5 +1,6 @@
 // @needs root
 // @parts 3
+// @quiet
 /**
  * Scores `quorate ctl doctor` on incidents that are staged on real members. Its first finding must name the cause, and its remedy
  * must end the incident. The incidents are in support/incidents.

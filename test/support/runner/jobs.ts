@@ -12,6 +12,8 @@ export interface Job {
   readonly needs: readonly string[];
   /** Whether the job changes neither the nodes of Kubernetes nor the operator's installation. */
   readonly sharesNodes: boolean;
+  /** Whether the job waits until the nodes of Kubernetes are gone, because they would leave it too little CPU time. */
+  readonly avoidsNodes: boolean;
   /** See `suiteOf`. */
   readonly suite: string;
   readonly isLong: boolean;
@@ -29,6 +31,7 @@ const TAGS: Readonly<Record<string, RegExp>> = {
   always: /^$/,
   threads: /^$/,
   shares: /^$/,
+  quiet: /^$/,
   parts: COUNT,
   long: COUNT,
   search: COUNT,
@@ -64,12 +67,12 @@ export function jobsOf(file: SourceFile): Job[] {
     new RegExp(`^import .*/support/${name}\\.ts";`, "m").test(text);
   const isQuick = isAmong(path, QUICK_FOLDERS) && !imports("runs");
   const turns = Number(tags.get("search") ?? (imports("(seed|runs)") ? 1 : 0));
-  const sharesNodes = tags.has("shares");
+  const nodes = { sharesNodes: tags.has("shares"), avoidsNodes: tags.has("quiet") };
   const job = (env: Job["env"]): Job => {
     const isLong = "TEST_LONG" in env;
     const suite = suiteOf(path, { isAlways: tags.has("always"), isLong });
     const name = nameOf(path, env);
-    return { name, path, env, needs, sharesNodes, suite, isLong, isQuick, turns: 0 };
+    return { name, path, env, needs, ...nodes, suite, isLong, isQuick, turns: 0 };
   };
   return [
     ...(tags.has("parts") ? partsOf(tags.get("parts")) : [{}]).map((env) => ({

@@ -8,6 +8,7 @@ import { PROGRAMS } from "./needs.ts";
 export interface Task extends Command {
   readonly needs: readonly string[];
   readonly sharesNodes?: boolean;
+  readonly avoidsNodes?: boolean;
   /** The expected duration. */
   readonly seconds: number;
   /** The test file. Null for a check. */
@@ -21,7 +22,8 @@ const NODE_SLOTS = 2;
 const SETUP_SECONDS = 3000;
 const KUBERNETES = "test/kubernetes/here";
 
-export function taskOf({ name, path, env, needs, sharesNodes }: Job, seconds: number): Task {
+export function taskOf(job: Job, seconds: number): Task {
+  const { name, path, env, needs, sharesNodes, avoidsNodes } = job;
   const limit = Math.max(900, 4 * seconds);
   const options = [
     "--test-reporter=./test/support/runner/reporter.ts",
@@ -33,6 +35,7 @@ export function taskOf({ name, path, env, needs, sharesNodes }: Job, seconds: nu
     path,
     needs,
     sharesNodes,
+    avoidsNodes,
     seconds,
     words: [...prefix, process.execPath, "--test", ...options, path],
     env: {
@@ -88,19 +91,22 @@ export class Schedule {
       tasks.toSorted((a, b) => b.seconds - a.seconds),
       ({ needs }) => ["kubernetes", "kubelets"].find((need) => needs.includes(need)) ?? "others",
     );
-    await this.runFrom(
-      () => others.shift(),
-      async () => {
-        const sharing = kubernetes.filter(({ sharesNodes }) => sharesNodes);
-        const alone = kubernetes.filter((task) => !sharing.includes(task));
-        await this.onKubernetes(
-          kubernetes,
-          () => alone.shift(),
-          () => sharing.shift(),
-        );
-        await this.#work(() => kubelets.shift());
-      },
-    );
+    let hasNodes = kubernetes.length + kubelets.length > 0;
+    const next = (): Task | undefined => {
+      const at = others.findIndex(({ avoidsNodes }) => !(hasNodes && avoidsNodes));
+      return at < 0 ? undefined : others.splice(at, 1)[0];
+    };
+    await this.runFrom(next, async () => {
+      const sharing = kubernetes.filter(({ sharesNodes }) => sharesNodes);
+      const alone = kubernetes.filter((task) => !sharing.includes(task));
+      await this.onKubernetes(
+        kubernetes,
+        () => alone.shift(),
+        () => sharing.shift(),
+      );
+      await this.#work(() => kubelets.shift());
+      hasNodes = false;
+    });
   }
 
   /** Fills the slots from `next`, while `onNodes` runs the jobs that need the machine's only set of nodes. */
