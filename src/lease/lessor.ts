@@ -20,6 +20,8 @@ export const NO_LEASE = 0n;
 export const LEASE_TTL_MAX = 9_000_000_000;
 /** A lease that has more time left than this is checkpointed after each interval. */
 export const CHECKPOINT_INTERVAL_MS: number = 5 * 60_000;
+/** A new leader writes its first checkpoints sooner. Otherwise no long lease would end while leadership keeps moving. */
+export const FIRST_CHECKPOINT_MS: number = 30_000;
 const CHECKPOINTS_A_BATCH = 1_000;
 const SCAN_INTERVAL_MS = 500;
 const EXPIRED_A_SCAN = 500;
@@ -312,7 +314,7 @@ export class Lessor {
     if (leases.length > SPREAD_LEASES) spread(deadlines, order);
     const entries = leases.map((lease) => lease.expiry);
     this.#expiries.fill(entries, deadlines, order);
-    for (const lease of leases) this.#scheduleCheckpoint(lease, nowMs);
+    for (const lease of leases) this.#scheduleCheckpoint(lease, nowMs, FIRST_CHECKPOINT_MS);
   }
 
   /**
@@ -431,8 +433,8 @@ export class Lessor {
     this.#scheduleCheckpoint(lease, nowMs);
   }
 
-  #scheduleCheckpoint(lease: Lease, nowMs: number): void {
-    const at = nowMs + CHECKPOINT_INTERVAL_MS;
+  #scheduleCheckpoint(lease: Lease, nowMs: number, afterMs: number = CHECKPOINT_INTERVAL_MS): void {
+    const at = nowMs + afterMs;
     if (this.#deadlineOf(lease) > at) {
       lease.checkpoint ??= heapEntry(lease);
       this.#checkpoints.set(lease.checkpoint, at);

@@ -274,6 +274,18 @@ describe("Lessor, on the leader,", () => {
     );
   });
 
+  it("ends a long lease although the leader changes every minute", () => {
+    const { lessor } = setup();
+    lessor.grant(1n, 200, 0);
+    let now = 0;
+    for (; lessor.expired(now).length === 0; now += 1_000) {
+      assert.ok(now < 600_000, "the lease has not ended");
+      if (now % 60_000 === 0) lessor.promote(now, ELECTION_MS);
+      for (const due of lessor.dueCheckpoints(now)) lessor.checkpoint(due, now);
+    }
+    assert.ok(now >= 200_000, "never early");
+  });
+
   it("clears a checkpoint before a renewal, so that a change of leader does not shorten the renewal", () => {
     const { lessor } = leader();
     lessor.grant(1n, 1_000, 0);
