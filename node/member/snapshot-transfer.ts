@@ -231,6 +231,13 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#catchingUp.set(to, { index: message.mark.index, heardAtMs: began });
     try {
       const sealed = await machine.buffer.sealedView();
+      let disconnect = (): void => {};
+      const connect = (): ReturnType<PeerCalls["dialForSnapshot"]> => {
+        const client = peers.dialForSnapshot(to);
+        disconnect();
+        disconnect = () => client.close();
+        return client;
+      };
       try {
         const header = snapshotHeader({
           handshake: makeHandshake(identity, to),
@@ -241,11 +248,12 @@ export class SnapshotTransfer implements SnapshotTarget {
           isFormatSettled: this.#context.storeFormat.isSettled,
         });
         logger.info({ peer: to, index: sealed.appliedIndex }, "sending snapshot to peer");
-        const size = await sendSnapshot(() => peers.clientOf(to), header, sealed.view, signal);
+        const size = await sendSnapshot(connect, header, sealed.view, signal);
         logger.info({ peer: to, index: sealed.appliedIndex, size }, "sent snapshot to peer");
         stats.snapshots.observe((performance.now() - began) / 1000);
         onEnd(performance.now(), true, size);
       } finally {
+        disconnect();
         await sealed.view.close();
       }
     } catch (error) {

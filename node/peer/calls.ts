@@ -116,16 +116,25 @@ export class PeerCalls {
    * connects again: grpc-js would try an address that no longer answers for as long as the kernel does, two minutes.
    */
   clientOf(peer: MemberId): Client {
-    const member = this.#member(peer);
-    if (member === null) throw toError(API_ERRORS.noLeader);
     const route = this.#routeTo(peer);
-    const url = route?.url ?? member.peerUrls[0] ?? "";
+    const url = this.#urlOf(peer);
     const known = this.#clients.get(peer);
     if (known?.url === url && known.route === route) return known.client;
     known?.client.close();
     const client = this.#dial([url]);
     this.#clients.set(peer, { client, url, route });
     return client;
+  }
+
+  /** A connection of its own keeps a snapshot from delaying other calls. The caller closes the client. */
+  dialForSnapshot(peer: MemberId): Client {
+    return this.#dial([this.#urlOf(peer)], "snapshot");
+  }
+
+  #urlOf(peer: MemberId): string {
+    const member = this.#member(peer);
+    if (member === null) throw toError(API_ERRORS.noLeader);
+    return this.#routeTo(peer)?.url ?? member.peerUrls[0] ?? "";
   }
 
   /** Closes the clients of URLs that their members no longer have. Their current calls still complete. */

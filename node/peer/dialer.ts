@@ -14,9 +14,9 @@ import { grpcJs } from "./grpc-js.ts";
 
 /**
  * Creates a client for the first of a member's peer URLs. It drops a connection that is silent for four seconds. A client for a
- * transfer that cannot be resumed does not: the transfer has a deadline of its own.
+ * snapshot waits longer. One for a transfer that cannot be resumed never gives up: the transfer has a deadline of its own.
  */
-export type PeerDialer = (peerUrls: readonly string[], use?: "calls" | "transfer") => Client;
+export type PeerDialer = (peerUrls: readonly string[], use?: keyof typeof KEEPALIVES) => Client;
 
 /**
  * Connects to the first of a member's peer URLs, for HTTP/2. The TLS handshake is complete when this resolves. Once the name is
@@ -41,10 +41,12 @@ const PEER_CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.enable_retries": 0,
 };
 
-const KEEPALIVE_OPTIONS: Readonly<Record<string, number>> = {
-  "grpc.keepalive_time_ms": 2_000,
-  "grpc.keepalive_timeout_ms": 2_000,
-};
+const KEEPALIVES = {
+  calls: { "grpc.keepalive_time_ms": 2_000, "grpc.keepalive_timeout_ms": 2_000 },
+  /** A ping waits behind up to 4 MiB of the snapshot, which take eight seconds at 500 kB/s. */
+  snapshot: { "grpc.keepalive_time_ms": 2_000, "grpc.keepalive_timeout_ms": 15_000 },
+  transfer: {},
+} as const;
 
 /** Whether there is at least one URL, and each has a host and a port, as etcd requires. */
 export function arePeerUrls(urls: readonly string[]): boolean {
@@ -71,7 +73,7 @@ export function peerDialer(tls: Credentials, locate: Locate = addressesOf): Peer
     const channel = isSecure(url)
       ? peerChannel(tls, url.hostname)
       : grpc.credentials.createInsecure();
-    const keepalive = use === "calls" ? KEEPALIVE_OPTIONS : {};
+    const keepalive = KEEPALIVES[use];
     const route = { ...optionsFor(url.hostname, portOf(url)), [LOCATE]: locate };
     return new grpc.Client(target, channel, { ...route, ...PEER_CHANNEL_OPTIONS, ...keepalive });
   };

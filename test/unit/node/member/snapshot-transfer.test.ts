@@ -22,7 +22,7 @@ it("the log keeps the entry at which Raft continues after a snapshot, although t
     logger: silentLogger,
     stats: new MemberStats(),
     machine: { buffer: { sealedView: async () => sealed } },
-    peers: { clientOf: () => ({ makeBidiStreamRequest: () => silent }) },
+    peers: { dialForSnapshot: () => ({ makeBidiStreamRequest: () => silent, close: () => {} }) },
     storeFormat: { isSettled: false },
     links: { activeSinceMs: () => 0 },
     loop: { onSnapshotEnded: () => {} },
