@@ -1,17 +1,23 @@
 /**
- * Decides which peers this member exchanges Raft messages with, and whose vote is suspended. Each handshake has the sender's
- * standing, and what the sender has seen of the receiver, so both sides reach the same verdict. `DESIGN.md` explains the rules.
+ * Keeps track of the peers with which this member exchanges Raft messages, and of whose vote is suspended. Each handshake has the
+ * sender's standing, and what the sender has seen of the receiver, so both sides reach the same verdict. `admission-rules.ts`
+ * decides what follows for this member.
  */
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
 import type { Contradiction } from "../../src/raft/contradiction.ts";
-import { majority } from "../../src/raft/quorum.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
 import { type Evidence, SUSPENSION_PROTOCOL } from "../peer/handshake.ts";
+import {
+  type AdmissionEffect,
+  type AdmissionInput,
+  type AdmissionState,
+  hasMetPeers,
+  stepAdmission,
+} from "./admission-rules.ts";
 import { duplicate, hasForgotten, isAccused, judge, runIdOf, type Verdict } from "./forgotten.ts";
-import { hasReplaced } from "./history.ts";
 import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
 import { OwnStanding, type StandingContext } from "./own-standing.ts";
 import { type Recalled, Recollection, type RecollectionContext } from "./recollection.ts";
@@ -30,11 +36,7 @@ export class Admission {
   readonly #own: OwnStanding;
   readonly #peers = new Map<bigint, KnownPeer>();
   #isBlank: boolean;
-  #hasMetPeers = false;
-  /** Too many voters have another history. It ends when they no longer do. */
-  #isOutnumbered = false;
-  /** A leader has sent an entry that differs from a committed one here. It lasts until the process ends. */
-  #isOverruled = false;
+  #state: AdmissionState = { kind: "meetingPeers" };
   #startedAtMs: number | null = null;
 
   constructor(
@@ -54,7 +56,7 @@ export class Admission {
 
   /** While this is false, the member sends and receives no Raft messages. */
   get isAdmitted(): boolean {
-    return this.#hasMetPeers && !this.isKeptOut && !this.#recollection.isSuspensionUnsaved;
+    return this.#state.kind === "admitted" && !this.#recollection.isSuspensionUnsaved;
   }
 
   get isSuspended(): boolean {
@@ -62,7 +64,7 @@ export class Admission {
   }
 
   get isKeptOut(): boolean {
-    return this.#isOutnumbered || this.#isOverruled;
+    return this.#state.kind === "keptOut";
   }
 
   /** Why this member must not hand out its data, to clients or to peers; null if it may. */
@@ -149,15 +151,11 @@ export class Admission {
     if (peer.stream === stream) peer.stream = null;
   }
 
-  /** Called when Raft has dropped a message of the peer. It finds what the handshakes were too early or too vague to show. */
+  /** Called when Raft has dropped a message of the peer. */
   onContradiction(peer: MemberId, contradiction: Contradiction): void {
-    if (contradiction === "lostEntries") this.#suspend(null);
-    else if (contradiction === "impossible")
+    if (contradiction !== "impossible") this.#step({ kind: "contradiction", found: contradiction });
+    else
       this.#context.logger.warn({ peer }, "dropped a message that contradicts this member's log");
-    else if (!this.#isOverruled) {
-      this.#isOverruled = true;
-      this.#reportKeptOut();
-    }
   }
 
   /** Called once the links are open. */
@@ -208,7 +206,7 @@ export class Admission {
 
   #standing(): Standing {
     this.#updateOwn();
-    return this.#own.describe(this.#hasMetPeers && !this.isKeptOut);
+    return this.#own.describe(this.#state.kind === "admitted");
   }
 
   /** Null for a peer of a release that reports no standing. */
@@ -218,18 +216,32 @@ export class Admission {
     return judge({ standing: this.#standing(), seen: sighting }, { standing, seen });
   }
 
-  /**
-   * Once the member has served, a suspension would only cost the quorum, unless the peer has entries that can still be saved. A
-   * sole voter has no other voter to catch up with.
-   */
+  #step(input: AdmissionInput): void {
+    const { state, effects } = stepAdmission(this.#state, input);
+    this.#state = state;
+    for (const effect of effects) this.#carryOut(effect);
+  }
+
+  #carryOut(effect: AdmissionEffect): void {
+    const { links, logger } = this.#context;
+    switch (effect.kind) {
+      case "announce":
+        return links.announce();
+      case "reportKeptOut":
+        return logger.error({ reason: OTHER_HISTORY }, "this member is kept out of the cluster");
+      case "suspend":
+        return this.#suspend(effect.seen);
+      case "settle":
+        return this.#recollection.settle(effect.runId);
+    }
+  }
+
   #onAccusation(theirs: Handshake, seen: Sighting, { kinship }: Verdict): void {
     const own = this.#standing();
-    const voters = [...own.voters, ...votersOf(theirs, own)];
-    const isSoleVoter = voters.every((id) => id === this.#context.identity.memberId);
-    const canSave = kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
-    const isPast = this.#own.hasServed && !canSave && !this.#peer(theirs.from).knowsThisRun;
-    if (isPast || (isSoleVoter && !this.isSuspended)) this.#recollection.settle(seen.runId);
-    else this.#suspend(seen);
+    const self = this.#context.identity.memberId;
+    const { knowsThisRun } = this.#peer(theirs.from);
+    const { hasServed } = this.#own;
+    this.#step({ kind: "accusation", own, theirs, seen, kinship, self, hasServed, knowsThisRun });
   }
 
   #suspend(seen: Sighting | null): void {
@@ -240,34 +252,12 @@ export class Admission {
     const peer = this.#peer(theirs.from);
     if (verdict?.areApart !== true && peer.apart === null) return;
     peer.apart = verdict?.areApart === true ? theirs : null;
-    const own = this.#standing();
-    const side = own.voters.filter((id) => !this.isApart(id));
-    const isUsurper = [...this.#peers.values()].some(
-      ({ apart }) => apart !== null && this.#mustYield(apart, own, side),
-    );
-    const hasMajority = own.voters.length === 0 || side.length >= majority(own.voters.length);
-    const wasKeptOut = this.isKeptOut;
-    this.#isOutnumbered = isUsurper || !hasMajority;
-    // Its own quorum would go on, also after a restart.
-    if (isUsurper && hasMajority) this.#suspend(null);
-    if (this.isKeptOut && !wasKeptOut) this.#reportKeptOut();
-  }
-
-  /** An older disk also has an older membership, whose majority may be a minority of the real cluster. */
-  #mustYield(theirs: Handshake, own: Standing, side: readonly bigint[]): boolean {
-    const { from, standing, sighting } = theirs;
-    const { members } = this.#context.machine;
-    if (standing === null || sighting === null || members.isRemoved(from)) return false;
-    if (!hasForgotten(own, sighting) && !hasReplaced(own, standing, sighting)) return false;
-    // The peer still lists the voters that this side has removed. They may be alive on its side, but then it gets a leader.
-    const isOnSide = (id: bigint): boolean =>
-      side.includes(id) || (members.isRemoved(id) && !standing.hasLeader);
-    const voters = votersOf(theirs, own);
-    return voters.filter(isOnSide).length < majority(voters.length);
-  }
-
-  #reportKeptOut(): void {
-    this.#context.logger.error({ reason: OTHER_HISTORY }, "this member is kept out of the cluster");
+    this.#step({
+      kind: "histories",
+      own: this.#standing(),
+      apart: [...this.#peers.values()].flatMap(({ apart }) => apart ?? []),
+      isRemoved: (id) => this.#context.machine.members.isRemoved(id),
+    });
   }
 
   #checkContested(peer: KnownPeer, { sighting, running }: Handshake): void {
@@ -317,16 +307,14 @@ export class Admission {
     this.#recollection.note(from, { run, runId: runIdOf(standing), term, index });
   }
 
-  /** A peer that knows nothing must not form a quorum with this member before one that knows better has answered. */
   #maybeAdmit(): void {
-    if (this.#hasMetPeers || this.#startedAtMs === null) return;
+    if (hasMetPeers(this.#state) || this.#startedAtMs === null) return;
     if ([...this.#peers.values()].some(({ contested }) => contested !== null)) return;
     const { config, links } = this.#context;
     const peers = links.all().map(({ peer }) => this.#peer(peer));
     const isLate = performance.now() - this.#startedAtMs >= config.electionMs;
     if (!isLate && peers.some(({ isTried, asked }) => !isTried || asked === "pending")) return;
-    this.#hasMetPeers = true;
-    links.announce();
+    this.#step({ kind: "peersMet" });
   }
 
   /** A peer of an earlier release has no sightings, but its member list has the client URLs of each member that has run. */
@@ -345,10 +333,4 @@ export class Admission {
       this.#maybeAdmit();
     });
   }
-}
-
-/** An earlier release does not report its voters, but is one of them. */
-function votersOf({ from, standing }: Handshake, own: Standing): readonly bigint[] {
-  const voters = standing?.voters ?? [];
-  return voters.length > 0 ? voters : [...new Set([...own.voters, from])];
 }
