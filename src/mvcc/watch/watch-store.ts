@@ -185,21 +185,48 @@ export class WatchStore {
   create(stream: WatchStream, request: WatchRequest): WatchCreateOutcome {
     assert(!stream.closed, "a closed stream creates no watcher");
     if (request.startRevision < 0) return { kind: "compacted" };
-    const { rangeEnd, startRevision } = request;
+    const { rangeEnd } = request;
     const isRange = rangeEnd !== "" && rangeEnd !== "\0";
     if (isRange && lowestIfEmpty(request.key) >= rangeEnd) return { kind: "emptyRange" };
     if (request.watchId !== 0 && stream.watchers.has(request.watchId)) {
       return { kind: "duplicateId" };
     }
     const watchId = request.watchId === 0 ? stream.pickId() : request.watchId;
-    const watcher = new Watcher(stream, watchId, request);
-    stream.watchers.set(watchId, watcher);
+    this.#deliver(stream, "created", watchId, NO_EVENTS);
+    this.#add(new Watcher(stream, watchId, request));
+    return { kind: "created", watchId };
+  }
+
+  /**
+   * Delivers all pending events, and returns the requests with which `adopt` continues the watchers on another member. The caller
+   * then closes the stream.
+   */
+  handOver(stream: WatchStream): WatchRequest[] {
+    this.#flushAll();
+    return Array.from(stream.watchers.values(), (watcher) =>
+      watcher.requestFrom(Math.max(watcher.minRevision, watcher.synced ? this.#revision + 1 : 0)),
+    );
+  }
+
+  /** Continues the watchers of `handOver` on a new stream. Their client already knows them, so it gets no "created". */
+  adopt(stream: WatchStream, requests: readonly WatchRequest[], nextId: number): void {
+    stream.nextId = nextId;
+    for (const request of requests) {
+      const watcher = new Watcher(stream, request.watchId, request);
+      // The client has not asked for the revision in the request. It has received everything before that one.
+      watcher.resumeRevision = 0;
+      watcher.progressRevision--;
+      this.#add(watcher);
+    }
+  }
+
+  #add(watcher: Watcher): void {
+    const { stream, startRevision } = watcher;
+    stream.watchers.set(watcher.id, watcher);
     this.#watchers++;
     if (watcher.progressNotify) stream.notifiedCount++;
-    this.#deliver(watcher.stream, "created", watchId, NO_EVENTS);
     if (startRevision === 0 || startRevision > this.#revision) this.#join(watcher);
     else this.#catchUp.add(watcher);
-    return { kind: "created", watchId };
   }
 
   /** Ends a watcher and delivers "canceled" as its last response. Returns false if there is no such watcher. */
@@ -394,7 +421,7 @@ export class WatchStore {
   }
 
   #hasAll(watcher: Watcher): boolean {
-    return watcher.synced && watcher.startRevision <= this.#revision;
+    return watcher.synced && watcher.progressRevision <= this.#revision;
   }
 
   #feed(set: WatcherSet, event: WatchEvent): void {

@@ -97,6 +97,8 @@ export class Watcher {
   fallsBehind = false;
   /** A client that resumes it begins at this revision or later, and gets no event twice. 0 if that is not certain. */
   resumeRevision: number;
+  /** It gets progress notifications from this revision on. */
+  progressRevision: number;
   /** Whether it got no events since the last progress notification was due. */
   idle = false;
 
@@ -110,11 +112,28 @@ export class Watcher {
     this.startRevision = request.startRevision;
     this.minRevision = request.startRevision;
     this.resumeRevision = request.startRevision;
+    this.progressRevision = request.startRevision;
     this.progressNotify = request.progressNotify;
     this.prevKv = request.prevKv;
     this.noPut = request.noPut;
     this.noDelete = request.noDelete;
     this.fragment = request.fragment;
+  }
+
+  requestFrom(startRevision: number): WatchRequest {
+    const { id: watchId, key, progressNotify, prevKv, noPut, noDelete, fragment } = this;
+    const rangeEnd = (this.end ?? "\0") as Key;
+    return {
+      key,
+      rangeEnd,
+      startRevision,
+      watchId,
+      progressNotify,
+      prevKv,
+      noPut,
+      noDelete,
+      fragment,
+    };
   }
 }
 
@@ -130,7 +149,8 @@ export class WatchStream {
   /** Number of watchers with progress notifications, and the monotonic time of the next ones. */
   notifiedCount = 0;
   nextNotifyMs: number = Infinity;
-  #nextId = 0;
+  /** Where `pickId` continues. */
+  nextId = 0;
 
   constructor(sink: WatchSink) {
     this.sink = sink;
@@ -138,8 +158,8 @@ export class WatchStream {
 
   /** The next free id. Ids chosen here are never reused. */
   pickId(): number {
-    while (this.watchers.has(this.#nextId)) this.#nextId++;
-    return this.#nextId++;
+    while (this.watchers.has(this.nextId)) this.nextId++;
+    return this.nextId++;
   }
 }
 
