@@ -5,7 +5,7 @@ import { defaultLimits } from "../src/grpc/limits.ts";
 import { dropGatherBuffers } from "../src/grpc/receive/message-reader.ts";
 import { dropFreeBuffers } from "../src/base/buffer-pool.ts";
 import { dropFreeSegments } from "../src/grpc/send/output.ts";
-import type { HttpHandler, Limits } from "../src/grpc/service.ts";
+import type { HttpHandler, Limits, Router } from "../src/grpc/service.ts";
 import { NO_MEMBER } from "../src/raft/types.ts";
 import { AssertionError } from "../src/base/assert.ts";
 import { Boot, type BootOptions, type BootStart } from "./boot/boot.ts";
@@ -195,7 +195,6 @@ async function startServing(
 ): Promise<(graceful: boolean) => Promise<void>> {
   const { config, logger } = options;
   const { member, tls, probes } = parts;
-  const peers = buildPeerServer(options, member);
   const watchdog = new StreamWatchdog();
   const slow = new SlowRequests({
     logger,
@@ -207,11 +206,15 @@ async function startServing(
   const stalls = new Stalls(member);
   const diagnostics = await openDiagnostics(member);
   const served = { ...parts, options, stalls, watchdog, slow, health, diagnostics };
-  const { clients, plain, http, observer } = buildListeners(served, async (calls, server) => {
-    // Loaded at the first scrape, to keep the start short.
-    const { buildMetrics } = await import("./metrics/build.ts");
-    return buildMetrics({ member, calls, clients: server, tls, slow });
-  });
+  const { clients, plain, http, observer, router } = buildListeners(
+    served,
+    async (calls, server) => {
+      // Loaded at the first scrape, to keep the start short.
+      const { buildMetrics } = await import("./metrics/build.ts");
+      return buildMetrics({ member, calls, clients: server, tls, slow });
+    },
+  );
+  const peers = buildPeerServer(options, member, router);
   member.recorder.attach({
     clients,
     calls: observer,
@@ -226,31 +229,28 @@ async function startServing(
   await listenAll(peers, "listen-peer-urls", config.listenPeerUrls, tls.peer, config);
   await member.integrity.checkAtStart();
   member.start(clients);
-  await listenAll(clients, "listen-client-urls", config.listenClientUrls, tls.client, config);
-  await listenAll(
-    plain,
-    "listen-client-http-urls",
-    config.listenClientHttpUrls,
-    tls.client,
-    config,
-  );
+  const { listenClientUrls, listenClientHttpUrls } = config;
+  await listenAll(clients, "listen-client-urls", listenClientUrls, tls.client, config);
+  await listenAll(plain, "listen-client-http-urls", listenClientHttpUrls, tls.client, config);
   probes.use(http);
   const poll = setInterval(() => {
-    watchdog.poll(member.leader() !== NO_MEMBER);
+    watchdog.poll(member.leader() !== NO_MEMBER || member.states.standIn !== null);
     slow.tick();
     stalls.poll();
   }, config.electionMs);
   const reclaiming = reclaimMemory(member);
-  announceWhenReady(options, member, health);
+  void announceWhenReady(options, member, health);
   return async (graceful) => {
     clearInterval(poll);
     clearInterval(reclaiming);
     diagnostics.profiles?.close();
+    member.states.onStopping();
     if (graceful) {
       await member.version.onStopping();
       await transferLeadershipAway(member);
     }
-    await Promise.all([clients.drain(graceful ? DRAIN_MS : 0), plain.close()]);
+    const drainMs = graceful ? DRAIN_MS : 0;
+    await Promise.all([clients.drain(drainMs), member.forwarder.drain(drainMs), plain.close()]);
     parts.status.freeze("the process ends");
     probes.use(null);
     await Promise.all([member.stop(), diagnostics.spans?.close()]);
@@ -258,9 +258,9 @@ async function startServing(
   };
 }
 
-function buildPeerServer(options: ServeOptions, member: Member): GrpcServer {
+function buildPeerServer(options: ServeOptions, member: Member, clients: Router): GrpcServer {
   return new GrpcServer({
-    router: buildPeerRouter(member, member.snapshots.inbox, member.integrity),
+    router: buildPeerRouter(member, member.snapshots.inbox, member.integrity, clients),
     http: null,
     limits: {
       ...defaultLimits,
@@ -280,6 +280,7 @@ interface ClientListeners {
   /** Health checks and metrics, without the HTTP API and profiles. */
   readonly http: HttpHandler;
   readonly observer: CallStats;
+  readonly router: Router;
 }
 
 /**
@@ -351,7 +352,7 @@ function buildListeners(
     onDisconnected,
   };
   const plain = new GrpcServer({ ...alone, streams, manyClients: true });
-  return { clients, plain, http, observer: calls };
+  return { clients, plain, http, observer: calls, router };
 }
 
 function warnOfFewDescriptors({ config, logger }: ServeOptions): void {
@@ -405,22 +406,18 @@ function reclaimMemory(member: Member): NodeJS.Timeout | undefined {
   return setInterval(() => reclaimer.tick(), RECLAIMER_TICK_MS);
 }
 
-/** As in etcd, the member is ready after its first linearizable read. */
-function announceWhenReady(options: ServeOptions, member: Member, health: HealthService): void {
+async function announceWhenReady(
+  options: ServeOptions,
+  member: Member,
+  health: HealthService,
+): Promise<void> {
   const { logger, onReady } = options;
-  member.loop.linearize({
-    onReadable: () => {
-      logger.info(
-        { urls: member.config.listenClientUrls.map(toPlainUrl) },
-        "ready to serve client requests",
-      );
-      member.restartGate.onLinearized();
-      health.setServing();
-      notifyReady(logger);
-      onReady?.();
-    },
-    onReadFailure: (failure) => {
-      if (failure !== "stopped") announceWhenReady(options, member, health);
-    },
-  });
+  await member.states.firstRead;
+  logger.info(
+    { urls: member.config.listenClientUrls.map(toPlainUrl) },
+    "ready to serve client requests",
+  );
+  health.setServing();
+  notifyReady(logger);
+  onReady?.();
 }

@@ -68,7 +68,7 @@ const MEMBER = {
   ),
   "pre-vote": free(boolean(true, "ask whether an election can be won before it is called"), "preVote"),
   "avoid-when-impaired": free(
-    boolean(true, "give up leadership, readiness, and clients while this member is much slower than its peers"),
+    boolean(true, "give up leadership and readiness, and pass clients on, while this member is much slower than its peers"),
     "avoidImpaired",
   ),
   "strict-reconfig-check": owned(boolean(true, "refuse membership changes that would cost the quorum"), "strictReconfigCheck"),

@@ -1,11 +1,12 @@
 /**
- * Measures how long this member makes requests wait, exchanges that with its peers, and transfers leadership away from an
- * impaired leader. Readiness, metrics, and the redirection of clients all read `impairment`. Older members send no reports, and
- * so never count as healthy peers.
+ * Measures how long this member makes requests wait, exchanges that with its peers, and transfers leadership away from a
+ * leader that is impaired, distant, or stalled. The member's state follows from these verdicts. Members of 0.1.0 send no reports,
+ * and so never count as healthy peers.
  */
 import { Peer } from "../../src/api/gen/methods.ts";
 import { encodePeerMessages, type HealthReport, peerMessages } from "../../src/api/gen/peer.ts";
 import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
+import { MEMBER_STATES, type MemberState, toMemberState } from "../../src/api/member-states.ts";
 import { majority } from "../../src/raft/quorum.ts";
 import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
@@ -54,11 +55,14 @@ const UNHEARD_LEADER: PeerHealth = {
 interface Heard extends PeerHealth {
   readonly report: HealthReport;
   readonly atMs: number;
+  /** When a report last echoed a newer one of this member. However late the link is, that happens while it works both ways. */
+  readonly answeredAtMs: number;
 }
 
 export class HealthMonitor {
   readonly #context: HealthContext;
   readonly #judge: ImpairmentJudge;
+  readonly #distance: ImpairmentJudge;
   readonly #reads: ReadProbe;
   readonly #load: LinkLoad;
   readonly #intervalMs: number;
@@ -68,6 +72,10 @@ export class HealthMonitor {
   /** This member's delays during the last election timeout. Peers get the longest, so that equal faults look equal. */
   #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
   #impairment: Impairment | null = null;
+  #isCutOff = false;
+  #isDistant = false;
+  #isOutrun = false;
+  #reportedState: MemberState | null = null;
   readonly #reportedAtMs = new Map<MemberId, number>();
   #trafficAtMs = NEVER;
   #transferAtMs = 0;
@@ -76,6 +84,7 @@ export class HealthMonitor {
     const { electionMs, heartbeatMs } = context.config;
     this.#context = context;
     this.#judge = new ImpairmentJudge(electionMs);
+    this.#distance = new ImpairmentJudge(electionMs, "distance");
     this.#load = new LinkLoad(electionMs);
     this.#reads = new ReadProbe(context.dataDir.identityPath);
     this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
@@ -96,6 +105,50 @@ export class HealthMonitor {
     return this.#impairment !== null && delays[this.#impairment] > this.#context.config.electionMs;
   }
 
+  /** Whether the member is impaired, and too few peers answer it for a quorum. */
+  get isCutOff(): boolean {
+    return this.#isCutOff;
+  }
+
+  /** Whether the member is healthy, but a peer would be a clearly better leader. */
+  get isDistant(): boolean {
+    return this.#isDistant;
+  }
+
+  /** Whether the member is too slow to lead. */
+  get isSick(): boolean {
+    return this.#impairment !== null || this.#isOutrun;
+  }
+
+  get wantsSuccessor(): boolean {
+    return this.isSick || this.#isDistant;
+  }
+
+  isAnswering(peer: MemberId): boolean {
+    const { answeredAtMs = NEVER } = this.#heard.get(peer) ?? {};
+    return performance.now() - answeredAtMs < this.#context.config.electionMs;
+  }
+
+  /** The state in the peer's report; null if it has sent none lately. 0.2.0 reports only whether it is impaired. */
+  stateOf(peer: MemberId): MemberState | null {
+    const heard = this.#heard.get(peer);
+    if (heard === undefined || performance.now() - heard.atMs > this.#context.config.electionMs)
+      return null;
+    const { state, isImpaired, leader } = heard.report;
+    if (state === "" && leader === NO_MEMBER) return "leaderless";
+    return toMemberState(state) ?? (state === "" && !isImpaired ? "serving" : "slow");
+  }
+
+  takesCalls(peer: MemberId): boolean {
+    return (this.#heard.get(peer)?.report.state ?? "") !== "";
+  }
+
+  /** How long a call takes to the peer and on to its leader, and back. */
+  detourMs(peer: MemberId): number {
+    const heard = this.#heard.get(peer);
+    return heard === undefined ? ENDLESS_MS : lastRoundTripOf(heard) + heard.delays.leaderLink;
+  }
+
   isPeerImpaired(peer: MemberId): boolean {
     return this.#heard.get(peer)?.isImpaired === true;
   }
@@ -108,16 +161,15 @@ export class HealthMonitor {
       network: networkMs,
       leaderLink: leaderLinkMs,
     };
-    const silentMs = performance.now() - (this.#heard.get(peer)?.atMs ?? 0);
+    const before = this.#heard.get(peer);
+    const atMs = performance.now();
+    const silentMs = atMs - (before?.atMs ?? 0);
     // The peer was down or cut off itself, so its silence was not this member's fault.
     if (silentMs > this.#context.config.electionMs && report.leader === NO_MEMBER)
-      this.#judge.forget();
-    this.#heard.set(peer, {
-      report,
-      delays,
-      isImpaired: report.isImpaired,
-      atMs: performance.now(),
-    });
+      for (const judge of [this.#judge, this.#distance]) judge.forget();
+    const isAnswer = report.echoMs !== 0 && report.echoMs !== before?.report.echoMs;
+    const answeredAtMs = isAnswer ? atMs : (before?.answeredAtMs ?? NEVER);
+    this.#heard.set(peer, { report, delays, isImpaired: report.isImpaired, atMs, answeredAtMs });
   }
 
   /** The report for a peer, if one is due. The caller sends it at once. */
@@ -129,7 +181,7 @@ export class HealthMonitor {
   tick(nowMs: number, lateMs: number, cpuMs: number): void {
     const { config, identity, links, machine } = this.#context;
     const all = links.all();
-    if (all.length === 0 && this.#impairment === null) return;
+    if (all.length === 0 && !this.wantsSuccessor) return;
     const { voters } = machine.membership();
     const others = all.filter(({ peer }) => voters.includes(peer));
     const quorum = majority(voters.length);
@@ -142,24 +194,67 @@ export class HealthMonitor {
     const peers = this.#healthOf(this.#standIns(others));
     const delays = peers.map((peer) => peer.delays);
     const isBusy = cpuMs > BUSY_CPU_SHARE * (config.heartbeatMs + lateMs);
-    const cause = this.#judge.causeOf(this.#withoutOwnWork(own, nowMs, isBusy), delays, quorum);
+    const judged = this.#withoutOwnWork(own, nowMs, isBusy);
+    const cause = this.#judge.causeOf(judged, delays, quorum);
     const verdict = this.#judge.impairment;
     this.#judge.observe(cause, config.heartbeatMs + lateMs);
+    this.#distance.observe(
+      this.#distance.causeOf(judged, delays, quorum),
+      config.heartbeatMs + lateMs,
+    );
     if (cause === "disk") this.#probeDisk();
     // While any disk is slow, all members need current figures: the fault may have ended, or may affect them all.
     const isAnySlow = [own, ...delays].some(({ disk }) => disk > this.#judge.harmlessMs);
     if (others.length >= quorum)
       void this.#reads.maybeRead(nowMs, isAnySlow ? 0 : config.electionMs);
-    const isDispensable =
-      !this.#context.isLearner() && peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
-    this.#setImpairment(isDispensable && config.avoidImpaired ? this.#judge.impairment : null, own);
+    this.#conclude(own, peers, quorum);
+    if (lateMs <= this.#judge.harmlessMs || this.#impairment !== "network")
+      this.#isCutOff =
+        this.#impairment === "network" &&
+        others.filter(({ peer }) => this.isAnswering(peer)).length < needed;
+    this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(others, quorum, nowMs);
 
     this.#measureTraffic(all, nowMs);
     // After a pause, a Raft message may just have taken the figures from before it.
-    if (lateMs > this.#judge.harmlessMs || verdict !== this.#judge.impairment)
+    const state = this.#context.states.own;
+    if (
+      lateMs > this.#judge.harmlessMs ||
+      verdict !== this.#judge.impairment ||
+      state !== this.#reportedState
+    )
       this.#reportedAtMs.clear();
+    this.#reportedState = state;
     this.#sendReports(all, nowMs);
-    if (this.#impairment !== null && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
+    if (this.wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
+  }
+
+  /**
+   * A verdict takes effect only if the peers are a quorum without this member. Impaired peers count too if they are certainly the
+   * better choice: their disks are faster, or this member is stalled.
+   */
+  #conclude(own: Delays, peers: readonly PeerHealth[], quorum: number): void {
+    const { avoidImpaired, electionMs } = this.#context.config;
+    const verdict = this.#judge.impairment;
+    const mayYield = avoidImpaired && !this.#context.isLearner() && peers.length >= quorum;
+    const hasHealthyQuorum = peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
+    const isWorst =
+      verdict === "disk" ||
+      (verdict !== null && this.#recent.some(({ delays }) => delays[verdict] > electionMs));
+    this.#setImpairment(mayYield && (hasHealthyQuorum || isWorst) ? verdict : null, own);
+    this.#isDistant = mayYield && hasHealthyQuorum && this.#distance.impairment !== null;
+  }
+
+  /**
+   * Whether this leader's log write has taken an election timeout, while a quorum of its peers has written the same entries.
+   * Their disks must be fast enough for an election, which equally slow members could never finish.
+   */
+  #isOutrunBy(voters: readonly Link[], quorum: number, nowMs: number): boolean {
+    const { config, wal } = this.#context;
+    if (nowMs - (wal.writeBeganMs ?? nowMs) < config.electionMs) return false;
+    const { commit, persisted } = this.#context.raftStatus();
+    const isFast = ({ peer }: Link): boolean =>
+      (this.#heard.get(peer)?.delays.disk ?? 0) < config.electionMs / 2;
+    return commit > persisted && this.#standIns(voters).filter(isFast).length >= quorum;
   }
 
   /** `needed` of the `voters` make a quorum together with this member. */
@@ -229,12 +324,13 @@ export class HealthMonitor {
     return voters.flatMap(({ peer }) => current(peer) ?? (isLeader(peer) ? UNHEARD_LEADER : []));
   }
 
-  /** The voters that could serve clients in place of this member. */
+  /** The voters that could go on without this member. One that is behind votes, and may be behind because of this member. */
   #standIns(voters: readonly Link[]): Link[] {
-    const { alarms } = this.#context.machine;
-    const { suspended } = this.#context.raftStatus();
+    const { machine, states } = this.#context;
+    const votes = (state: MemberState): boolean =>
+      state === "behind" || MEMBER_STATES[state].counts;
     return voters.filter(
-      ({ peer, isGone }) => !isGone && !alarms.isCorrupt(peer) && !suspended.has(peer),
+      ({ peer, isGone }) => !isGone && !machine.alarms.isCorrupt(peer) && votes(states.of(peer)),
     );
   }
 
@@ -296,6 +392,7 @@ export class HealthMonitor {
       leaderLinkMs: longest("leaderLink"),
       isImpaired: this.#judge.impairment !== null,
       leader: this.#context.leader(),
+      state: this.#context.states.own,
       sentMs: Math.ceil(nowMs),
       echoMs: heard?.report.sentMs ?? 0,
       heldMs: Math.round(nowMs - (heard?.atMs ?? nowMs)),

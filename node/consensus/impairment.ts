@@ -10,6 +10,9 @@ export type Delays = Readonly<Record<Impairment, number>>;
 /** Shorter delays are harmless. etcd's guide to tuning also expects a round trip within a tenth of the election timeout. */
 const HARMLESS_ELECTIONS = 1 / 10;
 const HARMLESS_MS_MIN = 100;
+/** A round trip of up to this share, or this many milliseconds, is that of a healthy member in another region. */
+const DISTANT_ELECTIONS = 1 / 4;
+const DISTANT_MS_MIN = 250;
 /** A member is clearly slower than another one if its delay is more than this many times as long. */
 const CLEARLY = 4;
 /** The following are in election timeouts. A member is impaired once it has been slower for so long. */
@@ -23,15 +26,21 @@ const RECOVERY_RATE = 1 / 2;
 export class ImpairmentJudge {
   readonly harmlessMs: number;
   readonly #electionMs: number;
+  readonly #harmless: Delays;
   /** Grows while the member is slower than its peers, and shrinks otherwise. */
   #evidenceMs = 0;
   /** For how long the member has been slower only for other causes than that of the verdict. */
   #otherCauseMs = 0;
   #impairment: Impairment | null = null;
 
-  constructor(electionMs: number) {
+  /** With the subject "distance", only links count, and they count from a shorter delay on. */
+  constructor(electionMs: number, subject: "health" | "distance" = "health") {
     this.#electionMs = electionMs;
     this.harmlessMs = Math.max(HARMLESS_MS_MIN, HARMLESS_ELECTIONS * electionMs);
+    const distantMs = Math.max(DISTANT_MS_MIN, DISTANT_ELECTIONS * electionMs);
+    const [ownMs, linkMs] =
+      subject === "health" ? [this.harmlessMs, distantMs] : [Infinity, this.harmlessMs];
+    this.#harmless = { process: ownMs, disk: ownMs, network: linkMs, leaderLink: linkMs };
   }
 
   get impairment(): Impairment | null {
@@ -42,7 +51,7 @@ export class ImpairmentJudge {
   causeOf(own: Delays, peers: readonly Delays[], quorum: number): Impairment | null {
     const causes = Object.keys(own) as Impairment[];
     const isWorse = (cause: Impairment): boolean =>
-      own[cause] > this.harmlessMs &&
+      own[cause] > this.#harmless[cause] &&
       peers.filter((peer) => own[cause] > CLEARLY * peer[cause]).length >= quorum;
     return causes.find(isWorse) ?? null;
   }

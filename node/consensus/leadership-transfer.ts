@@ -1,10 +1,11 @@
 /** Transfers leadership before the leader stops or is removed, so that the cluster does not wait for an election. */
+import { MEMBER_STATES } from "../../src/api/member-states.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Replica } from "./replica.ts";
 
 /**
- * If this member leads, transfers leadership to the recently active voter that has most of the log, and to an impaired one only
- * if there is no other. Returns whether it has tried.
+ * If this member leads, transfers leadership to the recently active voter that has most of the log, and to one that should not
+ * lead only if there is no other. Returns whether it has tried.
  */
 export async function transferLeadershipAway(context: Replica): Promise<boolean> {
   const status = context.raftStatus();
@@ -12,7 +13,9 @@ export async function transferLeadershipAway(context: Replica): Promise<boolean>
   const voters = status.progress.filter(
     (peer) => !peer.isLearner && peer.recentlyActive && !status.suspended.has(peer.id),
   );
-  const healthy = voters.filter(({ id }) => !context.health.isPeerImpaired(id));
+  const healthy = voters.filter(
+    ({ id }) => MEMBER_STATES[context.states.of(id)].mayLead && !context.health.isPeerImpaired(id),
+  );
   const [best] = (healthy.length > 0 ? healthy : voters).toSorted((a, b) => b.match - a.match);
   if (best === undefined) return false;
   const moved = await context.transferLeadership(best.id);

@@ -3,6 +3,7 @@
  * more of the member extends this interface in its own folder.
  */
 import type { Impairment } from "../../src/api/impairments.ts";
+import type { CallHandling, MemberState } from "../../src/api/member-states.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { RaftStatus } from "../../src/raft/status.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -18,7 +19,21 @@ export interface Health {
   readonly impairment: Impairment | null;
   /** Whether the impairment makes requests wait for more than an election timeout. */
   readonly isStalled: boolean;
+  /** Whether this member is too slow to lead. */
+  readonly isSick: boolean;
   isPeerImpaired(peer: MemberId): boolean;
+}
+
+/** See `src/api/member-states.ts`. */
+export interface States {
+  readonly own: MemberState;
+  /** Why this member is not ready, for people; empty if it is ready. */
+  readonly reason: string;
+  /** What this member does with calls now. It steers them if its state says "forward", but no peer can take them. */
+  readonly calls: CallHandling;
+  /** The peer to which calls go; null unless they are forwarded. */
+  readonly standIn: MemberId | null;
+  of(member: MemberId): MemberState;
 }
 
 export interface Replica {
@@ -28,6 +43,7 @@ export interface Replica {
   readonly stats: MemberStats;
   readonly loop: RaftLoop;
   readonly health: Health;
+  readonly states: States;
   readonly requestIds: RequestIds;
   /** Replaced when a snapshot is installed, so read it at each use. */
   readonly machine: StateMachine;

@@ -3,6 +3,7 @@
  * proposed. As in etcd, the member that received the request decides by its own connections, also if it is a follower.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
+import { MEMBER_STATES, type MemberState } from "../../src/api/member-states.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import { majority } from "../../src/raft/quorum.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -17,6 +18,7 @@ export interface ObservedMembership {
    * How long `self` has been connected to a peer without interruption, in milliseconds; null if it is not connected.
    */
   readonly connectedMs: (peer: MemberId) => number | null;
+  readonly stateOf: (member: MemberId) => MemberState;
 }
 
 /** etcd's HealthInterval: after a disconnection, a member counts towards the quorum again only after this time. */
@@ -76,7 +78,8 @@ function promoteError(id: MemberId, observed: ObservedMembership): ApiError | nu
 }
 
 /**
- * The remaining voters must form a quorum of started and connected members. A voter that is down can always be removed.
+ * The remaining voters must form a quorum of started and connected members. A voter that is down or has the wrong
+ * disk can always be removed, because the quorum already does without it.
  */
 function removeError(id: MemberId, observed: ObservedMembership): ApiError | null {
   const target = observed.members.find((member) => member.id === id);
@@ -85,22 +88,27 @@ function removeError(id: MemberId, observed: ObservedMembership): ApiError | nul
   const voters = votersOf(observed);
   const rest = voters.filter((member) => member.id !== id);
   if (rest.filter(isStarted).length < majority(rest.length)) return API_ERRORS.notEnoughStarted;
-  if (id !== observed.self && observed.connectedMs(id) === null) return null;
-  const connected = countConnected(voters, observed, STABLE_MS);
-  return connected - 1 < majority(voters.length - 1) ? API_ERRORS.unhealthy : null;
+  const { calls, counts } = MEMBER_STATES[observed.stateOf(id)];
+  if (calls === "withhold" || (id !== observed.self && observed.connectedMs(id) === null))
+    return null;
+  const connected = countConnected(voters, observed, STABLE_MS) - Number(counts);
+  return connected < majority(rest.length) ? API_ERRORS.unhealthy : null;
 }
 
 function votersOf({ members }: ObservedMembership): readonly Member[] {
   return members.filter((member) => !member.isLearner);
 }
 
-/** Counts `members` that have been connected for at least `stableMs`. `self` always counts. */
+/** Counts the `members` whose state counts, and that have been connected for at least `stableMs`, as `self` always is. */
 function countConnected(
   members: readonly Member[],
-  { self, connectedMs }: ObservedMembership,
+  { self, connectedMs, stateOf }: ObservedMembership,
   stableMs: number,
 ): number {
   return members.filter(({ id }) => {
+    const state = stateOf(id as MemberId);
+    // A learner is counted only for its own promotion.
+    if (!MEMBER_STATES[state].counts && state !== "learner") return false;
     if (id === self) return true;
     const forMs = connectedMs(id as MemberId);
     return forMs !== null && forMs >= stableMs;

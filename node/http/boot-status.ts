@@ -1,6 +1,7 @@
 /** The answer to `/boot`: how far the member has started. It is available before the member runs and after it has stopped. */
 import type { BootPhase, BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
 import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
+import type { MemberState } from "../../src/api/member-states.ts";
 import type { Formats } from "../../src/base/releases.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { lookupFaultOf } from "../../src/client/lookups.ts";
@@ -35,6 +36,7 @@ export interface LiveMember {
   readonly links: { refusal(): string };
   readonly admission: { readonly problem: string | null };
   readonly health: { readonly impairment: Impairment | null };
+  readonly states: { readonly own: MemberState };
   leader(): bigint;
   neededFormats(): Formats;
 }
@@ -129,6 +131,7 @@ export class BootStatus {
       leader: leader === NO_MEMBER ? null : leader.toString(16),
       ...(refusal === "" ? {} : { refusal }),
       ...(member?.health.impairment == null ? {} : { isImpaired: true }),
+      ...(member === null ? {} : { state: member.states.own }),
       ...(this.copyOf === null ? {} : { copyOf: this.copyOf }),
       tls: { client: this.#tls.client.material.inUse, peer: this.#tls.peer.material.inUse },
       ...(member === null ? {} : { memory: memoryOf(member), needs: member.neededFormats() }),

@@ -1,6 +1,6 @@
 /** The health checks: /health, /livez and /readyz of etcd, and /ready. */
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
-import { describeImpairment } from "../../src/api/impairments.ts";
+import { MEMBER_STATES } from "../../src/api/member-states.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { HttpResponse } from "../../src/grpc/service.ts";
 import { plainQuery } from "../../src/mvcc/range.ts";
@@ -10,7 +10,6 @@ import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
 import type { Admission } from "../integrity/admission.ts";
-import type { RestartGate } from "../rpc/restart-gate.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 const JSON_TYPE = { "content-type": "application/json" };
@@ -24,7 +23,6 @@ export interface StuckWork {
 export interface HealthContext extends Replica {
   readonly admission: Admission;
   readonly freshness: Freshness;
-  readonly restartGate: RestartGate;
 }
 
 type Check = (context: HealthContext, stuck: StuckWork) => Promise<void>;
@@ -152,14 +150,8 @@ export async function ready(context: HealthContext): Promise<HttpResponse> {
 }
 
 async function unreadyReason(context: HealthContext): Promise<string | null> {
-  if (context.admission.problem !== null) return context.admission.problem;
-  if (context.leader() === NO_MEMBER) return "there is no leader";
-  if (!context.restartGate.isOpen) return "this member is catching up after starting";
-  if (context.isLearner()) return "this member is a learner";
-  if (context.machine.alarms.isCorrupt(context.identity.memberId))
-    return "alarm CORRUPT of this member";
-  if (context.freshness.error !== null) return context.freshness.error.text;
-  if (context.health.impairment !== null) return describeImpairment(context.health.impairment);
+  const { own, reason } = context.states;
+  if (!MEMBER_STATES[own].isReady) return reason;
   try {
     await readHere(context);
     return null;

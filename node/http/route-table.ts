@@ -28,7 +28,7 @@ export const ROUTES: readonly Route[] = [
   },
   {
     path: "/ready",
-    help: "whether clients may be sent to this member: it knows a leader, is neither a learner nor impaired, and can read. It asks no other member, so that members stay ready when the quorum is lost only for a moment",
+    help: "whether clients may be sent to this member: it knows a leader, has caught up, can read, and is not a learner, impaired, or stopping. It asks no other member, so that members stay ready when the quorum is lost only for a moment",
     statuses: { 200: "ready", 503: "not ready; the body has the reason" },
   },
   {

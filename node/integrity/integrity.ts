@@ -1,6 +1,7 @@
 /** Looks for damage while a member runs, and reacts to it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
+import { MEMBER_STATES } from "../../src/api/member-states.ts";
 import { isReadError } from "../../src/backend/level/errors.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { Timer } from "../../src/base/timer.ts";
@@ -134,11 +135,13 @@ export class Integrity {
    * `isLeaving` before it asks, so of two that ask at the same time, at least one does not count the other.
    */
   async #tryLeave(): Promise<boolean> {
-    const { identity, links, peers } = this.#context;
-    const { membership, suspended } = this.#context.raftStatus();
-    const { voters } = membership;
+    const { identity, links, peers, states } = this.#context;
+    const { voters } = this.#context.raftStatus().membership;
     const others = voters.filter(
-      (id) => id !== identity.memberId && !suspended.has(id) && links.activeSinceMs(id) !== null,
+      (id) =>
+        id !== identity.memberId &&
+        MEMBER_STATES[states.of(id)].counts &&
+        links.activeSinceMs(id) !== null,
     );
     this.isLeaving = true;
     const answers = await Promise.allSettled(others.map((id) => peers.describe(id)));

@@ -28,9 +28,11 @@ import type { Member as StoredMember } from "../../src/state-machine/members.ts"
 import { isDiskFull } from "../storage/disk-error.ts";
 import { peersText, savePeers } from "../storage/peers-file.ts";
 import { PrefixLimits } from "../rpc/prefix-limits.ts";
+import { StateKeeper } from "./state-keeper.ts";
 import { SpaceQuota } from "./space-quota.ts";
 import { catchUp } from "../rpc/fresh-reads.ts";
-import { Redirects } from "../rpc/redirects.ts";
+import { Detours } from "../rpc/detours.ts";
+import { Forwarder } from "../rpc/forward/forwarder.ts";
 import { RestartGate } from "../rpc/restart-gate.ts";
 import { askLeader } from "../rpc/run-on-leader.ts";
 import { Freshness } from "../follow/freshness.ts";
@@ -101,7 +103,9 @@ export class Member implements Replica {
   });
   readonly restartGate: RestartGate;
   readonly health: HealthMonitor;
-  readonly redirects: Redirects = new Redirects(this);
+  readonly states: StateKeeper = new StateKeeper(this);
+  readonly detours: Detours;
+  readonly forwarder: Forwarder = new Forwarder(this);
   readonly authenticator: Authenticator;
   readonly peers: PeerCalls;
   readonly responses: ResponseBudget;
@@ -176,11 +180,8 @@ export class Member implements Replica {
     this.loop = this.#buildLoop();
     this.health = new HealthMonitor(this);
     this.restartGate = new RestartGate(this, opened);
-    this.peers = new PeerCalls(
-      (id) => this.#machine.members.get(id),
-      options.dial,
-      (id) => this.links.routeTo(id),
-    );
+    this.detours = new Detours(this);
+    this.peers = this.#buildPeerCalls();
     this.snapshots = new SnapshotTransfer(this);
     this.space = new StoreSpace(() => this.#machine, config.quotaBytes);
     this.storeFormat = new FormatKeeper(this);
@@ -232,6 +233,7 @@ export class Member implements Replica {
     });
     this.#onMembers();
     this.admission.start();
+    this.states.start();
     this.#periodicTasks.start();
     this.integrity.start();
     const { voters } = this.#machine.membership();
@@ -261,6 +263,7 @@ export class Member implements Replica {
     this.loop.stop();
     this.snapshots.close();
     this.links.close();
+    this.forwarder.stop();
     this.peers.close();
     this.authenticator.passwords.close();
     await this.admission.stop();
@@ -350,6 +353,14 @@ export class Member implements Replica {
     });
   }
 
+  #buildPeerCalls(): PeerCalls {
+    return new PeerCalls(
+      (id) => this.#machine.members.get(id),
+      this.#options.dial,
+      (id) => this.links.routeTo(id),
+    );
+  }
+
   #buildLinks(): Links {
     const { config, logger } = this;
     return new Links(
@@ -386,6 +397,7 @@ export class Member implements Replica {
         if (this.watch.hasUnreadRecords) this.#clients?.flush();
         this.watch.flush();
         this.restartGate.onTurn();
+        this.detours.onTurn();
         this.logReaders.onTurn();
         this.#clients?.flush();
       },

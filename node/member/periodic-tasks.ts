@@ -23,16 +23,20 @@ import type { LeaseHolders } from "../recorder/lease-holders.ts";
 import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
-import type { Redirects } from "../rpc/redirects.ts";
+import type { Detours } from "../rpc/detours.ts";
+import type { Forwarder } from "../rpc/forward/forwarder.ts";
 import { threadCpuMs } from "../runtime/thread-cpu.ts";
 import type { Authors } from "../storage/authors.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
+import type { StateKeeper } from "./state-keeper.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly admission: Admission;
   readonly authenticator: Authenticator;
   readonly authors: Authors;
+  readonly detours: Detours;
+  readonly forwarder: Forwarder;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
   readonly holders: LeaseHolders;
@@ -41,8 +45,8 @@ interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly links: Links;
   readonly prefixLimits: PrefixLimits;
   readonly recorder: Recorder;
-  readonly redirects: Redirects;
   readonly space: StoreSpace;
+  readonly states: StateKeeper;
   readonly storeFormat: FormatKeeper;
   readonly usage: Usage;
   readonly watch: WatchStore;
@@ -115,7 +119,8 @@ export class PeriodicTasks {
     this.#context.admission.tick(now);
     loop.tick();
     this.#context.health.tick(now, late, cpuMs);
-    this.#context.redirects.tick(now);
+    this.#context.states.tick(now, late);
+    this.#context.detours.tick(now);
     this.#context.holders.tick(now);
     leases.tick();
     // A removed leader still needs its connections to transfer leadership. Any other removed member probes its peers
@@ -136,6 +141,7 @@ export class PeriodicTasks {
     authenticator.tick(this.#context.machine.auth, performance.now());
     this.#context.recorder.onSecond();
     links.probe();
+    this.#context.forwarder.tick();
     this.#timeKeeper.tick();
     this.#context.authors.tick(this.#context.machine);
     this.#context.freshness.tick();

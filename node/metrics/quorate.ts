@@ -6,6 +6,7 @@ import { buildMemoryReport } from "../config/memory.ts";
 import { heapLimitBytes, memoryLimitBytes } from "../runtime/process-limits.ts";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { IMPAIRMENTS } from "../../src/api/impairments.ts";
+import { MEMBER_STATES } from "../../src/api/member-states.ts";
 import { expose, exposeLabeled, type Sample, prefixed } from "../../src/process/metrics.ts";
 import { lacksDiskSpace } from "../member/disk-watch.ts";
 import type { Member } from "../member/member.ts";
@@ -62,7 +63,16 @@ function exposeBudgets(registry: Registry, member: Member): void {
   );
 }
 
-function exposeHealth(registry: Registry, { health, redirects }: Member): void {
+function exposeHealth(registry: Registry, { detours, forwarder, health, states }: Member): void {
+  exposeLabeled(
+    registry,
+    "gauge",
+    "quorate_server_state",
+    "1 for the state that this member is in, and 0 for the other states.",
+    ["state"],
+    () =>
+      Object.keys(MEMBER_STATES).map((state): Sample => [{ state }, Number(states.own === state)]),
+  );
   exposeLabeled(
     registry,
     "gauge",
@@ -77,8 +87,13 @@ function exposeHealth(registry: Registry, { health, redirects }: Member): void {
   );
   prefixed(registry, "quorate_server_").counter(
     "redirected_calls_total",
-    "Calls and streams that this member has ended while it was impaired, so that their clients try another member.",
-    () => redirects.count,
+    "Calls and streams that this member has ended because of its state, so that their clients try another member.",
+    () => detours.redirectedCount,
+  );
+  prefixed(registry, "quorate_server_").counter(
+    "forwarded_calls_total",
+    "Calls and streams of clients that this member has passed to a peer, because it was impaired or behind.",
+    () => forwarder.count,
   );
 }
 

@@ -75,7 +75,7 @@ export class LeaderEvents {
   #causeOfLoss(next: SoftState, before: SoftState): Loss["cause"] {
     const { health, links, loop } = this.#context;
     if (loop.transferTerm === next.term && next.term > before.term)
-      return before.role === "leader" && health.impairment !== null ? "impaired" : "transfer";
+      return before.role === "leader" && health.isSick ? "impaired" : "transfer";
     if (before.role === "leader") return next.term === before.term ? "quorumLost" : "deposed";
     if (links.all().some(({ peer, isGone }) => peer === before.leader && isGone))
       return "leaderGone";

@@ -111,6 +111,7 @@ export class Recorder {
       applyBacklog: loop.applyBacklog,
       stuck: this.#serving?.stuck() ?? "",
       impairment: this.#context.health.impairment ?? "",
+      state: this.#context.states.own,
       loopDelayMs: this.#delays.loopDelayMs,
       peers: this.#peers.vitals(),
       disk: { ...this.#delays.vitals(), ...this.#space.vitals() },

@@ -25,7 +25,6 @@ import type { Authors } from "../storage/authors.ts";
 import type { LogTimes } from "../storage/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { DiskReads } from "./disk-reads.ts";
-import type { Redirects } from "./redirects.ts";
 import type { ResponseBudget } from "./response-budget.ts";
 import type { RestartGate } from "./restart-gate.ts";
 
@@ -49,7 +48,6 @@ export interface KvContext extends CallContext, Quota {
 
 export interface WatchContext extends CallContext {
   readonly freshness: Freshness;
-  readonly redirects: Redirects;
   readonly watch: WatchStore;
 }
 
@@ -57,7 +55,6 @@ export interface LeaseContext extends CallContext, Quota {
   readonly holders: LeaseHolders;
   readonly leases: LeaseManager;
   readonly peers: PeerCalls;
-  readonly redirects: Redirects;
 }
 
 /** For membership and versions, which depend on the state of the peers. */

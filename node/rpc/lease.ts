@@ -9,6 +9,7 @@ import {
   decodeLeaseRevokeRequest,
   encodeLeaseGrantRequest,
   encodeLeaseGrantResponse,
+  encodeLeaseKeepAliveRequest,
   encodeLeaseRevokeResponse,
 } from "../../src/api/gen/lease.ts";
 import type {
@@ -17,14 +18,10 @@ import type {
   LeaseTimeToLiveResponse,
 } from "../../src/api/gen/lease.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
+import type { StreamPosition } from "../../src/api/gen/peer.ts";
 import { checkLeaseGrant } from "../../src/api/validate.ts";
-import { fromKey } from "../../src/base/bytes.ts";
-import {
-  Status,
-  type StreamCall,
-  type UnaryCall,
-  type StreamReceiver,
-} from "../../src/grpc/service.ts";
+import { copyBytes, fromKey } from "../../src/base/bytes.ts";
+import { Status, type StreamCall, type UnaryCall } from "../../src/grpc/service.ts";
 import {
   grantedTtl,
   LEASE_TTL_MAX,
@@ -37,17 +34,18 @@ import type { Reply } from "../../src/state-machine/reply.ts";
 import { type Answer, fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
 import type { ClientConnection } from "../recorder/lease-holder.ts";
 import type { CallContext, LeaseContext } from "./context.ts";
+import type { MovableStream } from "./forward/moving-stream.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";
 import {
-  hasToken,
+  fromLogin,
   identify,
   lostIdentity,
   outdated,
   renewed,
+  toLogin,
   vouchedFor,
   type Principal,
 } from "./principal.ts";
-import type { ResumableStream } from "./redirects.ts";
 import type { LeaderCall, Unary } from "./row.ts";
 import { runOnLeader } from "./run-on-leader.ts";
 
@@ -104,30 +102,36 @@ export const revoke: Unary = (context, call, message, principal) => {
 
 const answerRevoke = answerWithHeader(encodeLeaseRevokeResponse);
 
-export function openKeepAlive(context: LeaseContext, call: StreamCall): StreamReceiver {
-  return new KeepAliveCall(context, call);
+export function openKeepAlive(
+  context: LeaseContext,
+  call: StreamCall,
+  position: StreamPosition | null,
+): MovableStream {
+  return new KeepAliveCall(
+    context,
+    call,
+    position?.login == null ? null : fromLogin(context, position.login),
+  );
 }
 
 /** Responses are sent in the order of the requests. */
-class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
+class KeepAliveCall implements MovableStream, Renewer {
   readonly #context: LeaseContext;
   readonly #call: StreamCall;
   readonly #connection: ClientConnection;
   /** Settles when the last pending response was sent. Null if none is pending: the next one is then sent at once. */
   #pending: Promise<void> | null = null;
+  /** The leases of the pending responses, in order. */
+  readonly #unanswered = new Set<{ readonly id: bigint }>();
   #halfClosed = false;
   /** Null until the first message that arrives while authentication is on. */
-  #principal: Principal | null = null;
+  #principal: Principal | null;
 
-  constructor(context: LeaseContext, call: StreamCall) {
+  constructor(context: LeaseContext, call: StreamCall, principal: Principal | null) {
+    this.#principal = principal;
     this.#context = context;
     this.#call = call;
     this.#connection = context.holders.connectionOf(call);
-    context.redirects.onOpen(call, this);
-  }
-
-  get hasToken(): boolean {
-    return hasToken(this.#call);
   }
 
   get #user(): string {
@@ -165,7 +169,22 @@ class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
   }
 
   onClose(): void {
-    this.#context.redirects.onClose(this.#call);
+    this.#unanswered.clear();
+  }
+
+  /** The next member repeats the renewals that have no answer yet, which does no harm. */
+  handOver(): StreamPosition {
+    const requests = Array.from(this.#unanswered, ({ id }) =>
+      copyBytes(encodeLeaseKeepAliveRequest({ id })),
+    );
+    return {
+      // The leader renews leases, so a member whose disk stalls can take the stream back at once.
+      appliedIndex: 0,
+      login: this.#principal && toLogin(this.#principal),
+      watchers: [],
+      nextWatchId: 0,
+      requests,
+    };
   }
 
   /** The client repeats a renewal until it gets an answer. */
@@ -211,17 +230,20 @@ class KeepAliveCall implements StreamReceiver, Renewer, ResumableStream {
     const onSettled = (): void => outages.onAnswer(askedMs, performance.now());
     outages.onWait(askedMs);
     ttl.then(onSettled, onSettled); // `step` handles the error, once the responses before it were sent
+    const renewal = { id };
+    this.#unanswered.add(renewal);
     const step: Promise<void> = Promise.resolve(this.#pending)
       .then(() => ttl)
       .then((seconds) => {
         if (seconds > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
+        if (!this.#unanswered.delete(renewal)) return; // The stream has closed or moved.
         this.#answer(id, revision, seconds);
-      })
-      .catch((error: unknown) => failWith(this.#call, error))
-      .finally(() => {
         if (this.#pending !== step) return;
         this.#pending = null;
         if (this.#halfClosed) this.#call.end(Status.ok, "");
+      })
+      .catch((error: unknown) => {
+        if (this.#unanswered.has(renewal)) failWith(this.#call, error);
       });
     this.#pending = step;
   }
@@ -265,14 +287,22 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
   kind: "read",
   async run(context) {
     await linearize(context);
-    const { lessor, store } = context.machine;
-    return {
-      header: headerOf(context, store.revision),
-      leases: lessor.list().map((id) => ({ id })),
-    };
+    return listHere(context);
   },
   finish: finishUnless(leasesError),
+  // etcd answers without a quorum, and `etcdctl lease list` has no time limit.
+  withoutLeader(context, principal) {
+    const response = listHere(context);
+    const error = outdated(context, principal) ?? leasesError(context, principal, response);
+    if (error !== null) throw toError(error);
+    return response;
+  },
 };
+
+function listHere(context: LeaseContext): LeaseLeasesResponse {
+  const { lessor, store } = context.machine;
+  return { header: headerOf(context, store.revision), leases: lessor.list().map((id) => ({ id })) };
+}
 
 /** Rejects with the error of `check`. The header gets the higher of this member's revision and the leader's. */
 function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(

@@ -21,7 +21,7 @@ import {
 } from "../../src/grpc/service.ts";
 
 /** The client that a call is made for. A `ServerCall` can be passed, even after it has ended. */
-export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate">;
+export type Caller = Pick<ServerCall, "header" | "remoteAddress" | "certificate" | "reconnect">;
 
 /** Receives the responses of a local call. Nothing is called after `onEnd`. */
 export interface LocalListener {
@@ -124,6 +124,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   messages: MessageCounts | null = null;
   ended = false;
   readonly path: string;
+  readonly reconnect?: (ageMsLeast: number) => boolean;
   readonly #options: LocalCallsOptions;
   readonly #caller: Caller;
   readonly #method: Method | null;
@@ -138,6 +139,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     this.#options = options;
     this.#caller = caller;
     this.path = path;
+    if (caller.reconnect !== undefined) this.reconnect = caller.reconnect.bind(caller);
     this.#listener = listener;
     this.#method = options.router.get(path) ?? null;
   }

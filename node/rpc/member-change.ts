@@ -91,6 +91,7 @@ function observeMembership(context: ClusterContext): ObservedMembership {
   return {
     self: context.identity.memberId,
     members: context.machine.members.list(),
+    stateOf: (id) => context.states.of(id),
     connectedMs: (peer) => {
       const sinceMs = context.links.activeSinceMs(peer);
       return sinceMs === null ? null : nowMs - sinceMs;

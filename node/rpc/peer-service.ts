@@ -32,6 +32,7 @@ import { neededProtocol } from "../consensus/entry-rules.ts";
 import { failWith } from "../consensus/propose.ts";
 import { apiMembers, memberPromote } from "./cluster.ts";
 import * as follow from "./follow.ts";
+import { type HostContext, HostedCall } from "./forward/host.ts";
 import { catchUp } from "./fresh-reads.ts";
 import * as lease from "./lease.ts";
 import type { LeaderRpc } from "./row.ts";
@@ -48,10 +49,12 @@ import type { RpcContext } from "./context.ts";
 /** Holds received messages. Their entries are released in the order in which they arrived, so whole slabs become free. */
 const slabs = new SlabAllocator(32 * 1024);
 
+/** `clients` serves the calls that peers forward. */
 export function buildPeerRouter(
-  context: RpcContext,
+  context: HostContext,
   snapshots: SnapshotInbox,
   integrity: Integrity,
+  clients: Router,
 ): Router {
   const load: RebuildLoad = { streams: 0 };
   const leader = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
@@ -85,6 +88,7 @@ export function buildPeerRouter(
     describe: unary(() => describe(context, integrity)),
     condemn: unary((request) => markDivergent(context, integrity, request)),
     takeOver: unary((request) => takeOver(context, request)),
+    forward: stream((call) => new HostedCall(context, clients, call)),
   };
   const router = new Map<string, Method>();
   for (const [name, spec] of Object.entries(Peer)) {

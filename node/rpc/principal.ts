@@ -1,10 +1,12 @@
 /** The user of a call while authentication is on: from its token, or else from the client certificate. */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
+import type { Login } from "../../src/api/gen/peer.ts";
 import { parseToken } from "../../src/auth/token.ts";
 import type { User } from "../../src/auth/users.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import { INTERNAL_ORIGIN, type Origin } from "../../src/state-machine/command.ts";
 import type { CallContext } from "./context.ts";
+import { ForwardedCall } from "./forward/forwarded-call.ts";
 
 /** An authenticated caller. The name in a certificate may be empty, or that of no user. */
 export interface Principal extends Origin {
@@ -25,6 +27,7 @@ const INVALID: Identification = { kind: "denied", error: API_ERRORS.invalidAuthT
 const OLD: Identification = { kind: "denied", error: API_ERRORS.authOldRevision };
 
 const BEARER = "Bearer ";
+const NO_CREDENTIAL = new Uint8Array(0);
 
 /** Called only while authentication is on. With an invalid token the certificate is not considered. */
 export function identify(context: CallContext, call: Credentials): Identification {
@@ -36,12 +39,34 @@ export function identify(context: CallContext, call: Credentials): Identificatio
     const parts = parseToken(token);
     if (parts === null) return INVALID;
     const user = auth.tokens.use(parts, performance.now(), scheme.ttlMs);
-    return user === null ? INVALID : known(context, user, auth.users.get(user));
+    return user === null
+      ? identifyByPeer(context, call)
+      : known(context, user, auth.users.get(user));
   }
   const claims = scheme.kind === "none" ? null : scheme.jwt.verify(token, Date.now());
   if (claims === null) return INVALID;
   if (claims.revision !== auth.revision) return OLD;
   return known(context, claims.user, auth.users.get(claims.user));
+}
+
+/**
+ * The user whom a peer cannot find by itself when it gets the call: that of a certificate, or of a simple token. Such a token
+ * expires at each member where it is not used.
+ */
+export function loginFor(context: CallContext, call: Credentials): Login | null {
+  if (hasToken(call) && context.authenticator.scheme.kind !== "simple") return null;
+  const found = identify(context, call);
+  return found.kind === "known" ? toLogin(found.principal) : null;
+}
+
+export function toLogin({ user, credential }: Principal): Login {
+  return { user, credential: credential ?? NO_CREDENTIAL };
+}
+
+/** Check the result with `lostIdentity`, since the member that has authenticated the user may be behind. */
+export function fromLogin({ machine }: CallContext, { user, credential }: Login): Principal {
+  const authRevision = machine.auth.revision;
+  return { user, authRevision, own: false, credential: credential.length > 0 ? credential : null };
 }
 
 /** Whether the call has a token, valid or not. */
@@ -119,7 +144,7 @@ export function nameOfCaller(context: CallContext, caller: Credentials): string 
   return parts === null ? "" : (context.machine.auth.tokens.userOf(parts) ?? "");
 }
 
-function tokenOf(call: Credentials): string | null {
+export function tokenOf(call: Credentials): string | null {
   const token = call.header("token") ?? call.header("authorization");
   if (token === undefined) return null;
   return token.startsWith(BEARER) ? token.slice(BEARER.length) : token;
@@ -130,11 +155,20 @@ function tokenOf(call: Credentials): string | null {
  * certificate that names no user.
  */
 function identifyByCertificate(context: CallContext, call: Credentials): Identification {
+  if (call instanceof ForwardedCall) return identifyByPeer(context, call);
   if (!context.config.clientCertAuth || call.header("grpcgateway-accept") !== undefined)
     return ANONYMOUS;
   if (call.certificate === null) return ANONYMOUS;
   const name = call.certificate.subject.CN;
   return known(context, typeof name === "string" ? name : "", null);
+}
+
+/** Accepts the user whom the forwarding peer has authenticated. Only the peer port creates a `ForwardedCall`. */
+function identifyByPeer(context: CallContext, call: Credentials): Identification {
+  const denied = hasToken(call) ? INVALID : ANONYMOUS;
+  if (!(call instanceof ForwardedCall) || call.head.login === null) return denied;
+  const principal = fromLogin(context, call.head.login);
+  return lostIdentity(context, principal) === null ? { kind: "known", principal } : denied;
 }
 
 function known(context: CallContext, user: string, record: User | null): Identification {

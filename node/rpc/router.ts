@@ -1,6 +1,5 @@
 /** Turns the rows of `rpcs.ts` into the methods that clients can call, by path. */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
-import { DecodeError } from "../../src/api/reader.ts";
 import {
   type Method,
   type Router,
@@ -14,20 +13,27 @@ import { CommandField } from "../../src/state-machine/command.ts";
 import { allMembersServe } from "../consensus/cluster-version.ts";
 import { fail, nonVoterError, proposeCall } from "../consensus/propose.ts";
 import { Guard, IGNORE_ALL } from "./authorize.ts";
+import { isGoClient, requiresLeader } from "./client-kind.ts";
 import type { RpcContext } from "./context.ts";
+import type { Detours } from "./detours.ts";
+import { ForwardedCall } from "./forward/forwarded-call.ts";
 import { answerWithHeader } from "./headers.ts";
 import type { HealthService } from "./health.ts";
 import { LocalCalls } from "./local-call.ts";
 import { cancelWork } from "./lock-queue.ts";
 import { ALPHA, Reflection } from "./reflection.ts";
-import type { ListenerParts, RequestStream, Unary } from "./row.ts";
+import type { AnyRow, ListenerParts, RequestStream, Unary } from "./row.ts";
 import { accessOf, ALL_RPCS, type Rpc } from "./rpcs.ts";
 import { forwarding } from "./run-on-leader.ts";
 import { SnapshotStreams } from "./snapshot.ts";
 import type { StreamWatchdog } from "./stream-watchdog.ts";
 
+interface RouterContext extends RpcContext {
+  readonly detours: Detours;
+}
+
 export function buildRouter(
-  context: RpcContext,
+  context: RouterContext,
   watchdog: StreamWatchdog,
   onError: (error: unknown, where: string) => void,
   health: HealthService,
@@ -41,10 +47,13 @@ export function buildRouter(
   };
   for (const rpc of ALL_RPCS) {
     const method = buildMethod(context, watchdog, parts, rpc);
-    const isDiagnostic = rpc.row.diagnostic === true;
+    const { diagnostic = false, moves } = rpc.row;
+    const gated = readsState(rpc) ? context.restartGate.guard(method, diagnostic) : method;
+    const openMoving =
+      moves && ((call: StreamCall) => watchdog.guard(call, openMoved(context, call, moves)));
     router.set(
       rpc.spec.path,
-      readsState(rpc) ? context.restartGate.guard(method, isDiagnostic) : method,
+      rpc.isPortable ? context.detours.guard(rpc, gated, openMoving ?? null) : gated,
     );
   }
   return router.set(ALPHA.path, {
@@ -60,7 +69,7 @@ function readsState({ row }: Rpc): boolean {
 }
 
 function buildMethod(
-  context: RpcContext,
+  context: RouterContext,
   watchdog: StreamWatchdog,
   parts: ListenerParts,
   rpc: Rpc,
@@ -75,25 +84,20 @@ function buildMethod(
       onCancel: null,
     };
   const admit = buildAdmission(context, rpc);
-  const redirect = buildRedirection(context, rpc);
   const guard = new Guard(context, accessOf(rpc), spec.decodeRequest, row);
   const unary = (handler: Unary, onCancel: ((call: ServerCall) => void) | null = null): Method => ({
     kind: "unary",
     handle: (call, message) => {
-      if (!redirect(call, message) && admit(call)) guard.request(call, message, handler);
+      if (admit(call)) guard.request(call, message, handler);
     },
     onCancel,
   });
   const stream = (open: (call: StreamCall) => StreamReceiver): Method => ({
     kind,
-    open: (call) => {
-      const { redirects } = context;
-      const mayRedirect = row.redirected === true && redirects.isActive;
-      if ((mayRedirect && redirects.redirectStream(call)) || !admit(call)) return IGNORE_ALL;
-      const receiver = open(call);
-      return call.header("hasleader") === "true" ? watchdog.guard(call, receiver) : receiver;
-    },
+    open: (call) => (admit(call) ? watchdog.guard(call, open(call)) : IGNORE_ALL),
   });
+  if (row.moves !== undefined)
+    return stream((call) => guard.stream(call, () => openMoved(context, call, row.moves)));
   if (row.open !== undefined)
     return stream((call) => guard.stream(call, () => row.open(context, call, parts)));
   if (row.answer !== undefined)
@@ -108,34 +112,30 @@ function buildMethod(
   );
 }
 
-/** The function returns true if it has sent a unary call to another member. */
-function buildRedirection(
-  { redirects }: RpcContext,
-  { spec, row: { redirected } }: Rpc,
-): (call: ServerCall, message: Uint8Array) => boolean {
-  if (redirected === undefined) return () => false;
-  const applies = (message: Uint8Array): boolean => {
-    try {
-      return redirected === true || redirected(spec.decodeRequest(message));
-    } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      return false; // The handler reports it.
-    }
-  };
-  return (call, message) =>
-    redirects.isActive && applies(message) && redirects.redirectCall(call, message);
+function openMoved(
+  context: RouterContext,
+  call: StreamCall,
+  moves: NonNullable<AnyRow["moves"]>,
+): StreamReceiver {
+  return context.detours.openMoving(call, (position) => moves(context, call, position));
 }
 
-/** A stream that this member has ended would have stayed open until the watchdog ends it. */
-function lacksLeader(context: RpcContext, call: ServerCall): boolean {
-  if (context.leader() !== NO_MEMBER || call.header("hasleader") !== "true") return false;
-  return !context.redirects.isResumed(call);
+/**
+ * etcd's Go client gives up a watch after this error. A member that ends streams to send their clients away therefore takes
+ * them back, and leaves the error to the watchdog.
+ */
+function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): boolean {
+  if (context.leader() !== NO_MEMBER || !requiresLeader(call)) return false;
+  // A sick leader moves its streams while its successor is being elected.
+  if (call instanceof ForwardedCall && call.head.position !== null) return false;
+  const { calls } = context.states;
+  return !(isMoving && isGoClient(call) && (calls === "steer" || calls === "reject"));
 }
 
 /** The function ends a call with an error, and returns false, if this member cannot serve it now. */
 function buildAdmission(
   context: RpcContext,
-  { spec, row: { learner, since, diagnostic } }: Rpc,
+  { spec, row: { learner, since, diagnostic, moves } }: Rpc,
 ): (call: ServerCall) => boolean {
   // The diagnostic streams feed backups and standbys, which must not get the data of a wrong disk.
   const isAlwaysSafe = diagnostic === true && spec.kind === "unary";
@@ -143,7 +143,7 @@ function buildAdmission(
     const { problem } = context.admission;
     if (problem !== null && !isAlwaysSafe) call.end(Status.unavailable, problem);
     else if (learner !== "served" && context.isLearner()) fail(call, nonVoterError(context));
-    else if (lacksLeader(context, call)) fail(call, API_ERRORS.noLeader);
+    else if (lacksLeader(context, call, moves !== undefined)) fail(call, API_ERRORS.noLeader);
     else if (since === undefined || allMembersServe(context, since)) return true;
     // The error of an etcd that does not have the method.
     else call.end(Status.unimplemented, `unknown method ${spec.name} for service ${spec.service}`);

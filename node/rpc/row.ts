@@ -1,10 +1,12 @@
 /** What a row of `rpcs.ts` can say about its RPC. The types follow from the schema. */
 import type { ApiError } from "../../src/api/api-errors.ts";
+import type { StreamPosition } from "../../src/api/gen/peer.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
 import type { ServerCall, StreamCall, UnaryCall, StreamReceiver } from "../../src/grpc/service.ts";
 import type { CommandName, CommandValue, Permission } from "../../src/state-machine/authorize.ts";
 import type { MinorVersion } from "../consensus/cluster-version.ts";
 import type { RpcContext } from "./context.ts";
+import type { MovableStream } from "./forward/moving-stream.ts";
 import type { HealthService } from "./health.ts";
 import type { LocalCalls } from "./local-call.ts";
 import type { Principal } from "./principal.ts";
@@ -40,6 +42,8 @@ export interface LeaderRpc<Request, Response> {
     response: Response,
     principal: Principal | null,
   ) => Response | Promise<Response>;
+  /** Answers from this member's own state once the request timeout has passed without a leader. */
+  readonly withoutLeader?: (context: RpcContext, principal: Principal | null) => Response;
 }
 
 /** The `LeaderRpc` with the messages of a method. */
@@ -68,8 +72,10 @@ export interface Admission<Request> {
   readonly learner?: "served";
   /** Also served by a member that cannot catch up after a crash, from the state that it has. See `restart-gate.ts`. */
   readonly diagnostic?: true;
-  /** An impaired member sends the call to its peers; with a function, only such requests. See `redirects.ts`. */
-  readonly redirected?: true | ((request: Request) => boolean);
+  /** A member that is cut off still answers the call; with a function, only such requests. See `detours.ts`. */
+  readonly withoutQuorum?: true | ((request: Request) => boolean);
+  /** The request has a password in plain text. */
+  readonly hasPassword?: true;
   /** Until all members implement this version, none serves the call: a client could otherwise lose it by reconnecting. */
   readonly since?: MinorVersion;
   /** Runs before the permission is checked, as in etcd: an invalid request gets the same error from every user. */
@@ -113,7 +119,6 @@ type UnaryRow<Request, Response> =
 type StreamRow<Request> =
   // Checked before any message, and again when users or roles change. So the check cannot depend on a request.
   | (Pick<Admission<Request>, "learner" | "diagnostic" | "since"> & {
-      readonly redirected?: true;
       readonly access: Unchecked | { readonly needs: string; readonly check: "user" | "root" };
       readonly open: (
         context: RpcContext,
@@ -121,6 +126,16 @@ type StreamRow<Request> =
         parts: ListenerParts,
       ) => StreamReceiver;
     })
+  // Checks each message itself. The stream moves to a peer while this member cannot serve it.
+  | {
+      readonly withoutQuorum?: true;
+      readonly access: Unchecked;
+      readonly moves: (
+        context: RpcContext,
+        call: StreamCall,
+        position: StreamPosition | null,
+      ) => MovableStream;
+    }
   // The first message is checked like a unary request.
   | (Guarded<Request> & {
       readonly answer: (context: RpcContext, call: StreamCall) => RequestStream;

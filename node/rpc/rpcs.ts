@@ -82,8 +82,8 @@ const RPCS: {
       diagnostic: true,
       handle: auth.authStatus,
     },
-    authenticate: { access: PUBLIC, redirected: true, handle: auth.authenticate },
-    userAdd: { proposes: "authUserAdd", handle: auth.userAdd },
+    authenticate: { access: PUBLIC, hasPassword: true, handle: auth.authenticate },
+    userAdd: { proposes: "authUserAdd", hasPassword: true, handle: auth.userAdd },
     userGet: {
       access: {
         needs: "any user for itself, role `root` for others",
@@ -94,7 +94,11 @@ const RPCS: {
     },
     userList: { access: ROOT_ONLY, handle: auth.userList },
     userDelete: { proposes: "authUserDelete" },
-    userChangePassword: { proposes: "authUserChangePassword", handle: auth.userChangePassword },
+    userChangePassword: {
+      proposes: "authUserChangePassword",
+      hasPassword: true,
+      handle: auth.userChangePassword,
+    },
     userGrantRole: { proposes: "authUserGrantRole" },
     userRevokeRole: { proposes: "authUserRevokeRole" },
     roleAdd: { proposes: "authRoleAdd", handle: auth.roleAdd },
@@ -194,30 +198,30 @@ const RPCS: {
     range: {
       access: READ_RANGE,
       validate: checkRange,
-      redirected: ({ serializable }) => !serializable,
+      withoutQuorum: ({ serializable }) => serializable,
       learner: "served",
       handle: kv.range,
       onCancel: cancelRange,
     },
-    put: { proposes: "put", validate: checkPut, redirected: true, handle: kv.put },
+    put: { proposes: "put", validate: checkPut, handle: kv.put },
     deleteRange: {
       proposes: "deleteRange",
       validate: checkDeleteRange,
-      redirected: true,
       handle: kv.deleteRange,
     },
     txn: {
       proposes: "txn",
       validate: (request, { config }) => checkTxn(request, config.maxTxnOps),
       needsNoUser: isEmptyTxn,
-      redirected: (request) => !isSerializable(request),
+      withoutQuorum: isSerializable,
       handle: kv.txn,
     },
-    compact: { proposes: "compaction", redirected: true, handle: kv.compact },
+    compact: { proposes: "compaction", handle: kv.compact },
     rangeStream: {
       access: READ_RANGE,
       validate: checkRangeStream,
       since: { major: 3, minor: 7 },
+      withoutQuorum: true,
       answer: (context, call) => new RangeStream(context, call),
     },
   },
@@ -225,14 +229,12 @@ const RPCS: {
     leaseGrant: {
       proposes: "leaseGrant",
       access: IDENTIFIED,
-      redirected: true,
       handle: lease.grant,
     },
-    leaseRevoke: { proposes: "leaseRevoke", redirected: true, handle: lease.revoke },
+    leaseRevoke: { proposes: "leaseRevoke", handle: lease.revoke },
     leaseKeepAlive: {
       access: checkedLater(`${IDENTIFIED.needs}, with \`write\` on all keys attached to the lease`),
-      redirected: true,
-      open: lease.openKeepAlive,
+      moves: lease.openKeepAlive,
     },
     leaseTimeToLive: {
       access: {
@@ -248,6 +250,7 @@ const RPCS: {
         ...IDENTIFIED,
         needs: `${IDENTIFIED.needs}, with \`read\` on all keys attached to any lease`,
       },
+      withoutQuorum: true,
       onLeader: lease.leases,
     },
   },
@@ -317,8 +320,8 @@ const RPCS: {
   Watch: {
     watch: {
       access: checkedLater("`read` on every key watched"),
-      redirected: true,
-      open: openWatch,
+      withoutQuorum: true,
+      moves: openWatch,
     },
   },
 };
@@ -327,7 +330,17 @@ const RPCS: {
 export interface Rpc {
   readonly spec: MethodSpec<unknown, unknown>;
   readonly row: AnyRow;
+  /** Whether any member gives the same answer. Only such calls are forwarded, or turned away for the member's state. */
+  readonly isPortable: boolean;
 }
+
+/** The other services are about the member that is called, or are composed of calls to these. */
+const PORTABLE_SERVICES: ReadonlySet<string> = new Set<keyof Services>([
+  "Auth",
+  "KV",
+  "Lease",
+  "Watch",
+]);
 
 /** In the order of the schema. */
 export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(RPCS).flatMap(
@@ -335,7 +348,8 @@ export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(
     Object.entries(SERVICES[service as keyof Services]).map(([name, spec]) => {
       // `npm run generate` gets here with a new RPC before the compiler does.
       const row = assertDefined(rows[name], `${service}.${name} needs a row in node/rpc/rpcs.ts`);
-      return { spec, row } as Rpc;
+      const isPortable = PORTABLE_SERVICES.has(service) && (row as AnyRow).diagnostic !== true;
+      return { spec, row, isPortable } as Rpc;
     }),
 );
 

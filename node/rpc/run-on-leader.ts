@@ -2,7 +2,7 @@
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
-import type { MemberId } from "../../src/raft/types.ts";
+import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import { requestTimeoutMs } from "../config/config.ts";
 import { failWith } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -36,7 +36,13 @@ export function askLeader<Request, Response>(
 export function forwarding<Request, Response>(rpc: LeaderRpc<Request, Response>): Unary {
   return (context, call, message, principal) => {
     askLeader(context, rpc, rpc.via.decodeRequest(copyBytes(message)))
-      .then((response) => rpc.finish?.(context, response, principal) ?? response)
+      .then(
+        (response) => rpc.finish?.(context, response, principal) ?? response,
+        (error: unknown) => {
+          if (rpc.withoutLeader === undefined || context.leader() !== NO_MEMBER) throw error;
+          return rpc.withoutLeader(context, principal);
+        },
+      )
       .then((response) => call.reply(rpc.via.encodeResponse(response)))
       .catch((error: unknown) => failWith(call, error));
   };

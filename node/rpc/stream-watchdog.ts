@@ -2,6 +2,7 @@
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
 import { fail } from "../consensus/propose.ts";
+import { requiresLeader } from "./client-kind.ts";
 
 const POLLS_WITHOUT_LEADER = 3;
 
@@ -9,8 +10,9 @@ export class StreamWatchdog {
   readonly #guarded = new Set<ServerCall>();
   #misses = 0;
 
-  /** Watches the call until the returned receiver is closed. */
+  /** Watches a call with that header until the returned receiver is closed. */
   guard(call: ServerCall, receiver: StreamReceiver): StreamReceiver {
+    if (!requiresLeader(call)) return receiver;
     this.#guarded.add(call);
     return {
       onMessage: (message) => receiver.onMessage(message),

@@ -1,5 +1,5 @@
 /** Messages of a stream that wait until this member has caught up with the cluster. */
-import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import { fail } from "../consensus/propose.ts";
@@ -9,16 +9,18 @@ const BYTES_MAX = 64 * 1024;
 
 export class WaitingMessages {
   readonly #call: ServerCall;
+  readonly #overflow: ApiError;
   #messages: Uint8Array[] = [];
   #bytes = 0;
 
-  constructor(call: ServerCall) {
+  constructor(call: ServerCall, overflow: ApiError = API_ERRORS.tooManyRequests) {
     this.#call = call;
+    this.#overflow = overflow;
   }
 
   add(message: Uint8Array): void {
     this.#bytes += message.length;
-    if (this.#bytes > BYTES_MAX) fail(this.#call, API_ERRORS.tooManyRequests);
+    if (this.#bytes > BYTES_MAX) fail(this.#call, this.#overflow);
     else this.#messages.push(copyBytes(message));
   }
 

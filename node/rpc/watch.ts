@@ -7,13 +7,15 @@ import {
   watchResponse,
 } from "../../src/api/gen/watch.ts";
 import type { ClientInfo } from "../../src/api/gen/holders.ts";
+import type { StreamPosition } from "../../src/api/gen/peer.ts";
 import type { WatchCreateRequest, WatchResponse } from "../../src/api/gen/watch.ts";
 import type { Grants } from "../../src/auth/permission.ts";
-import { copyBytes, toKey } from "../../src/base/bytes.ts";
-import type { StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
+import { copyBytes, fromKey, toKey } from "../../src/base/bytes.ts";
+import type { StreamCall } from "../../src/grpc/service.ts";
 import {
   toWatchId,
   type Watcher,
+  type WatchRequest,
   type WatchResponseParts as Delivery,
   type WatchSink,
   type WatchStream,
@@ -21,8 +23,16 @@ import {
 import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
 import { certificateName } from "../recorder/lease-holders.ts";
 import { headerOf } from "./headers.ts";
-import { hasToken, identify, identityOf, lostIdentity, type Principal } from "./principal.ts";
-import { consentOf, type ResumableStream } from "./redirects.ts";
+import { consentOf } from "./client-kind.ts";
+import type { MovableStream } from "./forward/moving-stream.ts";
+import {
+  fromLogin,
+  identify,
+  identityOf,
+  lostIdentity,
+  type Principal,
+  toLogin,
+} from "./principal.ts";
 import { WaitingMessages } from "./waiting-messages.ts";
 import { sendEvents } from "./watch-responses.ts";
 import type { RecheckedStream } from "../auth/open-streams.ts";
@@ -31,8 +41,38 @@ import type { WatchContext } from "./context.ts";
 /** Watch id of a response that rejects a create request. */
 const NO_WATCHER = -1n;
 
-export function openWatch(context: WatchContext, call: StreamCall): StreamReceiver {
-  return new WatchCall(context, call);
+export function openWatch(
+  context: WatchContext,
+  call: StreamCall,
+  position: StreamPosition | null,
+): MovableStream {
+  const stream = new WatchCall(context, call);
+  if (position !== null) stream.adopt(position);
+  return stream;
+}
+
+function toWatchRequest(request: WatchCreateRequest): WatchRequest {
+  return {
+    key: toKey(request.key),
+    rangeEnd: toKey(request.rangeEnd),
+    startRevision: request.startRevision,
+    progressNotify: request.progressNotify,
+    noPut: request.filters.includes(FilterType.noput),
+    noDelete: request.filters.includes(FilterType.nodelete),
+    prevKv: request.prevKv,
+    watchId: toWatchId(request.watchId),
+    fragment: request.fragment,
+  };
+}
+
+function toCreateRequest({ noPut, noDelete, ...request }: WatchRequest): WatchCreateRequest {
+  return {
+    ...request,
+    key: fromKey(request.key),
+    rangeEnd: fromKey(request.rangeEnd),
+    filters: [...(noPut ? [FilterType.noput] : []), ...(noDelete ? [FilterType.nodelete] : [])],
+    watchId: BigInt(request.watchId),
+  };
 }
 
 type KeyRange = Pick<WatchCreateRequest, "key" | "rangeEnd">;
@@ -48,14 +88,14 @@ export function clientOfWatcher({ stream: { sink } }: Watcher): WatchClient {
   return sink instanceof WatchCall ? sink.client : { address: "", user: "" };
 }
 
-class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, ResumableStream {
+class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   readonly #context: WatchContext;
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
   /** The user of the watchers. Null if none was created while authentication was on. */
   #principal: Principal | null = null;
-  /** Requests behind one that waits for this member to catch up with the cluster; null if none does. */
-  #waiting: WaitingMessages | null = null;
+  /** A request that waits for this member to catch up with the cluster, and those behind it; null if none does. */
+  #waiting: { readonly first: Uint8Array; readonly rest: WaitingMessages } | null = null;
   /** Sent with the next `canceled` response. */
   #cancelReason = "";
 
@@ -64,16 +104,11 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
     this.#call = call;
     this.#stream = context.watch.open(this);
     context.authenticator.openStreams.add(this);
-    context.redirects.onOpen(call, this);
   }
 
   get client(): WatchClient {
     const user = this.#principal?.user ?? certificateName(this.#call);
     return { address: this.#call.remoteAddress, user };
-  }
-
-  get hasToken(): boolean {
-    return hasToken(this.#call);
   }
 
   get queuedBytes(): number {
@@ -94,7 +129,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
 
   onMessage(message: Uint8Array): void {
     if (this.#waiting === null) this.#handle(message, false);
-    else this.#waiting.add(message);
+    else this.#waiting.rest.add(message);
   }
 
   /** `isCurrent` is true if this member has caught up with the cluster since the message arrived. */
@@ -124,16 +159,16 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
    * applied. Later requests wait, since clients expect the answers in order.
    */
   #handleLater(message: Uint8Array): void {
-    const first = copyBytes(message);
-    const waiting = new WaitingMessages(this.#call);
+    const waiting = { first: copyBytes(message), rest: new WaitingMessages(this.#call) };
     this.#waiting = waiting;
     linearize(this.#context).then(
       () => {
         this.#waiting = null;
-        if (!this.#call.ended) this.#handle(first, true);
-        waiting.handOver((next) => this.onMessage(next));
+        if (this.#stream.closed || this.#call.ended) return;
+        this.#handle(waiting.first, true);
+        waiting.rest.handOver((next) => this.onMessage(next));
       },
-      (error: unknown) => failWith(this.#call, error),
+      (error: unknown) => this.#stream.closed || failWith(this.#call, error),
     );
   }
 
@@ -143,8 +178,26 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
 
   onClose(): void {
     this.#context.authenticator.openStreams.delete(this);
-    this.#context.redirects.onClose(this.#call);
     this.#context.watch.close(this.#stream);
+  }
+
+  handOver(): StreamPosition {
+    const requests = this.#waiting === null ? [] : [this.#waiting.first];
+    this.#waiting?.rest.handOver((message) => requests.push(message));
+    return {
+      appliedIndex: this.#context.machine.appliedIndex,
+      login: this.#principal && toLogin(this.#principal),
+      watchers: this.#context.watch.handOver(this.#stream).map(toCreateRequest),
+      nextWatchId: this.#stream.nextId,
+      requests,
+    };
+  }
+
+  /** The permissions may have changed since the other member checked them. No event is delivered before the check here. */
+  adopt({ login, watchers, nextWatchId }: StreamPosition): void {
+    this.#principal = login && fromLogin(this.#context, login);
+    this.#context.watch.adopt(this.#stream, watchers.map(toWatchRequest), nextWatchId);
+    this.recheck();
   }
 
   /**
@@ -257,17 +310,7 @@ class WatchCall implements StreamReceiver, WatchSink, RecheckedStream, Resumable
       this.#rejectCreate(statusText(error));
       return;
     }
-    const outcome = this.#context.watch.create(this.#stream, {
-      key: toKey(request.key),
-      rangeEnd: toKey(request.rangeEnd),
-      startRevision: request.startRevision,
-      progressNotify: request.progressNotify,
-      noPut: request.filters.includes(FilterType.noput),
-      noDelete: request.filters.includes(FilterType.nodelete),
-      prevKv: request.prevKv,
-      watchId: toWatchId(request.watchId),
-      fragment: request.fragment,
-    });
+    const outcome = this.#context.watch.create(this.#stream, toWatchRequest(request));
     if (outcome.kind !== "created") this.#rejectCreate(WATCH_REASONS[outcome.kind]);
   }
 

@@ -84,6 +84,8 @@ export interface BootReport {
   readonly refusal?: string;
   /** Set while the member serves, but is not ready because it is much slower than its peers. */
   readonly isImpaired?: true;
+  /** A name in `member-states.ts`. Absent unless the member is running, and in the reports of releases before 0.3.0. */
+  readonly state?: string;
   /** The namespace from which pod or disk were copied. The member is fenced, since it would join the original there. */
   readonly copyOf?: string;
   /** Certificates in use, by which the operator sees that new ones were loaded. SHA-256 fingerprints in lowercase hexadecimal. */

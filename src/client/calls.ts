@@ -189,8 +189,8 @@ export class Calls {
       const { endpoint, token } = await this.#targetFor(method, options, new Set(), deadline, null);
       if (endpoint.isClosed) continue;
       // A stream may outlive its token, and without a password it could not be opened again.
-      const consent =
-        token === "" || this.hasCredentials ? this.#consent(endpoint, options, deadline) : null;
+      const mayEnd = token === "" || this.hasCredentials || options.endpoint !== undefined;
+      const consent = mayEnd ? this.#consent(endpoint, options, deadline) : null;
       const maybeDiscardToken = ({ message }: ClientError): boolean => {
         if (!this.hasCredentials || !isTokenRejected(message, token === "")) return false;
         this.#tokens.discard(token);
@@ -244,7 +244,8 @@ export class Calls {
     { endpoint }: MemberCallOptions,
     deadline: Deadline,
   ): RedirectConsent | null {
-    if (endpoint !== undefined || this.endpoints.count === 1) return null;
+    if (endpoint !== undefined) return "never";
+    if (this.endpoints.count === 1) return null;
     return this.endpoints.hasAlternative(chosen, deadline) ? "now" : "later";
   }
 

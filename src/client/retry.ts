@@ -3,6 +3,7 @@
  * was not and will not be applied, so that no write is applied twice.
  */
 import { API_ERRORS } from "../api/api-errors.ts";
+import { isSidelined } from "../api/boot.ts";
 import { REDIRECTED } from "../api/impairments.ts";
 import { type Backoff, backoffMs } from "../base/backoff.ts";
 import type { ErrorCode } from "../base/errors.ts";
@@ -104,8 +105,8 @@ export function decideRetry(
     const again = context.hasCredentials || failure.text === API_ERRORS.authOldRevision.text;
     return again ? "authenticate" : "fail";
   }
-  // A member reports these two errors before it proposes anything.
-  if (failure.text === API_ERRORS.noLeader.text) return "elsewhere";
+  // A member reports these errors before it proposes anything. Behind a load balancer, one endpoint leads to other members too.
+  if (failure.text === API_ERRORS.noLeader.text || isSidelined(failure.text)) return "elsewhere";
   if (failure.text === API_ERRORS.notSupportedForLearner.text)
     return context.hasOthers ? "elsewhere" : "fail";
   if (kind !== "write" && TRANSIENT.has(failure.code)) return "elsewhere";
@@ -116,7 +117,7 @@ export function decideRetry(
 export function isOutcomeUnknown(kind: CallKind, failure: Failure): boolean {
   if (kind !== "write" || !failure.sent || REJECTIONS.has(failure.code)) return false;
   if (UNCERTAIN.has(failure.text)) return true;
-  return !failure.text.startsWith("etcdserver: ");
+  return !failure.text.startsWith("etcdserver: ") && !isSidelined(failure.text);
 }
 
 /** Returns whether a stream that failed with this code should be opened again. */

@@ -30,6 +30,7 @@ export interface CallHost {
   hold(stream: Stream, bytes: number): boolean;
   /** Counts handlers that still run although the client has canceled their call. */
   onAbandoned(delta: 1 | -1): void;
+  reconnect(ageMsLeast: number): boolean;
 }
 
 const DEADLINE_EXCEEDED = "context deadline exceeded";
@@ -219,6 +220,10 @@ export class Call
     if (this.ended) return;
     this.#close(Status.unavailable);
     this.#stream.reset(ErrorCode.refusedStream);
+  }
+
+  reconnect(ageMsLeast: number): boolean {
+    return this.#host.reconnect(ageMsLeast);
   }
 
   onData(bytes: Buffer, from: number, end: number): void {

@@ -154,6 +154,14 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#writer.touch();
   }
 
+  /** See `ServerCall.reconnect`. */
+  reconnect(ageMsLeast: number): boolean {
+    const isDue = this.engine.clock.now() - this.#openedAtMs >= ageMsLeast;
+    if (!isDue || this.#drainedAtMs !== null || this.#endedAtMs !== null) return false;
+    this.drain();
+    return true;
+  }
+
   /** Called about once a second, and more often if a timeout is short. */
   sweep(nowMs: number): void {
     const { limits } = this.engine;

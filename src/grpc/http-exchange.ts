@@ -20,6 +20,7 @@ export interface ExchangeHost {
   readonly bodyBytesMax: number;
   hold(stream: Stream, bytes: number): boolean;
   onError(error: unknown, where: string): void;
+  reconnect(ageMsLeast: number): boolean;
 }
 
 export const NOT_FOUND: HttpResponse = {
@@ -72,6 +73,10 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     this.#head = head;
     this.#handler = service.http;
     this.#streams = service.streams ?? null;
+  }
+
+  reconnect(ageMsLeast: number): boolean {
+    return this.#host.reconnect(ageMsLeast);
   }
 
   get queuedBytes(): number {

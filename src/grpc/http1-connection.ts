@@ -14,6 +14,7 @@ export interface Http1Budget {
 export class Http1Connection {
   readonly #socket: ServerSocket;
   readonly #budget: Http1Budget;
+  readonly #openedAtMs: number = performance.now();
   #heldBytes = 0;
   /** The request whose body is arriving; null if the next bytes are headers. */
   #receiving: IncomingMessage | null = null;
@@ -60,6 +61,14 @@ export class Http1Connection {
   drain(): void {
     this.#draining = true;
     if (this.#unanswered === 0) this.#socket.destroySoon();
+  }
+
+  /** See `ServerCall.reconnect`. HTTP/1.1 has no GOAWAY, so the reply announces that the connection will close. */
+  reconnect(response: ServerResponse, ageMsLeast: number): boolean {
+    if (this.#draining || performance.now() - this.#openedAtMs < ageMsLeast) return false;
+    if (!response.headersSent) response.shouldKeepAlive = false;
+    this.drain();
+    return true;
   }
 
   #wasUnused(): boolean {

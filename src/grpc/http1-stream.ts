@@ -1,11 +1,13 @@
 /** An HTTP/1.1 request with its reply, behind the same interface as one over HTTP/2. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { assert } from "../base/assert.ts";
+import type { Http1Connection } from "./http1-connection.ts";
 import type { HttpReceiver, HttpResponse, HttpStream } from "./service.ts";
 
 export class Http1Stream implements HttpStream {
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
+  readonly #connection: Http1Connection | null;
   readonly #onError: (error: unknown) => void;
   #receiver: HttpReceiver | null = null;
   #queued = 0;
@@ -17,8 +19,10 @@ export class Http1Stream implements HttpStream {
   constructor(
     request: IncomingMessage,
     response: ServerResponse,
+    connection: Http1Connection | null,
     onError: (error: unknown) => void,
   ) {
+    this.#connection = connection;
     this.#request = request;
     this.#response = response;
     this.#onError = onError;
@@ -26,6 +30,10 @@ export class Http1Stream implements HttpStream {
 
   get queuedBytes(): number {
     return this.#queued;
+  }
+
+  reconnect(ageMsLeast: number): boolean {
+    return this.#connection?.reconnect(this.#response, ageMsLeast) ?? false;
   }
 
   /** Passes the body to `receiver`. */

@@ -93,8 +93,9 @@ export class Http1 {
     // Connection errors are the client's problem, and not logged.
     response.on("error", () => {});
     request.on("error", () => {});
-    this.#connections.get(request.socket)?.onRequest(request, response);
-    const stream = new Http1Stream(request, response, (error) =>
+    const connection = this.#connections.get(request.socket) ?? null;
+    connection?.onRequest(request, response);
+    const stream = new Http1Stream(request, response, connection, (error) =>
       this.#options.onError(error, request.url ?? ""),
     );
     try {

@@ -71,6 +71,11 @@ export interface ServerCall {
    * Absent from calls that have no HTTP/2 stream of their own.
    */
   refuse?(): void;
+  /**
+   * Asks the client to use a new connection from now on, if this one is at least `ageMsLeast` old. Open calls continue. Returns
+   * whether it has asked, which it does only once for each connection.
+   */
+  reconnect?(ageMsLeast: number): boolean;
 }
 
 /** Makes the parts of a reply. */
@@ -233,6 +238,8 @@ export interface HttpStream {
   write(bytes: Uint8Array): void;
   /** Only over HTTP/1, where each `write` is a chunk: makes one chunk of the next writes, which must have `bytes` in all. */
   beginChunk?(bytes: number): void;
+  /** See `ServerCall.reconnect`. */
+  reconnect(ageMsLeast: number): boolean;
   /** Bytes that the socket has not taken yet. */
   readonly queuedBytes: number;
   /** Calls back once, as soon as `queuedBytes` is at most half of `below`. */

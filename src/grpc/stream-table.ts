@@ -36,6 +36,7 @@ export interface StreamTableHost {
   readonly certificate: PeerCertificate | null;
   readonly secure: boolean;
   onAllClosed(): void;
+  reconnect(ageMsLeast: number): boolean;
 }
 
 const HEAD_KEPT_BYTES_MAX = 16_384;
@@ -92,6 +93,10 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
 
   get remoteAddress(): string {
     return this.#host.remoteAddress;
+  }
+
+  reconnect(ageMsLeast: number): boolean {
+    return this.#host.reconnect(ageMsLeast);
   }
 
   get secure(): boolean {

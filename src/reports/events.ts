@@ -112,6 +112,7 @@ function shownVitals(
     oldestUnixMs: response.oldestUnixMs,
     stuck: printable(vitals.stuck),
     impairment: printable(vitals.impairment),
+    state: printable(vitals.state),
     peers: vitals.peers.map((peer) => ({ ...peer, id: idText(peer.id), name: nameOf(peer.id) })),
     certificates: vitals.certificates.map((one) => ({ ...one, use: printable(one.use) })),
     mostConnections: shownShare(vitals.mostConnections),

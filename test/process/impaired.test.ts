@@ -1,143 +1,31 @@
 /**
- * A member that is much slower than its peers gives up leadership, readiness, and clients. Equally slow members do not. Each kind
- * of fault occurs here once, and the simulation's `sickness` varies them.
+ * A member that is much slower than its peers gives up leadership and readiness. Equally slow members do not. Each kind of fault
+ * occurs here once, and the simulation's `sickness` varies them.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { type ClientHttp2Stream, connect, constants } from "node:http2";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  encodePutRequest,
-  encodeRangeRequest,
-  putRequest,
-  rangeRequest,
-} from "../../src/api/gen/kv.ts";
-import { encodeLeaseKeepAliveRequest } from "../../src/api/gen/lease.ts";
-import {
-  decodeWatchResponse,
-  encodeWatchRequest,
-  watchCreateRequest,
-} from "../../src/api/gen/watch.ts";
-import type { Cluster, Member } from "../support/cluster.ts";
+import type { Member } from "../support/cluster.ts";
 import { awaitFinding } from "../support/doctor.ts";
-import { scrape } from "../support/scrape.ts";
 import { type Fault, Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { awaitLeader, putMany, readAll, statusFields, withClient } from "./support.ts";
-
-const THREE = { product: "quorate", members: 3 } as const;
-const STALL: Fault = { kind: "writes", ms: Infinity };
-const SLOW_DISK: Fault = { kind: "writes", ms: 300 };
-/** etcd's client repeats a write only after this error. */
-const AGAIN = "there is no connection available";
-/** Three times as long as a verdict takes. */
-const VERDICT_MS = 3_000;
-
-async function impairmentOf(member: Member): Promise<string | null> {
-  const { samples = [] } = (await scrape(member.clientUrl)).get("quorate_server_impaired") ?? {};
-  return samples.find(({ value }) => value === 1)?.labels.get("cause") ?? null;
-}
-
-async function awaitImpairment(member: Member, causes: RegExp): Promise<void> {
-  await until(`${member.name} is impaired: ${causes}`, 30_000, async () =>
-    causes.test(String(await impairmentOf(member))),
-  );
-}
-
-async function readiness(member: Member): Promise<string> {
-  return (await (await fetch(`${member.clientUrl}/ready`)).text()).trim();
-}
-
-async function awaitAllReady({ members }: Cluster): Promise<void> {
-  for (const member of members)
-    await until(`${member.name} is ready`, 30_000, async () => (await readiness(member)) === "ok");
-}
-
-/** Gives every disk something to do, without waiting for a sick one. */
-function nudge(member: Member): void {
-  const request = { key: Buffer.from("nudge"), value: Buffer.from("1") };
-  withClient(member, (client) => client.call("KV/Put", request)).catch(() => {});
-}
-
-/** Also gives new members the time to learn that their peers are healthy, which nothing shows. */
-async function roles(cluster: Cluster): Promise<[Member, Member, Member]> {
-  await sleep(VERDICT_MS / 2);
-  const leader = await awaitLeader(cluster);
-  const [one, other] = cluster.members.filter((member) => member !== leader);
-  assert.ok(one !== undefined && other !== undefined);
-  return [leader, one, other];
-}
-
-/** One HTTP/2 connection that repeats nothing by itself, so that each attempt shows. */
-class Connection implements Disposable {
-  readonly #session;
-  readonly #headers;
-
-  constructor(member: Member, headers: Record<string, string> = {}) {
-    this.#session = connect(member.clientUrl).on("error", () => {});
-    this.#headers = { "user-agent": "grpc-go/1.84.0", "client-api-version": "3.7", ...headers };
-  }
-
-  /** `ended` is "refused", "ok", or the text of the error. */
-  open(
-    method: string,
-    message: Uint8Array,
-    isLast = true,
-  ): { stream: ClientHttp2Stream; ended: Promise<string> } {
-    const frame = Buffer.concat([Buffer.alloc(5), message]);
-    frame.writeUInt32BE(message.length, 1);
-    const stream = this.#session.request({
-      ":method": "POST",
-      ":path": `/etcdserverpb.${method}`,
-      "content-type": "application/grpc",
-      ...this.#headers,
-    });
-    const { promise: ended, resolve } = Promise.withResolvers<string>();
-    const onStatus = (headers: Record<string, unknown>): void => {
-      if (headers["grpc-status"] === undefined) return;
-      resolve(headers["grpc-status"] === "0" ? "ok" : String(headers["grpc-message"]));
-    };
-    stream.on("response", onStatus).on("trailers", onStatus).resume();
-    stream.on("error", (error) =>
-      resolve(stream.rstCode === constants.NGHTTP2_REFUSED_STREAM ? "refused" : error.message),
-    );
-    stream.write(frame);
-    if (isLast) stream.end();
-    return { stream, ended };
-  }
-
-  put(key: string, bytes = 1): Promise<string> {
-    const request = putRequest({ key: Buffer.from(key), value: Buffer.alloc(bytes) });
-    return this.open("KV/Put", encodePutRequest(request)).ended;
-  }
-
-  get(serializable: boolean): Promise<string> {
-    const request = rangeRequest({ key: Buffer.from("k"), serializable });
-    return this.open("KV/Range", encodeRangeRequest(request)).ended;
-  }
-
-  /** Resolves once the watcher exists, or the stream has ended. `revisions` has that of each response. */
-  async watch(progressNotify = false): Promise<{ ended: Promise<string>; revisions: number[] }> {
-    const value = watchCreateRequest({ key: Buffer.from("quiet"), progressNotify });
-    const request = encodeWatchRequest({ requestUnion: { kind: "createRequest", value } });
-    const { stream, ended } = this.open("Watch/Watch", request);
-    const revisions: number[] = [];
-    stream.on("data", (data: Buffer) =>
-      revisions.push(decodeWatchResponse(data.subarray(5)).header?.revision ?? 0),
-    );
-    await Promise.race([once(stream, "data").catch(() => {}), ended]);
-    return { ended, revisions };
-  }
-
-  [Symbol.dispose](): void {
-    this.#session.destroy();
-  }
-}
-
-const stateOf = (ended: Promise<string>): Promise<string> =>
-  Promise.race([ended, sleep(300, "open")]);
+import { Connection } from "./bare-connection.ts";
+import {
+  awaitAllReady,
+  awaitImpairment,
+  awaitState,
+  impairmentOf,
+  nudge,
+  readiness,
+  roles,
+  SLOW_DISK,
+  STALL,
+  THREE,
+  VERDICT_MS,
+} from "./sick-members.ts";
+import { awaitLeader, moveLeaderTo, putMany, statusFields, withClient } from "./support.ts";
 
 it("a sick leader gives up leadership and readiness, says why, and does not lead again when it has recovered", async () => {
   const cases: readonly (readonly [Fault, RegExp])[] = [
@@ -237,78 +125,40 @@ it("equally slow members keep their leader and their clients, and so does one wi
   });
 });
 
-it("an impaired member rejects a call of etcd's Go client once, and becomes ready again when the quorum needs it", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [leader, sick, other] = await roles(cluster);
-    sickness.begin(sick, SLOW_DISK);
-    nudge(leader);
-    await awaitImpairment(sick, /disk/);
-
-    using alone = new Connection(sick);
-    assert.deepEqual([await alone.put("again"), await alone.put("again")], [AGAIN, "ok"]);
-    assert.deepEqual([await alone.get(false), await alone.get(false)], [AGAIN, "ok"]);
-    assert.equal(await alone.get(true), "ok");
-    assert.equal(await alone.open("Maintenance/Status", Buffer.alloc(0)).ended, "ok");
-    using python = new Connection(sick, { "user-agent": "grpc-python/1.70.0" });
-    assert.equal(await python.put("python"), "ok");
-
-    // Calls that do not come back have gone to another endpoint.
-    using roaming = new Connection(sick);
-    let count = 0;
-    await until("the member knows that the client has other endpoints", 30_000, async () => {
-      for (let at = 0; at < 3; at++) assert.equal(await roaming.put(`left${count++}`), AGAIN);
-      await sleep(300);
-      return (await roaming.get(false)) === AGAIN && (await roaming.get(false)) === AGAIN;
-    });
-    const keys = [...(await withClient(leader, readAll)).keys()];
-    assert.deepEqual(keys, ["again", "nudge", "python"]);
-
-    await other.stop("SIGKILL");
-    await until("it is ready", 30_000, async () => (await readiness(sick)) === "ok");
-    assert.equal(await alone.put("needed"), "ok");
-  });
-});
-
-it("a member that is cut off ends the watches that can resume, and takes them back if they have nowhere to go", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [, sick] = await roles(cluster);
-    using told = new Connection(sick, { hasleader: "true" });
-    using untold = new Connection(sick);
-    using user = new Connection(sick, { token: "any" });
-    const [notified, quiet] = [await told.watch(true), await untold.watch()];
-    const withToken = await user.watch(true);
-    for (const key of ["a", "b", "c"]) await untold.put(key);
-    await withClient(sick, (client) => client.call("KV/Compact", { revision: 4 }));
-
-    sickness.begin(sick, { kind: "cut" });
-    assert.match(await notified.ended, /impaired: its link/);
-    assert.deepEqual(notified.revisions, [1, 4], "it can resume after the compaction");
-    assert.equal(await (await told.watch()).ended, "refused");
-    const resumed = await told.watch();
-    assert.deepEqual(resumed.revisions, [4]);
-    assert.equal(await resumed.ended, "etcdserver: no leader");
-    assert.equal(await stateOf(quiet.ended), "open", "it would resume at a compacted revision");
-    assert.equal(await stateOf(withToken.ended), "open", "its client could not log in again");
-  });
-});
-
-it("a stalled member ends a watch again that has come back by chance, but no stream of renewals", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [leader, sick] = await roles(cluster);
+it("a leader whose disk stalls is replaced, although one peer is impaired and the flag is off", async () => {
+  const flagsOf = (at: number): string[] => [`--avoid-when-impaired=${at > 0}`];
+  await Sickness.use({ ...THREE, flagsOf }, async (sickness, cluster) => {
+    const [sick, near, far] = cluster.members;
+    await moveLeaderTo(cluster, sick);
+    sickness.begin(far, { kind: "late", ms: 200 });
+    await awaitState(far, "slow");
     sickness.begin(sick, STALL);
-    nudge(leader);
-    await awaitImpairment(sick, /disk/);
+    nudge(near);
+    await awaitLeader(cluster, sick);
+  });
+});
+
+it("a single voter keeps leading while its disk stalls", async () => {
+  await Sickness.use({ ...THREE, members: 1 }, async (sickness, { members: [only] }) => {
+    const { raftTerm } = await statusFields(only);
+    const bout = sickness.begin(only, STALL);
+    using connection = new Connection(only);
+    const put = connection.put("k");
     await sleep(VERDICT_MS);
-    using connection = new Connection(sick);
-    const renewal = encodeLeaseKeepAliveRequest({ id: 1n });
-    const renew = (): Promise<string> =>
-      connection.open("Lease/LeaseKeepAlive", renewal, false).ended;
-    assert.equal(await renew(), "refused");
-    const renewals = renew();
-    assert.equal(await (await connection.watch(true)).ended, "refused");
-    const { ended } = await connection.watch(true);
-    await until("the watch has ended", 30_000, async () => /impaired/.test(await stateOf(ended)));
-    assert.equal(await stateOf(renewals), "open");
+    bout.end();
+    assert.equal(await put, "ok");
+    assert.equal((await statusFields(only))["raftTerm"], raftTerm);
+  });
+});
+
+it("a member with a round trip of 150 ms gives up leadership, but stays ready and keeps its clients", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [far] = await roles(cluster);
+    sickness.begin(far, { kind: "late", ms: 75 });
+    await awaitLeader(cluster, far);
+    await awaitState(far, "distant");
+    using connection = new Connection(far);
+    assert.deepEqual([await readiness(far), await connection.put("k")], ["ok", "ok"]);
   });
 });
 

@@ -73,7 +73,8 @@ export class TlsMigration {
     const url = phase === "plaintext" ? member.clientUrl : secured(member.clientUrl);
     const client = this.client([url]);
     try {
-      await client.kv.get("any", { timeoutMs: 60_000 });
+      // A member that is behind forwards the reads of other keys.
+      await client.kv.get("health", { timeoutMs: 60_000 });
     } finally {
       client.close();
     }

@@ -6,6 +6,7 @@ import { ReadOnlyDevice, recoverReadOnly } from "../../node/storage/read-only-lo
 import { readSeen } from "../../node/storage/runs.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
+import { AGAIN, Connection } from "./bare-connection.ts";
 import { changeMembers, withClient } from "./support.ts";
 
 /** Waits until the member runs without serving, for that reason. */
@@ -21,6 +22,8 @@ export async function awaitSidelined(member: Member, reason: string): Promise<vo
     withClient(member, (client) => client.call("KV/Range", read)),
     { code: 14, details: reason },
   );
+  using goClient = new Connection(member);
+  assert.equal(await goClient.put("k"), AGAIN, "etcd's client repeats the write at another member");
   await assert.rejects(
     withClient(member, (client) => client.call("Cluster/MemberList", { linearizable: true })),
     { code: 14, details: reason },

@@ -10,8 +10,8 @@ export type Fault =
   | { readonly kind: "writes" | "reads"; readonly ms: number }
   /** Peer traffic is `ms` late each way. */
   | { readonly kind: "late"; readonly ms: number }
-  /** The link to each peer carries this much each way. */
-  | { readonly kind: "thin"; readonly kbitPerSecond: number }
+  /** The link to each peer, or only to `peer`, carries this much each way. */
+  | { readonly kind: "thin"; readonly kbitPerSecond: number; readonly peer?: Member }
   /** Peer traffic stops silently: `only` what the member receives or sends, and only that with `peer`. */
   | { readonly kind: "cut"; readonly only?: "in" | "out"; readonly peer?: Member }
   /** The process runs for `runsMs` in every `everyMs`. */
@@ -39,6 +39,8 @@ export async function buildSlowDisk(folder: string): Promise<string> {
 /** Peer traffic passes through this process, so its event loop must not be blocked. Members cannot be added. */
 export class Sickness {
   readonly cluster: Cluster;
+  /** Where each member listens for its peers, behind the proxy. */
+  readonly peerAddresses = new Map<Member, string>();
   readonly #proxy: PeerProxy;
   readonly #ends = new Set<() => void>();
 
@@ -76,6 +78,7 @@ export class Sickness {
     for (const [at, port] of ports.entries()) {
       const member = cluster.member(at);
       await this.#proxy.listen(member, port);
+      this.peerAddresses.set(member, `127.0.0.1:${port}`);
       writeFileSync(delaysFile(member), Buffer.alloc(DELAYS_BYTES));
       member.command = [slowDisk, "0", ...member.command];
       cluster.restart(member);
@@ -106,7 +109,12 @@ export class Sickness {
       case "late":
         return change(linksTo(peers), "delayMs", fault.ms, 0);
       case "thin":
-        return change(linksTo(peers), "kbitPerSecond", fault.kbitPerSecond, Infinity);
+        return change(
+          linksTo(fault.peer ? [fault.peer] : peers),
+          "kbitPerSecond",
+          fault.kbitPerSecond,
+          Infinity,
+        );
       case "cut":
         return change(linksTo(fault.peer ? [fault.peer] : peers, fault.only), "isCut", true, false);
       case "starved":

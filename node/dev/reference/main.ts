@@ -10,6 +10,7 @@ import { flagsPage, ownedFlagsModule } from "./flags.ts";
 import { metricsPage } from "./metrics.ts";
 import { permissionsPage } from "./permissions.ts";
 import { routesPage } from "./routes.ts";
+import { statesPage } from "./states.ts";
 
 interface Page {
   /** Relative to the repository. */
@@ -23,6 +24,7 @@ export const PAGES: readonly Page[] = [
   { path: "docs/reference/metrics.md", text: metricsPage },
   { path: "docs/reference/permissions.md", text: permissionsPage },
   { path: "docs/reference/routes.md", text: routesPage },
+  { path: "docs/reference/member-states.md", text: statesPage },
   { path: "operator/api/owned-flags.ts", text: ownedFlagsModule },
 ];
 

@@ -50,7 +50,7 @@ export class Gateway {
     if (timeoutMs !== null && timeoutMs < 1) return reject(stream, TOO_LATE, headers);
     const exchange = {
       options: this.#options,
-      caller: callerOf(head),
+      caller: callerOf(head, stream),
       stream,
       body: this.#bodies.open(),
       headers,
@@ -85,7 +85,7 @@ const UNPREFIXED: ReadonlySet<string> = new Set([
  * The caller, for the gRPC services. Metadata are the headers `Grpc-Metadata-…`, and those of `UNPREFIXED`. As in etcd, the
  * gateway ignores certificates: its clients authenticate with a token.
  */
-function callerOf({ headers, remoteAddress }: HttpHead): Caller {
+function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Caller {
   return {
     header: (name) => {
       const value = headers.get(METADATA + name);
@@ -93,5 +93,6 @@ function callerOf({ headers, remoteAddress }: HttpHead): Caller {
     },
     remoteAddress,
     certificate: null,
+    reconnect: (ageMsLeast) => stream.reconnect(ageMsLeast),
   };
 }

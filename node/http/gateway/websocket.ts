@@ -130,6 +130,11 @@ class WebSocketStream implements HttpStream {
     return this.#webSocket.readyState === this.#webSocket.OPEN;
   }
 
+  /** The connection ends with its only stream. */
+  reconnect(): boolean {
+    return false;
+  }
+
   serve(head: HttpHead, open: WebSocketOptions["open"]): void {
     this.#webSocket.on("message", (payload) => {
       this.#receiver?.onData(payload);

@@ -492,14 +492,19 @@ export interface MemberVitals {
   mostConnections: ClientShare | null;
   /** The connection with the most watchers, if it has very many and they repeat each other. */
   repeatedWatchers: ClientShare | null;
+  /** A name in src/api/member-states.ts. Empty in releases before 0.3.0. */
+  state: string;
 }
 
 export function memberVitals(init: Partial<MemberVitals> | null = null): MemberVitals {
-  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null };
+  const m: MemberVitals = { unixMs: 0, startedUnixMs: 0, heartbeatMs: 0, electionMs: 0, leaderlessMs: 0, applyBacklog: 0, stuck: "", loopDelayMs: 0, peers: [], disk: null, process: null, certificates: [], traffic: null, impairment: "", limits: null, hasOtherCluster: false, mostConnections: null, repeatedWatchers: null, state: "" };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendMemberVitals(w: Writer, m: MemberVitals): void {
+  if (m.state !== "") {
+    w.string(154, m.state);
+  }
   if (m.repeatedWatchers !== null) {
     const before = w.size;
     appendClientShare(w, m.repeatedWatchers);
@@ -578,7 +583,7 @@ export function encodeMemberVitals(m: MemberVitals): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18]);
+const KNOWN_MemberVitals: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
 
 export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
   let peersList: PeerVitals[] | null = null;
@@ -672,6 +677,10 @@ export function mergeMemberVitals(r: Reader, m: MemberVitals): MemberVitals {
         const outer = r.enter();
         m.repeatedWatchers = mergeClientShare(r, (m.repeatedWatchers) ?? clientShare());
         r.leave(outer);
+        break;
+      }
+      case 154: {
+        m.state = r.string();
         break;
       }
       default:

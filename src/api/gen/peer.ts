@@ -13,6 +13,8 @@ import { appendMember, mergeMember, member } from "./cluster.ts";
 import type { Member } from "./cluster.ts";
 import { appendLeaseNews, mergeLeaseNews, leaseNews } from "./holders.ts";
 import type { LeaseNews } from "./holders.ts";
+import { appendWatchCreateRequest, mergeWatchCreateRequest, watchCreateRequest } from "./watch.ts";
+import type { WatchCreateRequest } from "./watch.ts";
 
 export interface FollowCatchUpRequest {
 }
@@ -183,14 +185,19 @@ export interface HealthReport {
   heldMs: number;
   /** The leader that the sender knows; 0 if none. */
   leader: bigint;
+  /** A name in src/api/member-states.ts. A release that reports it also serves Forward. */
+  state: string;
 }
 
 export function healthReport(init: Partial<HealthReport> | null = null): HealthReport {
-  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0, leader: 0n };
+  const m: HealthReport = { processMs: 0, diskMs: 0, networkMs: 0, leaderLinkMs: 0, isImpaired: false, sentMs: 0, echoMs: 0, heldMs: 0, leader: 0n, state: "" };
   return init === null ? m : Object.assign(m, init);
 }
 
 export function appendHealthReport(w: Writer, m: HealthReport): void {
+  if (m.state !== "") {
+    w.string(82, m.state);
+  }
   if (m.leader !== 0n) {
     w.id(72, m.leader);
   }
@@ -226,7 +233,7 @@ export function encodeHealthReport(m: HealthReport): Uint8Array {
   return w.finish();
 }
 
-const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+const KNOWN_HealthReport: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
 
 export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
   while (r.at < r.end) {
@@ -266,6 +273,10 @@ export function mergeHealthReport(r: Reader, m: HealthReport): HealthReport {
       }
       case 72: {
         m.leader = r.uint64Id();
+        break;
+      }
+      case 82: {
+        m.state = r.string();
         break;
       }
       default:
@@ -2573,6 +2584,504 @@ export function mergeTakeOverResponse(r: Reader, m: TakeOverResponse): TakeOverR
 
 export function decodeTakeOverResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): TakeOverResponse {
   return mergeTakeOverResponse(openReader(buffer, start, end), takeOverResponse());
+}
+
+/** See node/rpc/forward/DESIGN.md. */
+export interface ForwardRequest {
+  /** Only in the first request. */
+  head: ForwardHead | null;
+  /** What the client has sent, and whether it has then closed its half of the stream. */
+  messages: readonly Uint8Array[];
+  halfClosed: boolean;
+  /** The receiver stops serving the stream, and responds with its position. */
+  recall: boolean;
+}
+
+export function forwardRequest(init: Partial<ForwardRequest> | null = null): ForwardRequest {
+  const m: ForwardRequest = { head: null, messages: [], halfClosed: false, recall: false };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendForwardRequest(w: Writer, m: ForwardRequest): void {
+  if (m.recall) {
+    w.bool(32, m.recall);
+  }
+  if (m.halfClosed) {
+    w.bool(24, m.halfClosed);
+  }
+  for (let at = m.messages.length - 1; at >= 0; at--) {
+    w.bytes(18, m.messages[at] as Uint8Array);
+  }
+  if (m.head !== null) {
+    const before = w.size;
+    appendForwardHead(w, m.head);
+    w.wrap(10, before);
+  }
+}
+
+export function encodeForwardRequest(m: ForwardRequest): Uint8Array {
+  const w = openWriter();
+  appendForwardRequest(w, m);
+  return w.finish();
+}
+
+const KNOWN_ForwardRequest: ReadonlySet<number> = new Set([1, 2, 3, 4]);
+
+export function mergeForwardRequest(r: Reader, m: ForwardRequest): ForwardRequest {
+  let messagesList: Uint8Array[] | null = null;
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.head = mergeForwardHead(r, (m.head) ?? forwardHead());
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        m.messages = messagesList = appended(messagesList, m.messages, r.bytes());
+        break;
+      }
+      case 24: {
+        m.halfClosed = r.bool();
+        break;
+      }
+      case 32: {
+        m.recall = r.bool();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_ForwardRequest);
+    }
+  }
+  return m;
+}
+
+export function decodeForwardRequest(buffer: Uint8Array, start = 0, end: number = buffer.length): ForwardRequest {
+  return mergeForwardRequest(openReader(buffer, start, end), forwardRequest());
+}
+
+export interface ForwardHead {
+  handshake: Handshake | null;
+  path: string;
+  /** The client's address, and the headers that the services read. A missing header is empty. */
+  address: string;
+  token: string;
+  userAgent: string;
+  requiresLeader: boolean;
+  /** The name in the client's certificate, for reports. Only `login` authenticates. */
+  certificateName: string;
+  login: Login | null;
+  /** Set if the stream has been served before. */
+  position: StreamPosition | null;
+  /** The receiver holds the call until it has applied this entry, so that the client gets no older state than from the sender. */
+  appliedIndex: number;
+}
+
+export function forwardHead(init: Partial<ForwardHead> | null = null): ForwardHead {
+  const m: ForwardHead = { handshake: null, path: "", address: "", token: "", userAgent: "", requiresLeader: false, certificateName: "", login: null, position: null, appliedIndex: 0 };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendForwardHead(w: Writer, m: ForwardHead): void {
+  if (m.appliedIndex !== 0) {
+    w.int(80, m.appliedIndex);
+  }
+  if (m.position !== null) {
+    const before = w.size;
+    appendStreamPosition(w, m.position);
+    w.wrap(74, before);
+  }
+  if (m.login !== null) {
+    const before = w.size;
+    appendLogin(w, m.login);
+    w.wrap(66, before);
+  }
+  if (m.certificateName !== "") {
+    w.string(58, m.certificateName);
+  }
+  if (m.requiresLeader) {
+    w.bool(48, m.requiresLeader);
+  }
+  if (m.userAgent !== "") {
+    w.string(42, m.userAgent);
+  }
+  if (m.token !== "") {
+    w.string(34, m.token);
+  }
+  if (m.address !== "") {
+    w.string(26, m.address);
+  }
+  if (m.path !== "") {
+    w.string(18, m.path);
+  }
+  if (m.handshake !== null) {
+    const before = w.size;
+    appendHandshake(w, m.handshake);
+    w.wrap(10, before);
+  }
+}
+
+export function encodeForwardHead(m: ForwardHead): Uint8Array {
+  const w = openWriter();
+  appendForwardHead(w, m);
+  return w.finish();
+}
+
+const KNOWN_ForwardHead: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+
+export function mergeForwardHead(r: Reader, m: ForwardHead): ForwardHead {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.handshake = mergeHandshake(r, (m.handshake) ?? handshake());
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        m.path = r.string();
+        break;
+      }
+      case 26: {
+        m.address = r.string();
+        break;
+      }
+      case 34: {
+        m.token = r.string();
+        break;
+      }
+      case 42: {
+        m.userAgent = r.string();
+        break;
+      }
+      case 48: {
+        m.requiresLeader = r.bool();
+        break;
+      }
+      case 58: {
+        m.certificateName = r.string();
+        break;
+      }
+      case 66: {
+        const outer = r.enter();
+        m.login = mergeLogin(r, (m.login) ?? login());
+        r.leave(outer);
+        break;
+      }
+      case 74: {
+        const outer = r.enter();
+        m.position = mergeStreamPosition(r, (m.position) ?? streamPosition());
+        r.leave(outer);
+        break;
+      }
+      case 80: {
+        m.appliedIndex = r.uint64();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_ForwardHead);
+    }
+  }
+  return m;
+}
+
+export function decodeForwardHead(buffer: Uint8Array, start = 0, end: number = buffer.length): ForwardHead {
+  return mergeForwardHead(openReader(buffer, start, end), forwardHead());
+}
+
+/** A user whom another member has authenticated. */
+export interface Login {
+  user: string;
+  /** The hash of the user's password at that time. Empty for a user from a certificate. */
+  credential: Uint8Array;
+}
+
+export function login(init: Partial<Login> | null = null): Login {
+  const m: Login = { user: "", credential: EMPTY };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendLogin(w: Writer, m: Login): void {
+  if (m.credential.length > 0) {
+    w.bytes(18, m.credential);
+  }
+  if (m.user !== "") {
+    w.string(10, m.user);
+  }
+}
+
+export function encodeLogin(m: Login): Uint8Array {
+  const w = openWriter();
+  appendLogin(w, m);
+  return w.finish();
+}
+
+const KNOWN_Login: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeLogin(r: Reader, m: Login): Login {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.user = r.string();
+        break;
+      }
+      case 18: {
+        m.credential = r.bytes();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_Login);
+    }
+  }
+  return m;
+}
+
+export function decodeLogin(buffer: Uint8Array, start = 0, end: number = buffer.length): Login {
+  return mergeLogin(openReader(buffer, start, end), login());
+}
+
+/** What a member needs to continue a watch or a stream of renewals, so that the client notices nothing. */
+export interface StreamPosition {
+  /** The member that continues must have applied this entry. */
+  appliedIndex: number;
+  login: Login | null;
+  /** Each has its ID, and begins at the first revision that the client has not received. */
+  watchers: readonly WatchCreateRequest[];
+  nextWatchId: number;
+  /** The client's messages that have not been answered, in order. */
+  requests: readonly Uint8Array[];
+}
+
+export function streamPosition(init: Partial<StreamPosition> | null = null): StreamPosition {
+  const m: StreamPosition = { appliedIndex: 0, login: null, watchers: [], nextWatchId: 0, requests: [] };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendStreamPosition(w: Writer, m: StreamPosition): void {
+  for (let at = m.requests.length - 1; at >= 0; at--) {
+    w.bytes(42, m.requests[at] as Uint8Array);
+  }
+  if (m.nextWatchId !== 0) {
+    w.int(32, m.nextWatchId);
+  }
+  for (let at = m.watchers.length - 1; at >= 0; at--) {
+    const before = w.size;
+    appendWatchCreateRequest(w, m.watchers[at] as WatchCreateRequest);
+    w.wrap(26, before);
+  }
+  if (m.login !== null) {
+    const before = w.size;
+    appendLogin(w, m.login);
+    w.wrap(18, before);
+  }
+  if (m.appliedIndex !== 0) {
+    w.int(8, m.appliedIndex);
+  }
+}
+
+export function encodeStreamPosition(m: StreamPosition): Uint8Array {
+  const w = openWriter();
+  appendStreamPosition(w, m);
+  return w.finish();
+}
+
+const KNOWN_StreamPosition: ReadonlySet<number> = new Set([1, 2, 3, 4, 5]);
+
+export function mergeStreamPosition(r: Reader, m: StreamPosition): StreamPosition {
+  let watchersList: WatchCreateRequest[] | null = null;
+  let requestsList: Uint8Array[] | null = null;
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.appliedIndex = r.uint64();
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.login = mergeLogin(r, (m.login) ?? login());
+        r.leave(outer);
+        break;
+      }
+      case 26: {
+        const outer = r.enter();
+        m.watchers = watchersList = appended(watchersList, m.watchers, mergeWatchCreateRequest(r, watchCreateRequest()));
+        r.leave(outer);
+        break;
+      }
+      case 32: {
+        m.nextWatchId = r.uint64();
+        break;
+      }
+      case 42: {
+        m.requests = requestsList = appended(requestsList, m.requests, r.bytes());
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_StreamPosition);
+    }
+  }
+  return m;
+}
+
+export function decodeStreamPosition(buffer: Uint8Array, start = 0, end: number = buffer.length): StreamPosition {
+  return mergeStreamPosition(openReader(buffer, start, end), streamPosition());
+}
+
+export interface ForwardResponse {
+  /** A header of the reply. */
+  headerName: string;
+  headerValue: string;
+  /** Whole messages for the client. */
+  messages: readonly Uint8Array[];
+  /** A large reply begins with its size, and its parts follow. */
+  size: number;
+  part: Uint8Array;
+  /** The last response has the status of the call, unless it has a reply or a position. */
+  end: ForwardEnd | null;
+  position: StreamPosition | null;
+}
+
+export function forwardResponse(init: Partial<ForwardResponse> | null = null): ForwardResponse {
+  const m: ForwardResponse = { headerName: "", headerValue: "", messages: [], size: 0, part: EMPTY, end: null, position: null };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendForwardResponse(w: Writer, m: ForwardResponse): void {
+  if (m.position !== null) {
+    const before = w.size;
+    appendStreamPosition(w, m.position);
+    w.wrap(58, before);
+  }
+  if (m.end !== null) {
+    const before = w.size;
+    appendForwardEnd(w, m.end);
+    w.wrap(50, before);
+  }
+  if (m.part.length > 0) {
+    w.bytes(42, m.part);
+  }
+  if (m.size !== 0) {
+    w.int(32, m.size);
+  }
+  for (let at = m.messages.length - 1; at >= 0; at--) {
+    w.bytes(26, m.messages[at] as Uint8Array);
+  }
+  if (m.headerValue !== "") {
+    w.string(18, m.headerValue);
+  }
+  if (m.headerName !== "") {
+    w.string(10, m.headerName);
+  }
+}
+
+export function encodeForwardResponse(m: ForwardResponse): Uint8Array {
+  const w = openWriter();
+  appendForwardResponse(w, m);
+  return w.finish();
+}
+
+const KNOWN_ForwardResponse: ReadonlySet<number> = new Set([1, 2, 3, 4, 5, 6, 7]);
+
+export function mergeForwardResponse(r: Reader, m: ForwardResponse): ForwardResponse {
+  let messagesList: Uint8Array[] | null = null;
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.headerName = r.string();
+        break;
+      }
+      case 18: {
+        m.headerValue = r.string();
+        break;
+      }
+      case 26: {
+        m.messages = messagesList = appended(messagesList, m.messages, r.bytes());
+        break;
+      }
+      case 32: {
+        m.size = r.uint64();
+        break;
+      }
+      case 42: {
+        m.part = r.bytes();
+        break;
+      }
+      case 50: {
+        const outer = r.enter();
+        m.end = mergeForwardEnd(r, (m.end) ?? forwardEnd());
+        r.leave(outer);
+        break;
+      }
+      case 58: {
+        const outer = r.enter();
+        m.position = mergeStreamPosition(r, (m.position) ?? streamPosition());
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_ForwardResponse);
+    }
+  }
+  return m;
+}
+
+export function decodeForwardResponse(buffer: Uint8Array, start = 0, end: number = buffer.length): ForwardResponse {
+  return mergeForwardResponse(openReader(buffer, start, end), forwardResponse());
+}
+
+export interface ForwardEnd {
+  status: number;
+  text: string;
+}
+
+export function forwardEnd(init: Partial<ForwardEnd> | null = null): ForwardEnd {
+  const m: ForwardEnd = { status: 0, text: "" };
+  return init === null ? m : Object.assign(m, init);
+}
+
+export function appendForwardEnd(w: Writer, m: ForwardEnd): void {
+  if (m.text !== "") {
+    w.string(18, m.text);
+  }
+  if (m.status !== 0) {
+    w.int(8, m.status);
+  }
+}
+
+export function encodeForwardEnd(m: ForwardEnd): Uint8Array {
+  const w = openWriter();
+  appendForwardEnd(w, m);
+  return w.finish();
+}
+
+const KNOWN_ForwardEnd: ReadonlySet<number> = new Set([1, 2]);
+
+export function mergeForwardEnd(r: Reader, m: ForwardEnd): ForwardEnd {
+  while (r.at < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.status = r.uint32();
+        break;
+      }
+      case 18: {
+        m.text = r.string();
+        break;
+      }
+      default:
+        r.skip(tag, KNOWN_ForwardEnd);
+    }
+  }
+  return m;
+}
+
+export function decodeForwardEnd(buffer: Uint8Array, start = 0, end: number = buffer.length): ForwardEnd {
+  return mergeForwardEnd(openReader(buffer, start, end), forwardEnd());
 }
 
 export interface CondemnRequest {

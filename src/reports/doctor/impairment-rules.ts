@@ -1,5 +1,6 @@
 /** Adds the members' own judgment that they are impaired. The other rules usually know more about the cause. */
 import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
+import { MEMBER_STATES, toMemberState } from "../../api/member-states.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, type FaultKind, involves, now } from "./fault.ts";
 
@@ -10,8 +11,13 @@ const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> 
   network: ["slowNetwork", "partition", "stalled", "paused", "throttled"],
   leaderLink: ["slowNetwork", "partition", "behind"],
 };
-const EFFECT =
-  "counts as impaired, so it is not ready, does not lead, and sends Go clients to its peers. The cluster tolerates one failure less.";
+
+/** Members of 0.2.0 report no state, and steer their clients. */
+function effectOf(state: string): string {
+  const { calls } = MEMBER_STATES[toMemberState(state) ?? "slow"];
+  const clients = calls === "forward" ? "forwards calls" : "sends clients";
+  return `counts as impaired, so it is not ready, does not lead, and ${clients} to its peers. The cluster tolerates one failure less.`;
+}
 
 export function withImpairments(evidence: Evidence, faults: readonly Fault[]): Fault[] {
   const all = [...faults];
@@ -27,7 +33,7 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
         kinds.includes(fault.kind),
     );
     const known = causes.find((fault) => fault.member === member) ?? causes[0];
-    const effect = `${known?.member === null ? member : "It"} ${EFFECT}`;
+    const effect = `${known?.member === null ? member : "It"} ${effectOf(vitals.state)}`;
     if (known !== undefined) all[all.indexOf(known)] = { ...known, effect: known.effect ?? effect };
     else {
       const cause = `${member} is impaired: ${IMPAIRMENTS[impairment]}.`;

@@ -1,4 +1,5 @@
 /** Faults that the members' present state shows. */
+import { MEMBER_STATES, type MemberState } from "../../api/member-states.ts";
 import { span } from "../../base/time-text.ts";
 import { NEVER_STARTED, OTHER_ANSWERS, OTHER_CLUSTER } from "../members.ts";
 import { CLOSES_AT_ONCE } from "./closing.ts";
@@ -188,7 +189,7 @@ function stuck({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
   return [{ ...now(evidence), kind: "stuck", member: name, severity: "problem", cause }];
 }
 
-function behind({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
+function behind({ name, status, vitals: own }: MemberEvidence, evidence: Evidence): Fault[] {
   const serving = evidence.members.filter((member) => member.status?.sidelined === undefined);
   const newest = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
   // A member without a leader is behind for that reason.
@@ -198,9 +199,12 @@ function behind({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   );
   const unacknowledged = Math.max(0, ...seen.map(({ lagEntries }) => lagEntries));
   const unapplied = newest - status.appliedIndex;
-  if (unapplied < BEHIND_ENTRIES && unacknowledged < UNACKNOWLEDGED_ENTRIES) return [];
+  const isFar = unapplied >= BEHIND_ENTRIES || unacknowledged >= UNACKNOWLEDGED_ENTRIES;
+  if (!isFar && own?.state !== ("behind" satisfies MemberState)) return [];
   const entries = Math.max(unapplied, unacknowledged).toLocaleString("en-US");
-  const cause = `${name} is ${entries} entries behind the others.`;
+  const cause = isFar
+    ? `${name} is ${entries} entries behind the others.`
+    : `${name} ${MEMBER_STATES.behind.means}.`;
   return [{ ...now(evidence), kind: "behind", member: name, severity: "warning", cause }];
 }
 

@@ -45,7 +45,7 @@ async function firstVersion(watch: Watch): Promise<number | undefined> {
   return undefined;
 }
 
-it("a watch with a password leaves a stalled member whatever its token, and streams that might not come back stay", async () => {
+it("watches and renewals go on at a member whose disk stalls, although their tokens are outdated", async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-impaired-"));
   const key = join(folder.path, "token.key");
   writeFileSync(key, randomBytes(32).toString("hex"));
@@ -82,17 +82,15 @@ it("a watch with a password leaves a stalled member whatever its token, and stre
     await second.started;
     for (const client of [fixed, outdated, current]) client.setEndpoints(all);
 
-    const bout = sickness.begin(sick, { kind: "writes", ms: Infinity });
+    sickness.begin(sick, { kind: "writes", ms: Infinity });
     const isImpaired = async (): Promise<boolean> => {
       await admin.kv.put("nudge", "");
       return readFileSync(sick.logFile, "utf8").includes("this member is impaired");
     };
     await until(`${sick.name} is impaired`, PATIENCE_MS, isImpaired, 200);
     await admin.kv.put("k", "");
-    assert.deepEqual(await Promise.all([first, second].map(firstVersion)), [1, 1]);
+    assert.deepEqual(await Promise.all([first, second, staying].map(firstVersion)), [1, 1, 1]);
     assert.equal(await countOf(sick, "handled", "LeaseKeepAlive"), 0);
-    bout.end();
-    assert.equal(await firstVersion(staying), 1);
   });
 });
 

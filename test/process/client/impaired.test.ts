@@ -1,4 +1,4 @@
-/** The client library leaves an impaired member if it has another one, and is served by it otherwise. */
+/** The client library leaves an impaired member if it has another one, and has its calls forwarded otherwise. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,6 +9,7 @@ import { Cluster, type Member, refusingEndpoint } from "../../support/cluster.ts
 import { scrape, valueOf } from "../../support/scrape.ts";
 import { type Bout, Sickness } from "../../support/sickness.ts";
 import { until } from "../../support/tools.ts";
+import { counterOf } from "../sick-members.ts";
 import { awaitLeader, idOf } from "../support.ts";
 
 const THREE = { product: "quorate", members: 3 } as const;
@@ -78,7 +79,7 @@ async function versionsOf(watch: Watch, last: number): Promise<number[]> {
   return versions;
 }
 
-it("reads, writes, watches, and renewals leave a member whose disk stalls, and calls return when it recovers", async () => {
+it("calls leave a member whose disk stalls and return when it recovers, while watches and renewals go on", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const { leader, sick } = await roles(cluster);
     const sickId = await idOf(sick);
@@ -90,14 +91,12 @@ it("reads, writes, watches, and renewals leave a member whose disk stalls, and c
     await watch.started;
     const lease = await listener.leases.keep(30);
     await awaitStreams(sick, "LeaseKeepAlive", 1, 1);
-    // The watch cannot resume where it began.
+    // The watch could not resume where it began.
     for (const key of ["a", "b", "c"]) await caller.kv.put(key, "");
     await caller.kv.compact(4);
     for (const client of [listener, caller]) await connect(client, cluster.members);
 
     const bout = await impair(sickness, sick, writer, Infinity);
-    await awaitStreams(sick, "Watch", 1, 0);
-    await awaitStreams(sick, "LeaseKeepAlive", 1, 0);
     const versions = [1, 2, 3, 4, 5, 6];
     await Promise.all(versions.map(() => caller.kv.put("k", "")));
     assert.deepEqual(await versionsOf(watch, 6), versions);
@@ -118,7 +117,7 @@ it("reads, writes, watches, and renewals leave a member whose disk stalls, and c
   });
 });
 
-it("an impaired member serves calls that name it, and a client without another member until it has one", async () => {
+it("an impaired member answers calls that name it, and forwards those of a client without another member", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const { leader, sick } = await roles(cluster);
     const sickId = await idOf(sick);
@@ -135,22 +134,12 @@ it("an impaired member serves calls that name it, and a client without another m
 
     for (const client of [alone, stranded]) {
       await client.kv.put("k", "");
-      assert.equal(await answerer(client), sickId);
+      assert.notEqual(await answerer(client), sickId);
     }
     assert.equal(await answerer(naming, { endpoint }), sickId);
     for (const watch of watches) assert.deepEqual(await versionsOf(watch, 2), [1, 2]);
-    assert.equal(
-      valueOf((await scrape(sick.clientUrl)).get("quorate_server_redirected_calls_total")),
-      0,
-    );
-
-    // A new stream is ended once, in case its client was still connecting to the others.
-    const watch = stranded.watch("k", { fromRevision: 1 });
-    await awaitStreams(sick, "Watch", 4, 1);
-    await connect(stranded, cluster.members);
-    await Promise.all(cluster.members.map(() => stranded.kv.put("k", "")));
-    await awaitStreams(sick, "Watch", 4, 0);
-    assert.deepEqual(await versionsOf(watch, 5), [1, 2, 3, 4, 5]);
+    await awaitStreams(sick, "Watch", 2, 0);
+    assert.equal(await counterOf(sick, "redirected"), 0);
   });
 });
 

@@ -143,9 +143,10 @@ export class Workload {
 
   /** Waits until the member has what was written before, so that it serves and is up to date. */
   async untilServing(endpoint: Endpoint): Promise<void> {
-    const key = `serving/${endpoint.name}`;
-    await this.write(key);
-    while ((await this.requests.get(endpoint, key, true)) === null)
+    // A member that is behind forwards the reads of other keys.
+    const key = "health";
+    const revision = await this.write(key);
+    while (((await this.requests.get(endpoint, key, true))?.mod ?? 0) < revision)
       await this.#options.client.sleep(100);
   }
 

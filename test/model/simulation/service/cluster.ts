@@ -32,8 +32,8 @@ import { ValueFaults } from "./value-faults.ts";
 export interface RunOptions {
   readonly seed: number;
   readonly program: MemberProgram;
-  /** The last release; null if its sources are missing. */
-  readonly released: MemberProgram | null;
+  /** Earlier releases; none if their sources are missing. */
+  readonly released: readonly MemberProgram[];
   /** These sources, serving an older version of etcd. */
   readonly before: MemberProgram;
   readonly archiver: ArchiveProgram;
@@ -142,7 +142,7 @@ class Cluster implements FaultTarget {
       (_, at) => new Member(world, at, program, first),
     );
     this.#log = parts.log;
-    if (released !== null && settings.has("released")) this.#mixIn(released);
+    if (released.length > 0 && settings.has("released")) this.#mixIn(released);
     const machine = new Machine(world, CLIENT_ADDRESS);
     machine.begin(() => {});
     this.#clientMachine = machine;
@@ -290,8 +290,9 @@ class Cluster implements FaultTarget {
     };
   }
 
-  #mixIn(released: MemberProgram): void {
+  #mixIn(releases: readonly MemberProgram[]): void {
     const random = this.world.random.fork("released");
+    const released = pick(random.fork("which"), releases);
     const one = pick(random, this.#members);
     const mayExit = this.#settings.has("mistakes") || this.#settings.has("resets");
     for (const member of this.#members)

@@ -71,6 +71,20 @@ export const FAILOVER_MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a healthy member leads",
     needs: ["sickness"],
   },
+  "a member with a sick disk serves its clients itself": {
+    file: "node/rpc/detours.ts",
+    find: "if (standIn !== null && !namesMember(call)",
+    replace: "if (false && !namesMember(call)",
+    claim: "a sick disk does not hold up its own clients",
+    needs: ["sickness"],
+  },
+  "a watch that moves skips a revision": {
+    file: "src/mvcc/watch/watch-store.ts",
+    find: "watcher.synced ? this.#revision + 1 : 0",
+    replace: "watcher.synced ? this.#revision + 2 : 0",
+    claim: "a watcher gets every revision once and in order",
+    needs: ["sickness"],
+  },
   "a member counts as impaired although its peers are as slow": {
     file: "node/consensus/impairment.ts",
     find: "const CLEARLY = 4;",

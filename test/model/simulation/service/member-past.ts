@@ -17,6 +17,8 @@ interface Response {
 export class MemberPast {
   /** False once the member has lost data, or has run a release without this guarantee. */
   isBinding = true;
+  /** From the member's log; 0 before its first start. */
+  memberId = 0n;
   #revision = 0;
 
   /** Called when a request is sent. The returned function checks its responses. */
@@ -30,7 +32,9 @@ export class MemberPast {
       check(isCurrent, "a member does not go back in time", () => {
         return `${path} at ${name} has revision ${header.revision}, after ${least}`;
       });
-      this.#revision = Math.max(this.#revision, header.revision);
+      // The response to a forwarded call is that of a peer, which may be further than the next one.
+      if (header.memberId === this.memberId)
+        this.#revision = Math.max(this.#revision, header.revision);
     };
   }
 }

@@ -231,6 +231,8 @@ export class Member implements ProcessOwner, Endpoint {
   }
 
   onLog(line: string): void {
+    const [, id] = /^runs as member (\d+)$/.exec(line) ?? [];
+    if (id !== undefined) this.past.memberId = BigInt(id);
     if ((this.mayBeRefused || this.#mayExit) && REFUSAL.test(line)) this.refusal = line;
     this.#stopsOnFullDisk ||= this.#isRestarting && /fatal error.*ENOSPC/.test(line);
     this.#log(`${this.name} ${line}`);

@@ -100,15 +100,16 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     claim: "a member does not go back in time",
   },
   "a watch begins before its member has caught up": {
-    file: "node/rpc/restart-gate.ts",
+    file: "node/rpc/held-calls.ts",
     find: "return { kind: method.kind, open };",
     replace: "return method;",
     claim: "a member does not go back in time",
   },
   "a permission is checked before its member has caught up": {
-    file: "node/rpc/restart-gate.ts",
-    find: "if (!this.#maybeHold(call, isDiagnostic))",
-    replace: "if (call.header('token') !== undefined || !this.#maybeHold(call, isDiagnostic))",
+    file: "node/rpc/held-calls.ts",
+    find: "if (!this.#maybeHold(call, barrier(call, message)))",
+    replace:
+      "if (call.header('token') !== undefined || !this.#maybeHold(call, barrier(call, message)))",
     claim: "a restart brings back no permission",
   },
   "a token survives its password": {

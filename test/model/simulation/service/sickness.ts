@@ -1,36 +1,27 @@
 /**
- * In a calm cluster with the default timeouts, one voter falls sick, or all become equally slow. Random faults cannot judge how
- * soon the others serve again, since any of them may hold up a request.
+ * In a calm cluster with the default timeouts, one voter falls sick, alone or beside another trouble, or all become equally slow.
+ * Random faults cannot judge how soon the others serve again, since any of them may hold up a request.
  */
-import { leaseGrantRequest } from "../../../../src/api/gen/lease.ts";
-import { Lease, Maintenance } from "../../../../src/api/gen/methods.ts";
-import { renewOnce } from "../../../support/history/leases.ts";
 import { check } from "../../../support/history/violation.ts";
 import { FAST } from "../machines/network.ts";
 import { pick } from "../random.ts";
 import type { ScenarioParts } from "./hung-transfers.ts";
 import type { Member } from "./member.ts";
+import { CALM_MS, REQUEST_MS_MAX, SickChecks } from "./sick-checks.ts";
+import { SickPair } from "./sick-pair.ts";
 
-/** Longer than a member stays impaired after its fault. */
-const CALM_MS = 7_000;
-/** A verdict, a transfer over a slow link, and a repeated one if the first attempt has failed. */
-const RECOVERY_MS = 4_000;
-const REQUEST_MS_MAX = 250;
 const EQUALLY_SLOW_MS = 4_000;
-const CALL_MS = 1_000;
-const STEP_MS_MAX = 30_000;
-const LEASE_TTL = 4;
-
-/** Begins a fault, and returns how to end it. */
-type Begin = () => () => void;
+const STEP_MS_MAX = 90_000;
 
 export class Sickness {
   readonly #parts: ScenarioParts;
   readonly #voters: readonly Member[];
+  readonly #checks: SickChecks;
 
   constructor(parts: ScenarioParts, voters: readonly Member[]) {
     this.#parts = parts;
     this.#voters = voters;
+    this.#checks = new SickChecks(parts);
   }
 
   /** Resolves with what has happened, for the statistics. Afterwards all members run and can reach each other. */
@@ -38,49 +29,57 @@ export class Sickness {
     if (this.#voters.length < 3) return [];
     const { expect, random, world } = this.#parts;
     await world.run(CALM_MS);
-    const work = random.chance(0.25) ? this.#slowDownAll() : this.#sickenOne();
+    const one = (): Promise<string> => this.#sickenOne();
+    const pair = (): Promise<string> => new SickPair(this.#parts, this.#voters).run();
+    const work = pick(random, [one, one, pair, pair, () => this.#slowDownAll()])();
     await expect("a living majority serves", work, STEP_MS_MAX);
     return [await work];
   }
 
   async #sickenOne(): Promise<string> {
-    const { client, random, workload } = this.#parts;
-    const { leader } = await this.#leadership(this.#voters);
+    const { random } = this.#parts;
+    const checks = this.#checks;
+    const { leader } = await checks.leadership(this.#voters);
     const sick = random.chance(0.7) ? leader : pick(random, this.#voters);
     const healthy = this.#voters.filter((member) => member !== sick);
-    const [name, begin] = pick(random, Object.entries(this.#faultsOf(sick)));
-    const lease = await this.#grant(leader);
+    const [name, begin] = pick(random, Object.entries(checks.faultsOf(sick)));
+    const why = `${name} of ${sick.name}`;
+    const forwards = name.endsWith("disk");
+    const renewAt = await checks.lease(leader);
+    const watcher = await checks.watchAt(sick);
     const end = begin();
-    const recoveredAtMs = client.now() + RECOVERY_MS;
-    const renewing = this.#renew(pick(random, healthy), lease, recoveredAtMs + LEASE_TTL * 1000);
-    while (client.now() < recoveredAtMs) {
-      void workload.requests.put(pick(random, this.#voters), "sickening");
-      await client.sleep(200);
-    }
-    const next = await this.#leadership(healthy);
-    for (const member of healthy) {
-      const beganMs = client.now();
-      const isServed =
-        (await workload.requests.put(member, "sick")) !== null &&
-        (await workload.requests.get(member, "sick", false)) !== null;
-      const tookMs = client.now() - beganMs;
-      check(
-        isServed && tookMs <= REQUEST_MS_MAX,
+    const renewing = renewAt(pick(random, forwards ? this.#voters : healthy));
+    await checks.awaitVerdicts(this.#voters);
+    const next = await checks.leadership(healthy);
+    for (const member of healthy)
+      await checks.demandService(
+        member,
         "a sick member does not hold up the others",
-        () => {
-          return `${name} of ${sick.name}: ${tookMs.toFixed(0)} ms at ${member.name}`;
-        },
+        REQUEST_MS_MAX,
+        why,
       );
+    if (forwards) {
+      await checks.demandService(
+        sick,
+        "a sick disk does not hold up its own clients",
+        REQUEST_MS_MAX,
+        why,
+      );
+      await checks.demandEvents(watcher, next.leader, why);
     }
     await renewing;
     const losesPower = random.chance(0.5);
-    if (losesPower)
+    if (losesPower) {
+      watcher.close();
       for (const member of random.chance(0.5) ? [sick] : this.#voters) member.kill(false);
+    }
     end();
     for (const member of this.#voters) member.start();
     if (losesPower) return `${name}, then power lost`;
-    await client.sleep(CALM_MS);
-    const { term } = await this.#leadership(this.#voters);
+    await checks.awaitVerdicts(healthy, CALM_MS);
+    if (forwards) await checks.demandEvents(watcher, sick, `after the ${why}`);
+    watcher.close();
+    const { term } = await checks.leadership(this.#voters);
     // A member that was cut off may have called an election.
     check(
       term === next.term || name === "cut off",
@@ -90,94 +89,21 @@ export class Sickness {
     return name;
   }
 
-  #faultsOf({ machine, address }: Member): Record<string, Begin> {
-    const { random, world, members } = this.#parts;
-    const { network, schedule } = world;
-    const peers = members.map((member) => member.address).filter((other) => other !== address);
-    const links = peers.flatMap((peer) => [[address, peer] as const, [peer, address] as const]);
-    return {
-      "stalled disk": () => {
-        machine.setDiskStalled(true);
-        return () => machine.setDiskStalled(false);
-      },
-      "slow disk": () => {
-        machine.diskMs = pick(random, [300, 2_000]);
-        return () => (machine.diskMs = 0.3);
-      },
-      "late links": () => {
-        const lateMs = pick(random, [100, 200, 300]);
-        for (const [from, to] of links) network.delay(from, to, lateMs);
-        return () => network.healAll();
-      },
-      "cut off": () => {
-        for (const [from, to] of links) network.cut(from, to, true);
-        return () => network.healAll();
-      },
-      "starved process": () => {
-        let isOver = false;
-        const cycle = (): void => {
-          if (isOver) return;
-          machine.setStopped(true);
-          schedule.after(450, () => machine.setStopped(false));
-          schedule.after(500, cycle);
-        };
-        cycle();
-        return () => (isOver = true);
-      },
-    };
-  }
-
   async #slowDownAll(): Promise<string> {
     const { client, members, random, workload, world } = this.#parts;
-    const before = await this.#leadership(this.#voters);
+    const before = await this.#checks.leadership(this.#voters);
     const what = pick(random, ["disks", "links"] as const);
+    // No election could finish on disks that take longer than the election timeout.
+    const diskMs = pick(random, [200, 1_200]);
     if (what === "links")
       world.network.conditions = { delayLeast: pick(random, [60, 200]), delayMean: 5 };
-    else for (const { machine } of members) machine.diskMs = 200;
+    else for (const { machine } of members) machine.diskMs = diskMs;
     for (const endMs = client.now() + EQUALLY_SLOW_MS; client.now() < endMs;)
       await workload.requests.put(pick(random, this.#voters), "slow");
     world.network.conditions = FAST;
     for (const { machine } of members) machine.diskMs = 0.3;
-    const { term } = await this.#leadership(this.#voters);
+    const { term } = await this.#checks.leadership(this.#voters);
     check(term === before.term, "equally slow members keep their leader", () => what);
     return `all ${what} slow`;
-  }
-
-  /** Like etcd's client, it does not wait for the answer to one renewal before it sends the next. */
-  async #renew(member: Member, id: bigint, untilMs: number): Promise<void> {
-    const { client } = this.#parts;
-    const renewals = [];
-    while (client.now() < untilMs) {
-      renewals.push(renewOnce(client, member, id));
-      await client.sleep(500);
-    }
-    const ttls = (await Promise.all(renewals)).map((renewal) => renewal?.ttl ?? null);
-    check(ttls.at(-1) === LEASE_TTL, "a renewed lease outlives a sick member", () =>
-      ttls.join(" "),
-    );
-  }
-
-  async #grant(member: Member): Promise<bigint> {
-    const { client } = this.#parts;
-    for (;;) {
-      const request = leaseGrantRequest({ ttl: LEASE_TTL });
-      const answer = await client.call(member, Lease.leaseGrant, request, CALL_MS);
-      if (answer.kind === "ok") return answer.response.id;
-      await client.sleep(100);
-    }
-  }
-
-  /** Fails the run unless one of the `candidates` leads. */
-  async #leadership(candidates: readonly Member[]): Promise<{ leader: Member; term: number }> {
-    let found = null;
-    for (const leader of candidates) {
-      const answer = await this.#parts.client.call(leader, Maintenance.status, {}, CALL_MS);
-      if (answer.kind === "ok" && answer.response.leader === answer.response.header?.memberId)
-        found = { leader, term: answer.response.raftTerm };
-    }
-    check(found !== null, "a healthy member leads", () =>
-      candidates.map(({ name }) => name).join(" "),
-    );
-    return found as NonNullable<typeof found>;
   }
 }

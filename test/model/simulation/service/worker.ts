@@ -89,21 +89,27 @@ const build = <Exports>(
   });
 const bug = mutation === null ? [] : [mutation, ...(mutation.also ?? [])];
 const programs: Pick<RunOptions, "program" | "before" | "released" | "archiver"> = {
-  released: needs?.includes("released") === false ? null : await buildReleased(),
+  released: needs?.includes("released") === false ? [] : await buildReleases(),
   program: await build("main.ts", bug),
   before: await build("main.ts", [OLDER_VERSION]),
   archiver: await build("archive-main.ts", bug),
 };
 const log = logs ? { log: (line: string): void => report({ kind: "log", line }) } : {};
 
-/** Null in a clone without history, unless the release was asked for. */
-async function buildReleased(): Promise<MemberProgram | null> {
+/** None in a clone without history, unless a release was asked for. */
+async function buildReleases(): Promise<MemberProgram[]> {
   if (NO_RELEASED_BUILD !== false) {
     if (needs !== null) throw new Error(NO_RELEASED_BUILD);
-    report({ kind: "log", line: `no member runs the last release: ${NO_RELEASED_BUILD}` });
-    return null;
+    report({ kind: "log", line: `no member runs an earlier release: ${NO_RELEASED_BUILD}` });
+    return [];
   }
-  const sources = unpackReleasedBuild("743dfa22", ["test/simulation", "test/support"]);
+  return [await buildReleased("743dfa22"), await buildReleased("c00d1e95")];
+}
+
+async function buildReleased(
+  release: Parameters<typeof unpackReleasedBuild>[0],
+): Promise<MemberProgram> {
+  const sources = unpackReleasedBuild(release, ["test/simulation", "test/support"]);
   try {
     const root = realpathSync(sources.folder);
     const parts = "test/simulation/machines/parts";

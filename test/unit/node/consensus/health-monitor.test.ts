@@ -35,7 +35,7 @@ function follower(t: TestContext) {
     leader: () => LEADER,
     isLeader: () => false,
     isLearner: () => false,
-    raftStatus: () => ({ suspended: new Set() }),
+    states: { own: "serving", of: () => "serving" },
   } as unknown as ConstructorParameters<typeof HealthMonitor>[0]);
   t.after(() => monitor.stop());
   const pass = (ms: number) => (nowMs += ms);

@@ -27,8 +27,17 @@ describe("the cause of an impairment", () => {
 
   it("is a delay that a quorum of the peers does not have", () => {
     for (const cause of ["process", "disk", "network", "leaderLink"] as const)
-      assert.equal(judge.causeOf({ ...FAST, [cause]: 150 }, [FAST, FAST], 2), cause);
+      assert.equal(judge.causeOf({ ...FAST, [cause]: 300 }, [FAST, FAST], 2), cause);
     assert.equal(judge.causeOf(disk(900), [FAST, FAST, FAST, disk(900)], 3), "disk");
+  });
+
+  it("is none for the round trip to another region, which only makes the member distant", () => {
+    const far = { ...FAST, network: 150, leaderLink: 150 };
+    assert.equal(judge.causeOf(far, [FAST, FAST], 2), null);
+    assert.equal(judge.causeOf(disk(150), [FAST, FAST], 2), "disk");
+    const distance = new ImpairmentJudge(1_000, "distance");
+    assert.equal(distance.causeOf(far, [FAST, FAST], 2), "network");
+    assert.equal(distance.causeOf(disk(900), [FAST, FAST], 2), null);
   });
 
   it("is none if all are slow, or too few peers are fast", () => {

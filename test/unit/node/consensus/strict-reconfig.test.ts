@@ -14,7 +14,8 @@ import type { MemberId } from "../../../../src/raft/types.ts";
 
 /**
  * One word for each member; the first one decides. Upper case is a voter that has started, lower case one that has not, and `l` a
- * learner. `!` marks a member without a connection, `~` one that has been connected for only a second.
+ * learner. `!` marks a member without a connection, `~` one that has been connected for only a second, `?` one that is
+ * suspended, and `<` one that is behind.
  */
 function observed(text: string): ObservedMembership {
   const words = text.split(" ");
@@ -30,7 +31,9 @@ function observed(text: string): ObservedMembership {
     if (word === undefined || word.endsWith("!")) return null;
     return word.endsWith("~") ? 1_000 : 60_000;
   };
-  return { self: 1n as MemberId, members, connectedMs };
+  const stateOf = (id: MemberId) =>
+    ({ "?": "suspended", "<": "behind" })[words[Number(id) - 1]?.at(-1)] ?? "serving";
+  return { self: 1n as MemberId, members, connectedMs, stateOf };
 }
 
 const notStarted = API_ERRORS.notEnoughStarted;
@@ -46,6 +49,26 @@ function check(change: Reconfiguration, rows: readonly Row[]): void {
 }
 
 describe("the strict reconfiguration check", () => {
+  it("removes a voter that is behind only if the others are a quorum", () => {
+    check("remove", [
+      ["A B< C!", 2, unhealthy],
+      ["A B< C", 2, null],
+      ["A B< C", 3, unhealthy],
+    ]);
+  });
+
+  it("does not rely on a suspended voter, and lets it be removed", () => {
+    check("remove", [
+      ["A B C D? E!", 3, unhealthy],
+      ["A? B C D E!", 3, unhealthy],
+      ["A B C D? E!", 4, null],
+      ["A B C D? E!", 5, null],
+      ["A B C D? E", 3, null],
+    ]);
+    check("addVoter", [["A B C?", 99, unhealthy]]);
+    check("promote", [["A B? C! l", 4, unhealthy]]);
+  });
+
   it("allows a new voter if the larger quorum has started and has been connected for a while", () => {
     check("addVoter", [
       ["A", 99, null],

@@ -234,7 +234,8 @@ describe("members that find a damaged log at the same moment", () => {
         machine: { backend: { verify } },
         links: { activeSinceMs: () => 0 },
         peers: { describe: ask },
-        raftStatus: () => ({ membership: { voters }, suspended: new Set() }),
+        raftStatus: () => ({ membership: { voters } }),
+        states: { of: () => "serving" },
       };
       members.set(memberId, new Integrity(context as never, false, () => stopped.add(memberId)));
     }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { API_ERRORS, type ApiErrorName } from "../../../../src/api/api-errors.ts";
+import { OTHER_HISTORY, SUSPENDED } from "../../../../src/api/boot.ts";
 import type { ErrorCode } from "../../../../src/base/errors.ts";
 import {
   type CallKind,
@@ -48,6 +49,16 @@ describe("decideRetry", () => {
       decideRetry("write", transport("unavailable", "Stream refused by server"), ALONE),
       "elsewhere",
     );
+  });
+
+  it("repeats a write that a member with the wrong disk has rejected, also with only one endpoint", () => {
+    for (const failure of [SUSPENDED, OTHER_HISTORY].map((text) =>
+      transport("unavailable", text),
+    )) {
+      assert.equal(decideRetry("write", failure, AMONG_OTHERS), "elsewhere");
+      assert.equal(decideRetry("write", failure, ALONE), "elsewhere");
+      assert.equal(isOutcomeUnknown("write", failure), false);
+    }
   });
 
   it("does not repeat a write after other errors of etcd or after a lost connection", () => {

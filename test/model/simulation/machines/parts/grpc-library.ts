@@ -60,8 +60,9 @@ class Stream<Request, Reply> extends EventEmitter {
     });
   }
 
-  write(message: Request): boolean {
+  write(message: Request, onWritten?: () => void): boolean {
     this.#call.write(this.#encode(message));
+    onWritten?.();
     return true;
   }
 

@@ -21,15 +21,17 @@ export async function serve(options: ServeOptions): Promise<Running> {
   const config: Config = { ...options.config, walSegmentBytes: SEGMENT_BYTES };
   const running = await serveMember({ ...options, config });
   const { member } = running;
+  machine.log(`runs as member ${member.identity.memberId}`);
   const onError = (error: unknown): void => options.onFatal(error);
   const answer = (urls: Config["listenClientUrls"], router: Router): void => {
     const calls = new LocalCalls({ router, observer: null, onError });
     for (const { port } of urls) serveCalls(machine, Number(port), calls);
   };
+  const clients = buildRouter(member, new StreamWatchdog(), onError, new HealthService());
+  answer(config.listenClientUrls, clients);
   answer(
-    config.listenClientUrls,
-    buildRouter(member, new StreamWatchdog(), onError, new HealthService()),
+    config.listenPeerUrls,
+    buildPeerRouter(member, member.snapshots.inbox, member.integrity, clients),
   );
-  answer(config.listenPeerUrls, buildPeerRouter(member, member.snapshots.inbox, member.integrity));
   return running;
 }

@@ -1,0 +1,173 @@
+/** Finds the state of this member and of its peers (`src/api/member-states.ts`), and the peer to which calls are forwarded. */
+import { describeImpairment } from "../../src/api/impairments.ts";
+import { type CallHandling, MEMBER_STATES, type MemberState } from "../../src/api/member-states.ts";
+import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
+import type { HealthMonitor } from "../consensus/health-monitor.ts";
+import type { Replica, States } from "../consensus/replica.ts";
+import type { Freshness } from "../follow/freshness.ts";
+import type { Admission } from "../integrity/admission.ts";
+import type { RestartGate } from "../rpc/restart-gate.ts";
+
+/** The stand-in stays unless another peer is this much nearer, because each change moves all streams. */
+const STICKY_MS = 100;
+/** Of peers that are about equally near, the leader saves a round trip. */
+const LEADER_BONUS_MS = 20;
+
+interface StateContext extends Replica {
+  readonly admission: Admission;
+  readonly freshness: Freshness;
+  readonly health: HealthMonitor;
+  readonly restartGate: RestartGate;
+}
+
+export class StateKeeper implements States {
+  readonly #context: StateContext;
+  readonly #firstRead = Promise.withResolvers<void>();
+  #hasRead = false;
+  /** The member may have missed entries, and no linearizable read has succeeded since. */
+  #mustCatchUp = true;
+  /** The read that ends `#mustCatchUp`; null if none is waiting, or if the member may have missed more since it began. */
+  #read: object | null = null;
+  /** Most members catch up at once. One that has not by this time counts as behind. */
+  #patienceEndsMs = Number.POSITIVE_INFINITY;
+  #startedAtMs = Number.POSITIVE_INFINITY;
+  #isBehind = false;
+  #standIn: MemberId | null = null;
+  #isStopping = false;
+
+  constructor(context: StateContext) {
+    this.#context = context;
+  }
+
+  /** Resolves after the first linearizable read. As in etcd, the member is not ready before. */
+  get firstRead(): Promise<void> {
+    return this.#firstRead.promise;
+  }
+
+  get own(): MemberState {
+    const context = this.#context;
+    const { admission, config, freshness, health, identity, machine } = context;
+    if (admission.isKeptOut) return "keptOut";
+    if (admission.isSuspended) return "suspended";
+    if (context.isLearner()) return "learner";
+    if (machine.alarms.isCorrupt(identity.memberId)) return "corrupt";
+    if (health.isCutOff) return "cutOff";
+    if (health.impairment === "disk" || health.impairment === "leaderLink") return "impaired";
+    if (health.impairment !== null) return "slow";
+    if (this.#isBehind) return "behind";
+    if (this.#isStopping) return "stopping";
+    const hasLeader = context.leader() !== NO_MEMBER;
+    if (!this.#hasRead && (hasLeader || performance.now() - this.#startedAtMs < config.electionMs))
+      return "starting";
+    if (!hasLeader) return "leaderless";
+    if (freshness.error !== null) return "stale";
+    return health.isDistant ? "distant" : "serving";
+  }
+
+  get reason(): string {
+    const { admission, freshness, health } = this.#context;
+    const state = this.own;
+    if (MEMBER_STATES[state].isReady) return "";
+    if (admission.problem !== null) return admission.problem;
+    if (health.impairment !== null) return describeImpairment(health.impairment);
+    if (this.#context.leader() === NO_MEMBER) return "there is no leader";
+    if (state === "corrupt") return "alarm CORRUPT of this member";
+    if (state === "stale" && freshness.error !== null) return freshness.error.text;
+    return `this member ${MEMBER_STATES[state].means}`;
+  }
+
+  get calls(): CallHandling {
+    const { admission, health } = this.#context;
+    // Every call asks, so a healthy member skips the search for its exact state.
+    if (!this.#mustCatchUp && health.impairment === null && admission.problem === null)
+      return "serve";
+    const { calls } = MEMBER_STATES[this.own];
+    return calls === "forward" && this.#standIn === null ? "steer" : calls;
+  }
+
+  get standIn(): MemberId | null {
+    return this.calls === "forward" ? this.#standIn : null;
+  }
+
+  /** Raft knows of a suspension before any report could tell of it. A peer that reports nothing counts as serving. */
+  of(id: MemberId): MemberState {
+    const { admission, health, identity } = this.#context;
+    if (id === identity.memberId) return this.own;
+    if (admission.isApart(id)) return "keptOut";
+    if (this.#context.raftStatus().suspended.has(id)) return "suspended";
+    return health.stateOf(id) ?? "serving";
+  }
+
+  start(): void {
+    this.#startedAtMs = performance.now();
+    this.#patienceEndsMs = this.#startedAtMs + this.#context.config.electionMs;
+    this.#catchUp();
+  }
+
+  onStopping(): void {
+    this.#isStopping = true;
+  }
+
+  /** Called at each heartbeat, which came `lateMs` late, after the member has judged its health. */
+  tick(nowMs: number, lateMs: number): void {
+    const { config, health } = this.#context;
+    const hasLeader = this.#context.leader() !== NO_MEMBER;
+    if (health.impairment !== null || !hasLeader || lateMs > config.electionMs) {
+      this.#mustCatchUp = true;
+      // A read that waits for its leader covers all that the member has missed until then.
+      if (this.#hasRead && health.impairment !== null) this.#read = null;
+      // Calls that are being forwarded do not come back before the member has caught up.
+      this.#patienceEndsMs = nowMs + (this.calls === "forward" ? 0 : config.electionMs);
+    }
+    if (!this.#mustCatchUp) return;
+    if (this.#read === null && (health.impairment === null || !this.#hasRead)) this.#catchUp();
+    // After a pause, the reports of the peers have not been read yet.
+    if (lateMs > config.electionMs / 2) return;
+    const ready = this.#readyPeers();
+    // No peer is ahead of the leader, however long its first commit takes.
+    this.#isBehind = nowMs >= this.#patienceEndsMs && ready.length > 0 && !this.#context.isLeader();
+    this.#standIn = this.#nearest(ready.filter((peer) => health.takesCalls(peer)));
+  }
+
+  /** A peer has no leader for a moment during a leadership transfer, which is no reason to leave it. */
+  #readyPeers(): MemberId[] {
+    const { health, machine } = this.#context;
+    return (machine.membership().voters as readonly MemberId[]).filter((peer) => {
+      if (!health.isAnswering(peer)) return false;
+      const state = this.of(peer);
+      return MEMBER_STATES[state].isReady || (state === "leaderless" && peer === this.#standIn);
+    });
+  }
+
+  #nearest(peers: readonly MemberId[]): MemberId | null {
+    const context = this.#context;
+    const costOf = (peer: MemberId): number =>
+      context.health.detourMs(peer) -
+      (peer === this.#standIn ? STICKY_MS : 0) -
+      (peer === context.leader() ? LEADER_BONUS_MS : 0);
+    return peers.toSorted((a, b) => costOf(a) - costOf(b))[0] ?? null;
+  }
+
+  #catchUp(): void {
+    const { health, loop, restartGate } = this.#context;
+    if (loop.reads.isStopped) return;
+    const read = {};
+    this.#read = read;
+    loop.linearize({
+      onReadable: () => {
+        if (!this.#hasRead) restartGate.onLinearized();
+        this.#hasRead = true;
+        this.#firstRead.resolve();
+        if (this.#read !== read) return;
+        this.#read = null;
+        if (health.impairment !== null) return;
+        this.#mustCatchUp = false;
+        this.#isBehind = false;
+        this.#standIn = null;
+      },
+      onReadFailure: () => {
+        if (this.#read === read) this.#catchUp();
+      },
+    });
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * Asks the clients of a member that can neither serve them well nor forward their calls to connect again, and ends their streams.
+ * A load balancer that checks `/ready` steers only new connections, and a gRPC client keeps its connection until it gets a
+ * GOAWAY.
+ *
+ * The member cannot see when the balancer has dropped it, or whether there is a balancer. So it asks again and again, at
+ * intervals that grow with the time for which it has been asking.
+ */
+import { Watch } from "../../src/api/gen/methods.ts";
+import { type ServerCall, Status } from "../../src/grpc/service.ts";
+import type { Replica } from "../consensus/replica.ts";
+import { consentOf, isGoClient, namesMember } from "./client-kind.ts";
+import type { MovingStream } from "./forward/moving-stream.ts";
+import { hasToken } from "./principal.ts";
+import type { Repeats } from "./repeats.ts";
+
+/** A connection or a stream may stay for this share of the time since the member began to ask, or for an election timeout. */
+const STAY_SHARE = 1 / 3;
+/** Each new connection costs a member up to 3 ms for its TLS handshake. */
+const GOAWAYS_PER_SECOND = 200;
+/** Heartbeats after a leadership transfer in which the peers may know no leader, and would reject a watch that requires one. */
+const SETTLING_HEARTBEATS = 1.5;
+/**
+ * After so many election timeouts without service, a watch ends even if its client may lose its place, as it does at a restart.
+ */
+const HOPELESS_ELECTIONS = 10;
+
+export class Departures {
+  endedCount = 0;
+  readonly #context: Replica;
+  readonly #repeats: Repeats;
+  /** When each stream was opened, or last could not be ended. The oldest come first. */
+  readonly #streams = new Map<MovingStream, number>();
+  /** When the member began to ask; null while it does not. */
+  #sinceMs: number | null = null;
+  #ledAtMs = Number.NEGATIVE_INFINITY;
+  #goawaysLeft = 0;
+
+  constructor(context: Replica, repeats: Repeats) {
+    this.#context = context;
+    this.#repeats = repeats;
+  }
+
+  /** Whether streams get nothing from this member, or get it after more than an election timeout. */
+  get areStreamsStuck(): boolean {
+    const { health, states } = this.#context;
+    return states.calls !== "steer" || states.own === "behind" || health.isStalled;
+  }
+
+  onOpen(stream: MovingStream): void {
+    if (stream.call.reconnect !== undefined && !namesMember(stream.call))
+      this.#streams.set(stream, performance.now());
+  }
+
+  onClose(stream: MovingStream): void {
+    this.#streams.delete(stream);
+  }
+
+  onCall(call: ServerCall): void {
+    if (this.#sinceMs !== null && this.#goawaysLeft > 0 && !namesMember(call))
+      this.#askToReconnect(call, this.#stayMs(performance.now(), this.#sinceMs));
+  }
+
+  /** Called at each heartbeat. */
+  tick(nowMs: number): void {
+    const { config, states } = this.#context;
+    if (this.#context.isLeader()) this.#ledAtMs = nowMs;
+    const { calls } = states;
+    const isAsking = calls === "steer" || calls === "reject" || calls === "withhold";
+    this.#sinceMs = isAsking ? (this.#sinceMs ?? nowMs) : null;
+    if (this.#sinceMs === null) return;
+    this.#goawaysLeft = Math.ceil((GOAWAYS_PER_SECOND * config.heartbeatMs) / 1000);
+    const hasSettled = nowMs - this.#ledAtMs > SETTLING_HEARTBEATS * config.heartbeatMs;
+    if (hasSettled && this.areStreamsStuck) this.#endStreams(nowMs, this.#sinceMs);
+  }
+
+  #stayMs(nowMs: number, sinceMs: number): number {
+    return Math.max(this.#context.config.electionMs, STAY_SHARE * (nowMs - sinceMs));
+  }
+
+  /** Handshakes would take what little CPU time such a member has. */
+  #askToReconnect(call: ServerCall, ageMsLeast: number): void {
+    if (this.#context.health.impairment === "process") return;
+    if (call.reconnect?.(ageMsLeast) === true) this.#goawaysLeft--;
+  }
+
+  #endStreams(nowMs: number, sinceMs: number): void {
+    const dueMs = nowMs - this.#stayMs(nowMs, sinceMs);
+    const { config, states } = this.#context;
+    const isHopeless =
+      states.calls !== "steer" && nowMs - sinceMs > HOPELESS_ELECTIONS * config.electionMs;
+    for (const [stream, openedMs] of this.#streams) {
+      if (openedMs > dueMs || this.#goawaysLeft <= 0) return;
+      const { call } = stream;
+      this.#streams.delete(stream);
+      if (call.ended) continue;
+      if (!this.#mayEnd(call, openedMs < sinceMs) || !(stream.prepareToResume() || isHopeless)) {
+        this.#streams.set(stream, nowMs);
+        continue;
+      }
+      this.endedCount++;
+      // The GOAWAY comes first, so that the client opens the next stream on a new connection.
+      this.#askToReconnect(call, 0);
+      // After an error, grpc-js drops the messages that it has not delivered yet, such as the progress notification.
+      if (consentOf(call) !== null) call.end(Status.ok, "");
+      else call.end(Status.unavailable, states.reason);
+    }
+  }
+
+  /** A member that still serves, however slowly, ends only the streams of clients that lose nothing if they have to come back. */
+  #mayEnd(call: ServerCall, isFirstTime: boolean): boolean {
+    if (this.#context.states.calls !== "steer") return true;
+    const hasConsent = consentOf(call) !== null;
+    if (!hasConsent && !isGoClient(call)) return false;
+    if (this.#repeats.hasOthers(call)) return true;
+    // With a token, the client has to log in again, which this member may be unable to answer in time.
+    if (call.path === Watch.watch.path) return hasConsent || !hasToken(call);
+    // A stream of renewals loses the answers that are on their way.
+    return isFirstTime && !hasToken(call);
+  }
+}

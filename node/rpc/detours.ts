@@ -1,0 +1,234 @@
+/**
+ * Applies the member's state to the calls and streams that any member could answer: holds, forwards, steers, or rejects them, as
+ * `src/api/member-states.ts` says. A member that serves passes them on at once.
+ */
+import { KV } from "../../src/api/gen/methods.ts";
+import { API_ERRORS } from "../../src/api/api-errors.ts";
+import { HEALTH_KEYS, REDIRECTED } from "../../src/api/impairments.ts";
+import { DecodeError } from "../../src/api/reader.ts";
+import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
+import {
+  type Method,
+  type ServerCall,
+  Status,
+  type StreamCall,
+  type StreamReceiver,
+  type UnaryCall,
+} from "../../src/grpc/service.ts";
+import type { MemberId } from "../../src/raft/types.ts";
+import { isSecure } from "../config/urls.ts";
+import { fail } from "../consensus/propose.ts";
+import type { Links } from "../peer/links.ts";
+import { IGNORE_ALL } from "./authorize.ts";
+import { consentOf, isGoClient, namesMember, requiresLeader } from "./client-kind.ts";
+import { Departures } from "./departures.ts";
+import { ForwardedCall } from "./forward/forwarded-call.ts";
+import { type MoveContext, MovingStream, type OpenMovable } from "./forward/moving-stream.ts";
+import { HeldCalls } from "./held-calls.ts";
+import { Repeats } from "./repeats.ts";
+import type { RestartGate } from "./restart-gate.ts";
+import type { Rpc } from "./rpcs.ts";
+
+/**
+ * etcd's client repeats a call every 25 ms, up to 100 times, and logs each attempt. This pause makes its attempts last longer.
+ */
+const REPEAT_PAUSE_MS = 150;
+/** Streams that move in one heartbeat interval, so that a move of many does not block the event loop. */
+const MOVES_PER_TICK = 500;
+
+interface DetourContext extends MoveContext {
+  readonly links: Links;
+  readonly restartGate: RestartGate;
+}
+
+export class Detours {
+  readonly #context: DetourContext;
+  readonly #held: HeldCalls;
+  readonly #repeats: Repeats;
+  readonly #departures: Departures;
+  readonly #streams = new Set<MovingStream>();
+  /** The stand-in to which the streams are moving, and the streams that have not been told yet. */
+  #standIn: MemberId | null = null;
+  #unmoved: Iterator<MovingStream, undefined> | null = null;
+  #rejectedCount = 0;
+
+  constructor(context: DetourContext) {
+    this.#context = context;
+    this.#held = new HeldCalls(context);
+    this.#repeats = new Repeats(context.config.heartbeatMs);
+    this.#departures = new Departures(context, this.#repeats);
+  }
+
+  /** Calls that were rejected, and streams that were ended, so that their clients try another member. */
+  get redirectedCount(): number {
+    return this.#rejectedCount + this.#departures.endedCount;
+  }
+
+  /** Opens a stream that follows the member's state for as long as it lasts. */
+  openMoving(call: StreamCall, open: OpenMovable): StreamReceiver {
+    const stream = new MovingStream(this.#context, call, open, this.#onClosed);
+    this.#streams.add(stream);
+    this.#departures.onOpen(stream);
+    return stream;
+  }
+
+  /** Returns the method with the detours in front of it. `openMoving` is null unless its streams can move. */
+  guard(
+    rpc: Rpc,
+    method: Method,
+    openMoving: ((call: StreamCall) => StreamReceiver) | null,
+  ): Method {
+    const { forwarder, states } = this.#context;
+    const barrier = (call: ServerCall, request: Uint8Array | null): (() => boolean) | null => {
+      if (call instanceof ForwardedCall) return this.#holdOfForwarded(call);
+      return states.calls === "hold" ? this.#holdOf(rpc, call, request) : null;
+    };
+    if (method.kind !== "unary") {
+      const open = (call: StreamCall): StreamReceiver => {
+        const detour = states.calls === "serve" ? null : this.#choose(rpc, call, null);
+        if (detour === null) return method.open(call);
+        if (detour === "ended") return IGNORE_ALL;
+        return openMoving?.(call) ?? forwarder.stream(call, detour);
+      };
+      return this.#held.guard({ kind: method.kind, open }, barrier);
+    }
+    const handle = (call: UnaryCall, message: Uint8Array): void => {
+      const detour = states.calls === "serve" ? null : this.#choose(rpc, call, message);
+      if (detour === null) method.handle(call, message);
+      else if (detour !== "ended") forwarder.unary(call, detour, message);
+    };
+    const onCancel = (call: ServerCall): void => {
+      if (!forwarder.cancel(call)) method.onCancel?.(call);
+    };
+    return this.#held.guard(
+      { kind: "unary", handle, onCancel: method.onCancel && onCancel },
+      barrier,
+    );
+  }
+
+  /** Called at the end of each turn of the Raft loop. */
+  onTurn(): void {
+    this.#held.poll();
+  }
+
+  /** Called at each heartbeat. */
+  tick(nowMs: number): void {
+    this.#repeats.tick();
+    this.#departures.tick(nowMs);
+    const { standIn } = this.#context.states;
+    if (standIn !== this.#standIn) this.#unmoved = this.#streams.values();
+    this.#standIn = standIn;
+    for (let moves = 0; moves < MOVES_PER_TICK && this.#unmoved !== null; moves++) {
+      const { done, value } = this.#unmoved.next();
+      if (done === true) this.#unmoved = null;
+      else value.relocate();
+    }
+  }
+
+  readonly #onClosed = (stream: MovingStream): void => {
+    this.#streams.delete(stream);
+    this.#departures.onClose(stream);
+  };
+
+  /** A call that waited in the Raft loop or at the restart gate could no longer be forwarded. */
+  #holdOf(rpc: Rpc, call: ServerCall, request: Uint8Array | null): (() => boolean) | null {
+    const { restartGate, states } = this.#context;
+    if (!mayDetour(call, request)) return null;
+    const isLocal = !needsQuorum(rpc, request);
+    const mayPass = (): boolean => states.calls !== "hold" || (isLocal && restartGate.isOpen);
+    return mayPass() ? null : mayPass;
+  }
+
+  #holdOfForwarded({ head }: ForwardedCall): (() => boolean) | null {
+    const mayPass = (): boolean => this.#context.machine.appliedIndex >= head.appliedIndex;
+    return mayPass() ? null : mayPass;
+  }
+
+  /** Returns the peer that serves the call, "ended" if the call was turned away, or null if this member serves it. */
+  #choose(rpc: Rpc, call: ServerCall, request: Uint8Array | null): MemberId | "ended" | null {
+    const { calls, standIn } = this.#context.states;
+    if (calls === "hold" || !mayDetour(call, request)) return null;
+    if (standIn === null) this.#departures.onCall(call);
+    const isLocal = !needsQuorum(rpc, request);
+    const isRejected = calls === "withhold" || (calls === "reject" && !isLocal);
+    if (consentOf(call) === "now" && (isRejected || !isLocal || request === null))
+      return this.#redirect(call);
+    if (isRejected) return this.#reject(call, request);
+    // Until the gate opens, the member does not know what it has applied before, and so what a peer must have applied.
+    if (standIn !== null && isLocal && !this.#context.restartGate.isOpen) return null;
+    if (standIn !== null && !namesMember(call) && !this.#exposesPassword(rpc, standIn))
+      return standIn;
+    return this.#steer(call, request, isLocal);
+  }
+
+  /** Passwords that have reached this member with TLS do not leave it without. */
+  #exposesPassword({ row }: Rpc, peer: MemberId): boolean {
+    const { config, links } = this.#context;
+    if (row.hasPassword !== true || links.routeTo(peer)?.url.startsWith("https:") === true)
+      return false;
+    return [...config.listenClientUrls, ...config.listenClientHttpUrls].some(isSecure);
+  }
+
+  #steer(call: ServerCall, request: Uint8Array | null, isLocal: boolean): "ended" | null {
+    // A call has done its waiting by the time that a member without CPU time can reject it.
+    const isWorthIt =
+      request === null
+        ? this.#departures.areStreamsStuck
+        : !isLocal && this.#context.health.impairment !== "process";
+    if (!isWorthIt || !isGoClient(call) || !this.#repeats.maybeReject(call, request)) return null;
+    if (request !== null) return this.#redirect(call);
+    // grpc-go repeats a refused stream at once.
+    this.#rejectedCount++;
+    call.refuse?.();
+    return "ended";
+  }
+
+  #redirect(call: ServerCall): "ended" {
+    this.#rejectedCount++;
+    call.end(Status.unavailable, REDIRECTED);
+    return "ended";
+  }
+
+  /** Ends the call with the error after which its client library tries again. The call has not been executed. */
+  #reject(call: ServerCall, request: Uint8Array | null): "ended" {
+    const { calls, reason } = this.#context.states;
+    this.#rejectedCount++;
+    if (!isGoClient(call)) {
+      if (calls === "reject" && requiresLeader(call)) fail(call, API_ERRORS.noLeader);
+      else call.end(Status.unavailable, reason);
+      return "ended";
+    }
+    // The client repeats a read after any such error, so its log can have the reason. A read that is polled looks like a repeat.
+    const isRead = call.path === KV.range.path;
+    const end = (): void => call.end(Status.unavailable, isRead ? reason : REDIRECTED);
+    const isRepeat = request !== null && this.#repeats.isRepeat(call, request);
+    if (isRepeat && !isRead) setTimeout(end, REPEAT_PAUSE_MS);
+    else end();
+    return "ended";
+  }
+}
+
+/** A call is forwarded at most once. A health check is about the member that it was sent to. */
+function mayDetour(call: ServerCall, request: Uint8Array | null): boolean {
+  if (call instanceof ForwardedCall) return false;
+  if (call.path !== KV.range.path || request === null) return true;
+  return unlessUndecodable(() => {
+    const { key, rangeEnd } = decodeRangeRequest(request);
+    return rangeEnd.length > 0 || !HEALTH_KEYS.has(Buffer.from(key).toString("latin1"));
+  });
+}
+
+function needsQuorum({ spec, row: { withoutQuorum } }: Rpc, request: Uint8Array | null): boolean {
+  if (typeof withoutQuorum !== "function") return withoutQuorum !== true;
+  return request === null || unlessUndecodable(() => !withoutQuorum(spec.decodeRequest(request)));
+}
+
+/** Returns false for a request that cannot be decoded. Its handler reports the error. */
+function unlessUndecodable(check: () => boolean): boolean {
+  try {
+    return check();
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return false;
+  }
+}

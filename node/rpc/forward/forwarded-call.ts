@@ -1,0 +1,170 @@
+/** A client's call that a peer has forwarded. The services use it like any other call, and its responses go back to that peer. */
+import type { PeerCertificate } from "node:tls";
+import {
+  encodeForwardResponse,
+  type ForwardHead,
+  type ForwardResponse,
+  forwardResponse,
+  type StreamPosition,
+} from "../../../src/api/gen/peer.ts";
+import { copyBytes } from "../../../src/base/bytes.ts";
+import {
+  type ReplySource,
+  Status,
+  type StreamCall,
+  type UnaryCall,
+} from "../../../src/grpc/service.ts";
+
+/** The next part of a reply waits while the peer has not taken this much. */
+const QUEUED_BYTES_MAX = 256 * 1024;
+
+export class ForwardedCall implements UnaryCall, StreamCall {
+  readonly head: ForwardHead;
+  context: unknown = null;
+  /** Set by a stream that can move. It stops serving, and returns where it is. */
+  handOver: () => StreamPosition | null = () => null;
+  /** Whether the service has replied, or has begun to. */
+  isAnswered = false;
+  readonly #carrier: StreamCall;
+  readonly #isUnary: boolean;
+  /** Continues a reply in parts; null unless one waits for the peer. */
+  #wake: (() => void) | null = null;
+
+  constructor(carrier: StreamCall, head: ForwardHead, isUnary: boolean) {
+    this.#carrier = carrier;
+    this.#isUnary = isUnary;
+    this.head = head;
+  }
+
+  get path(): string {
+    return this.head.path;
+  }
+
+  get ended(): boolean {
+    return this.#carrier.ended;
+  }
+
+  get remoteAddress(): string {
+    return this.head.address;
+  }
+
+  /** Has only the name, which reports show. It authenticates no user. */
+  get certificate(): PeerCertificate | null {
+    const { certificateName } = this.head;
+    return certificateName === ""
+      ? null
+      : ({ subject: { CN: certificateName } } as PeerCertificate);
+  }
+
+  get queuedBytes(): number {
+    return this.#carrier.queuedBytes;
+  }
+
+  get connectionQueuedBytes(): number {
+    return this.#carrier.connectionQueuedBytes;
+  }
+
+  /**
+   * All clients of the peer share one connection. A read must not wait for the streams of another client, which may never read.
+   */
+  get hasBackpressure(): boolean {
+    return !this.#isUnary && this.#carrier.hasBackpressure;
+  }
+
+  header(name: string): string | undefined {
+    const { token, userAgent, requiresLeader } = this.head;
+    if (name === "hasleader") return requiresLeader ? "true" : undefined;
+    if (name === "token") return token === "" ? undefined : token;
+    return name === "user-agent" ? userAgent : undefined;
+  }
+
+  onDrained(below: number, callback: () => void): void {
+    this.#carrier.onDrained(below, callback);
+  }
+
+  onConnectionDrained(callback: () => void): void {
+    this.#carrier.onConnectionDrained(callback);
+  }
+
+  /** Messages and parts are copied. */
+  onSent(callback: () => void): void {
+    callback();
+  }
+
+  /** The response budget already bounds the reads in progress. */
+  expectReply(): void {}
+
+  sendHeader(headerName: string, headerValue: string): void {
+    this.#respond({ headerName, headerValue });
+  }
+
+  /** All encoders share one buffer, so the message is copied before the response is encoded. */
+  send(message: Uint8Array): void {
+    this.#respond({ messages: [copyBytes(message)] });
+  }
+
+  sendParts(parts: readonly Uint8Array[]): void {
+    this.#respond({ messages: [Buffer.concat(parts)] });
+  }
+
+  reply(message: Uint8Array): void {
+    this.finish({ messages: [copyBytes(message)] });
+  }
+
+  replyWhole(parts: readonly Uint8Array[]): void {
+    this.finish({ messages: [Buffer.concat(parts)] });
+  }
+
+  replyParts(size: number, source: ReplySource): void {
+    this.isAnswered = true;
+    this.#respond({ size });
+    this.#sendParts(size, source).catch(() => {
+      source.onDropped();
+      this.end(Status.internal, "internal server error");
+    });
+  }
+
+  end(status: Status, text: string): void {
+    this.finish({ end: { status, text } });
+  }
+
+  /** Sends the last response. */
+  finish(fields: Partial<ForwardResponse>): void {
+    this.isAnswered = true;
+    this.#respond(fields);
+    this.#carrier.end(Status.ok, "");
+  }
+
+  /** Called when the peer's stream has closed. */
+  onClosed(): void {
+    this.#wake?.();
+  }
+
+  #respond(fields: Partial<ForwardResponse>): void {
+    if (!this.ended) this.#carrier.send(encodeForwardResponse(forwardResponse(fields)));
+  }
+
+  async #sendParts(size: number, source: ReplySource): Promise<void> {
+    for (let at = 0; at < size;) {
+      if (this.queuedBytes > QUEUED_BYTES_MAX) await this.#drained();
+      const part = this.ended ? null : await source.next();
+      if (part === null) {
+        source.onDropped();
+        return this.end(Status.resourceExhausted, "the reply was given up");
+      }
+      at += part.length;
+      this.#respond({ part });
+      source.onSent(part);
+    }
+    this.#carrier.end(Status.ok, "");
+  }
+
+  async #drained(): Promise<void> {
+    if (this.ended) return;
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+      this.#carrier.onDrained(QUEUED_BYTES_MAX, resolve);
+    });
+    this.#wake = null;
+  }
+}

@@ -1,0 +1,162 @@
+/** Passes the calls of this member's clients to a peer, and the peer's responses back. `DESIGN.md` has the rules. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import {
+  type ForwardHead,
+  type ForwardRequest,
+  type ForwardResponse,
+  type StreamPosition,
+} from "../../../src/api/gen/peer.ts";
+import type {
+  ServerCall,
+  Status,
+  StreamCall,
+  StreamReceiver,
+  UnaryCall,
+} from "../../../src/grpc/service.ts";
+import type { MemberId } from "../../../src/raft/types.ts";
+import { fail } from "../../consensus/propose.ts";
+import type { PeerCalls } from "../../peer/calls.ts";
+import { makeHandshake } from "../../peer/handshake.ts";
+import type { Links } from "../../peer/links.ts";
+import { certificateName } from "../../recorder/lease-holders.ts";
+import { requiresLeader } from "../client-kind.ts";
+import type { CallContext } from "../context.ts";
+import { loginFor, tokenOf } from "../principal.ts";
+import { RelayedParts } from "./relayed-parts.ts";
+import { Relay, type RelayListener, type RelayPool } from "../../peer/relay.ts";
+
+/** The peer's responses wait while the client has not taken this much. */
+const QUEUED_BYTES_MAX = 256 * 1024;
+const DRAIN_POLL_MS = 20;
+
+interface ForwarderContext extends CallContext {
+  readonly links: Links;
+  readonly peers: PeerCalls;
+}
+
+/** A client's stream that a peer serves. */
+export interface RelayedStream extends StreamReceiver {
+  readonly peer: MemberId;
+  /** Asks the peer to give the stream back. The caller sends no more messages. */
+  recall(): void;
+}
+
+export class Forwarder {
+  /** Calls and streams that this member has forwarded. */
+  count = 0;
+  /** Calls and streams of peers that this member is serving. */
+  hostedCount = 0;
+  readonly #context: ForwarderContext;
+  readonly #pool: RelayPool = { relays: new Set(), unsentBytes: 0 };
+
+  constructor(context: ForwarderContext) {
+    this.#context = context;
+  }
+
+  unary(call: UnaryCall, peer: MemberId, message: Uint8Array): void {
+    let parts: RelayedParts | null = null;
+    const onResponse = (response: ForwardResponse): void => {
+      const { headerName, headerValue, messages, size, part, end } = response;
+      if (headerName !== "") return call.sendHeader(headerName, headerValue);
+      if (parts !== null) return end === null ? parts.add(part) : parts.giveUp();
+      if (size > 0) return call.replyParts(size, (parts = new RelayedParts(relay, size)));
+      relay.close();
+      if (messages[0] !== undefined) call.reply(messages[0]);
+      else if (end !== null) call.end(end.status as Status, end.text);
+      else onLost();
+    };
+    const onLost = (): void => {
+      if (parts === null) fail(call, API_ERRORS.timeoutConnectionLost);
+      else parts.giveUp();
+    };
+    const relay = this.#open(peer, { onResponse, onLost });
+    call.context = relay;
+    const head = this.#headOf(call, peer, null);
+    if (!this.#send(relay, { head, messages: [message] })) fail(call, API_ERRORS.tooManyRequests);
+  }
+
+  /** Returns false unless the call was forwarded. */
+  cancel({ context }: ServerCall): boolean {
+    if (context instanceof Relay) context.close();
+    return context instanceof Relay;
+  }
+
+  /** `onRecalled` gets the position at which the peer has stopped, after all that it has sent before. */
+  stream(
+    call: StreamCall,
+    peer: MemberId,
+    position: StreamPosition | null = null,
+    onRecalled: (position: StreamPosition) => void = () => {},
+  ): RelayedStream {
+    const onResponse = ({ messages, end, position: reached }: ForwardResponse): void => {
+      for (const message of messages) call.send(message);
+      if (end !== null || reached !== null) relay.close();
+      if (end !== null) return call.end(end.status as Status, end.text);
+      if (reached !== null) return onRecalled(reached);
+      const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
+      if (call.queuedBytes <= bytesMax) return;
+      relay.pause();
+      call.onDrained(bytesMax, () => relay.resume());
+    };
+    const onLost = (): void => fail(call, API_ERRORS.timeoutConnectionLost);
+    const relay = this.#open(peer, { onResponse, onLost });
+    // etcd's Go client would give up its watchers after "too many requests". After a lost connection, it opens them again.
+    const send = (request: Partial<ForwardRequest>): void => {
+      if (!this.#send(relay, request)) onLost();
+    };
+    send({ head: this.#headOf(call, peer, position) });
+    return {
+      peer,
+      onMessage: (message) => send({ messages: [message] }),
+      onHalfClose: () => relay.send({ halfClosed: true }),
+      onClose: () => relay.close(),
+      recall: () => relay.send({ recall: true }),
+    };
+  }
+
+  /** Called once a second. grpc-js would try to reach a silent address for two minutes. */
+  tick(): void {
+    const { links } = this.#context;
+    for (const relay of this.#pool.relays)
+      if (links.activeSinceMs(relay.peer) === null) relay.abort();
+  }
+
+  /** Waits until the peers have taken their calls back, which they do once this member reports that it is stopping. */
+  async drain(graceMs: number): Promise<void> {
+    const endMs = performance.now() + graceMs;
+    while (this.hostedCount > 0 && performance.now() < endMs) await sleep(DRAIN_POLL_MS);
+  }
+
+  stop(): void {
+    for (const relay of this.#pool.relays) relay.abort();
+  }
+
+  #open(peer: MemberId, listener: RelayListener): Relay {
+    this.count++;
+    return new Relay(this.#pool, peer, this.#context.peers.clientOf(peer), listener);
+  }
+
+  /** Closes the relay instead, and returns false, if too much waits to be sent. */
+  #send(relay: Relay, request: Partial<ForwardRequest>): boolean {
+    const hasRoom = this.#pool.unsentBytes <= this.#context.config.proposalBudgetBytes;
+    if (hasRoom) relay.send(request);
+    else relay.close();
+    return hasRoom;
+  }
+
+  #headOf(call: ServerCall, peer: MemberId, position: StreamPosition | null): ForwardHead {
+    return {
+      handshake: makeHandshake(this.#context.identity, peer),
+      path: call.path,
+      address: call.remoteAddress,
+      token: tokenOf(call) ?? "",
+      userAgent: call.header("user-agent") ?? "",
+      requiresLeader: requiresLeader(call),
+      certificateName: certificateName(call),
+      login: loginFor(this.#context, call),
+      position,
+      appliedIndex: position === null ? this.#context.machine.appliedIndex : 0,
+    };
+  }
+}

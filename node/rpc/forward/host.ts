@@ -1,0 +1,104 @@
+/** Serves `Peer.Forward`: runs the call of a peer's client through this member's own router. */
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import { decodeForwardRequest, type ForwardHead } from "../../../src/api/gen/peer.ts";
+import { DecodeError } from "../../../src/api/reader.ts";
+import { copyBytes } from "../../../src/base/bytes.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
+import {
+  type Method,
+  type Router,
+  Status,
+  type StreamCall,
+  type StreamReceiver,
+} from "../../../src/grpc/service.ts";
+import { fail, failWith } from "../../consensus/propose.ts";
+import type { RpcContext } from "../context.ts";
+import { refusePeer } from "../refuse-peer.ts";
+import { ALL_RPCS } from "../rpcs.ts";
+import { ForwardedCall } from "./forwarded-call.ts";
+import type { Forwarder } from "./forwarder.ts";
+
+const PORTABLE_PATHS: ReadonlySet<string> = new Set(
+  ALL_RPCS.filter(({ isPortable }) => isPortable).map(({ spec }) => spec.path),
+);
+
+export interface HostContext extends RpcContext {
+  readonly forwarder: Forwarder;
+}
+
+export class HostedCall implements StreamReceiver {
+  readonly #context: HostContext;
+  readonly #clients: Router;
+  readonly #carrier: StreamCall;
+  #call: ForwardedCall | null = null;
+  #method: Method | null = null;
+  /** Null for a unary call. */
+  #receiver: StreamReceiver | null = null;
+  #hasRequest = false;
+
+  constructor(context: HostContext, clients: Router, carrier: StreamCall) {
+    this.#context = context;
+    this.#clients = clients;
+    this.#carrier = carrier;
+    context.forwarder.hostedCount++;
+  }
+
+  onMessage(bytes: Uint8Array): void {
+    try {
+      const { head, messages, halfClosed, recall } = decodeForwardRequest(copyBytes(bytes));
+      const call = this.#call ?? this.#begin(head);
+      if (call === null) return;
+      for (const message of messages) if (!call.ended) this.#deliver(call, message);
+      if (halfClosed && !call.ended) this.#receiver?.onHalfClose();
+      if (!recall || call.ended) return;
+      const position = call.handOver();
+      // A stream that is still held has no position, and its client opens it again.
+      if (position === null) fail(call, API_ERRORS.timeout);
+      else call.finish({ position });
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      failWith(this.#carrier, error);
+    }
+  }
+
+  onHalfClose(): void {
+    this.#carrier.end(Status.ok, "");
+  }
+
+  onClose(): void {
+    this.#context.forwarder.hostedCount--;
+    const [call, method] = [this.#call, this.#method];
+    if (call === null) return;
+    call.onClosed();
+    this.#receiver?.onClose();
+    if (method?.kind === "unary" && this.#hasRequest && !call.isAnswered) method.onCancel?.(call);
+  }
+
+  /** Returns null if it has rejected the call. */
+  #begin(head: ForwardHead | null): ForwardedCall | null {
+    const method = head === null ? undefined : this.#clients.get(head.path);
+    if (head?.handshake == null || method === undefined || !PORTABLE_PATHS.has(head.path))
+      return this.#reject("this call cannot be forwarded");
+    const refusal = refusePeer(this.#context, head.handshake);
+    if (refusal !== "") return this.#reject(refusal);
+    if (this.#context.admission.isApart(head.handshake.from))
+      return this.#reject("the two members have different histories");
+    const call = new ForwardedCall(this.#carrier, head, method.kind === "unary");
+    this.#call = call;
+    this.#method = method;
+    if (method.kind !== "unary") this.#receiver = method.open(call);
+    return call;
+  }
+
+  #reject(reason: string): null {
+    failWith(this.#carrier, new QuorateError("failedPrecondition", reason));
+    return null;
+  }
+
+  #deliver(call: ForwardedCall, message: Uint8Array): void {
+    if (this.#method?.kind !== "unary") return this.#receiver?.onMessage(message);
+    if (this.#hasRequest) return;
+    this.#hasRequest = true;
+    this.#method.handle(call, message);
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * A watch or a stream of renewals that this member serves while it can, and that a peer serves otherwise. The client keeps its
+ * stream, and gets each response once and in order.
+ */
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import type { StreamPosition } from "../../../src/api/gen/peer.ts";
+import { Status, type StreamCall, type StreamReceiver } from "../../../src/grpc/service.ts";
+import type { MemberId } from "../../../src/raft/types.ts";
+import { failWith, linearize } from "../../consensus/propose.ts";
+import type { Replica } from "../../consensus/replica.ts";
+import type { Admission } from "../../integrity/admission.ts";
+import { namesMember } from "../client-kind.ts";
+import { WaitingMessages } from "../waiting-messages.ts";
+import { ForwardedCall } from "./forwarded-call.ts";
+import type { Forwarder, RelayedStream } from "./forwarder.ts";
+
+/** A stream while this member serves it. */
+export interface MovableStream extends StreamReceiver {
+  /** Returns what another member needs to continue the stream. `onClose` follows, and nothing may be sent after it. */
+  handOver(): StreamPosition;
+  /** Sends what the client needs to open the stream again. Returns false if the client might lose its place all the same. */
+  prepareToResume(): boolean;
+}
+
+/** `position` is null for a new stream. */
+export type OpenMovable = (position: StreamPosition | null) => MovableStream;
+
+export interface MoveContext extends Replica {
+  readonly admission: Admission;
+  readonly forwarder: Forwarder;
+}
+
+type Place =
+  | { readonly kind: "here"; readonly stream: MovableStream }
+  | { readonly kind: "peer"; readonly stream: RelayedStream }
+  /** The peer has been asked for the position. */
+  | { readonly kind: "recalled"; readonly stream: RelayedStream }
+  /** This member has not applied as much as the one that served the stream last. */
+  | { readonly kind: "waiting"; readonly position: StreamPosition }
+  | { readonly kind: "closed" };
+
+export class MovingStream implements StreamReceiver {
+  readonly call: StreamCall;
+  readonly #context: MoveContext;
+  readonly #open: OpenMovable;
+  readonly #onClosed: (stream: MovingStream) => void;
+  #place: Place = { kind: "closed" };
+  /** What the client sends while no member serves the stream. */
+  #waiting: WaitingMessages | null = null;
+  #isHalfClosed = false;
+
+  constructor(
+    context: MoveContext,
+    call: StreamCall,
+    open: OpenMovable,
+    onClosed: (stream: MovingStream) => void,
+  ) {
+    this.#context = context;
+    this.call = call;
+    this.#open = open;
+    this.#onClosed = onClosed;
+    if (call instanceof ForwardedCall) call.handOver = () => this.#giveBack();
+    this.#continueFrom(call instanceof ForwardedCall ? call.head.position : null);
+  }
+
+  /** Moves the stream if it is not where new calls go. */
+  relocate(): void {
+    const place = this.#place;
+    const peer = this.#wantedPeer();
+    if (place.kind === "peer" && place.stream.peer !== peer) {
+      this.#place = { kind: "recalled", stream: place.stream };
+      place.stream.recall();
+    } else if (peer !== null && (place.kind === "here" || place.kind === "waiting"))
+      this.#continueSafely(this.#leave(place));
+  }
+
+  /** See `MovableStream`. A stream that a peer serves has no reason to end. */
+  prepareToResume(): boolean {
+    const place = this.#place;
+    return place.kind === "here" && place.stream.prepareToResume();
+  }
+
+  onMessage(message: Uint8Array): void {
+    const place = this.#place;
+    if (place.kind === "here" || place.kind === "peer") place.stream.onMessage(message);
+    else (this.#waiting ??= new WaitingMessages(this.call, API_ERRORS.timeout)).add(message);
+  }
+
+  onHalfClose(): void {
+    this.#isHalfClosed = true;
+    const place = this.#place;
+    if (place.kind === "here" || place.kind === "peer") place.stream.onHalfClose();
+  }
+
+  onClose(): void {
+    const place = this.#place;
+    this.#place = { kind: "closed" };
+    if ("stream" in place) place.stream.onClose();
+    this.#onClosed(this);
+  }
+
+  /** Null for this member. A forwarded stream is never passed on, so that none can go in a circle. */
+  #wantedPeer(): MemberId | null {
+    const { standIn } = this.#context.states;
+    if (standIn === null || this.call instanceof ForwardedCall) return null;
+    return namesMember(this.call) ? null : standIn;
+  }
+
+  #leave(place: Extract<Place, { kind: "here" | "waiting" }>): StreamPosition {
+    this.#place = { kind: "closed" };
+    if (place.kind === "waiting") return place.position;
+    const position = place.stream.handOver();
+    place.stream.onClose();
+    return position;
+  }
+
+  /** Called when the peer that has forwarded the stream recalls it. */
+  #giveBack(): StreamPosition | null {
+    const place = this.#place;
+    if (place.kind !== "here" && place.kind !== "waiting") return null;
+    const position = this.#leave(place);
+    const requests = [...position.requests];
+    this.#waiting?.handOver((message) => requests.push(message));
+    return { ...position, requests };
+  }
+
+  #continueFrom(position: StreamPosition | null): void {
+    const { admission, forwarder, machine } = this.#context;
+    const { call } = this;
+    const peer = this.#wantedPeer();
+    if (call.ended) return;
+    if (peer !== null) {
+      const stream = forwarder.stream(call, peer, position, (next) => this.#continueSafely(next));
+      this.#place = { kind: "peer", stream };
+    } else if (admission.problem !== null) return call.end(Status.unavailable, admission.problem);
+    else if (position !== null && position.appliedIndex > machine.appliedIndex)
+      return this.#catchUpWith(position);
+    else {
+      const stream = this.#open(position);
+      this.#place = { kind: "here", stream };
+      for (const request of position?.requests ?? []) if (!call.ended) stream.onMessage(request);
+    }
+    this.#waiting?.handOver((message) => this.onMessage(message));
+    if (this.#isHalfClosed && !call.ended) this.onHalfClose();
+  }
+
+  #continueSafely(position: StreamPosition): void {
+    try {
+      this.#continueFrom(position);
+    } catch (error) {
+      failWith(this.call, error);
+    }
+  }
+
+  /** An older state could go back in time, or deny a user who was added since. */
+  #catchUpWith(position: StreamPosition): void {
+    const place: Place = { kind: "waiting", position };
+    this.#place = place;
+    linearize(this.#context).then(
+      () => this.#place === place && this.#continueSafely({ ...position, appliedIndex: 0 }),
+      (error: unknown) => this.#place === place && failWith(this.call, error),
+    );
+  }
+}

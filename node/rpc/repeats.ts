@@ -1,0 +1,124 @@
+/**
+ * Finds out whether a client has another member, for a member that can serve only slowly. etcd's Go client uses its endpoints in
+ * turn whatever their state, but it repeats a call on the next endpoint if the call was rejected before it was executed.
+ *
+ * A member cannot see which endpoints a client has. So it rejects each call once, and serves the call if it comes back. Whether
+ * most calls of a host come back or stay away then tells if that host has other endpoints. A wrong guess delays a call, and never
+ * fails it.
+ */
+import { crc32 } from "../../src/base/checksum.ts";
+import type { ServerCall } from "../../src/grpc/service.ts";
+import { withoutPort } from "../../src/base/urls.ts";
+
+/** A rejected call is remembered for one to two periods. etcd's client waits half a second before it opens a stream again. */
+const PERIOD_MS = 1_000;
+/** Further calls in a period are not remembered. */
+const REJECTIONS_MAX = 50_000;
+/** With a score of this size, it is known whether a client has other endpoints. A call that is canceled stays away too. */
+const SCORE_SURE = 3;
+const SCORE_MAX = 8;
+/** The calls of a client with other endpoints come back by chance, or only look like an earlier one. */
+const REJECTIONS_WITH_OTHERS = 4;
+const IDLE_PERIODS_MAX = 120;
+
+/** What is known of one host. A proxy may use a new connection for each attempt, so the port does not count. */
+interface Client {
+  /** Calls that have stayed away, less those that have come back. */
+  score: number;
+  /** The last period in which one of its calls was rejected. */
+  period: number;
+}
+
+interface Rejection {
+  readonly client: Client;
+  /** Since such a call was last served. */
+  count: number;
+  hasComeBack: boolean;
+}
+
+export class Repeats {
+  readonly #heartbeatMs: number;
+  readonly #clients = new Map<string, Client>();
+  /** By `keyOf`. */
+  #current = new Map<string, Rejection>();
+  #previous = new Map<string, Rejection>();
+  #periods = 0;
+  /** Counts heartbeats instead of time, so that a pause of the process does not make it forget a call that is on its way back. */
+  #ticks = 0;
+
+  constructor(heartbeatMs: number) {
+    this.#heartbeatMs = heartbeatMs;
+  }
+
+  hasOthers({ remoteAddress }: ServerCall): boolean {
+    return (this.#clients.get(withoutPort(remoteAddress))?.score ?? 0) >= SCORE_SURE;
+  }
+
+  /** Returns true if the caller should reject the call. `request` is null for a stream. */
+  maybeReject(call: ServerCall, request: Uint8Array | null): boolean {
+    if (this.#current.size >= REJECTIONS_MAX) return false;
+    const key = keyOf(call, request);
+    const known = this.#find(key);
+    const client = this.#clientOf(call);
+    if (known !== undefined && known.count > 0) {
+      known.hasComeBack = true;
+      if (known.count >= (client.score >= SCORE_SURE ? REJECTIONS_WITH_OTHERS : 1)) {
+        known.count = 0;
+        return false;
+      }
+    } else if (client.score <= -SCORE_SURE && client.period === this.#periods) {
+      return false; // One call in each period is enough to notice that the client has found another endpoint.
+    }
+    this.#remember(key, known ?? { client, count: 0, hasComeBack: false });
+    return true;
+  }
+
+  /** Records a call that is rejected in any case. Returns whether the same request has just been rejected. */
+  isRepeat(call: ServerCall, request: Uint8Array | null): boolean {
+    const key = keyOf(call, request);
+    const known = this.#find(key);
+    if (known !== undefined) known.hasComeBack = true;
+    if (this.#current.size < REJECTIONS_MAX)
+      this.#remember(key, known ?? { client: this.#clientOf(call), count: 0, hasComeBack: false });
+    return known !== undefined;
+  }
+
+  /** Called at each heartbeat. */
+  tick(): void {
+    if (this.#clients.size === 0 || ++this.#ticks * this.#heartbeatMs < PERIOD_MS) return;
+    this.#ticks = 0;
+    this.#periods++;
+    const changes = new Map<Client, number>();
+    for (const { client, hasComeBack } of this.#previous.values())
+      changes.set(client, (changes.get(client) ?? 0) + (hasComeBack ? -1 : 1));
+    for (const [client, change] of changes)
+      client.score = Math.max(-SCORE_MAX, Math.min(SCORE_MAX, client.score + change));
+    for (const [host, { period }] of this.#clients)
+      if (this.#periods - period > IDLE_PERIODS_MAX) this.#clients.delete(host);
+    this.#previous = this.#current;
+    this.#current = new Map();
+  }
+
+  #find(key: string): Rejection | undefined {
+    return this.#current.get(key) ?? this.#previous.get(key);
+  }
+
+  #clientOf({ remoteAddress }: ServerCall): Client {
+    const host = withoutPort(remoteAddress);
+    let client = this.#clients.get(host);
+    if (client === undefined) this.#clients.set(host, (client = { score: 0, period: -1 }));
+    return client;
+  }
+
+  #remember(key: string, rejection: Rejection): void {
+    rejection.count++;
+    rejection.client.period = this.#periods;
+    this.#current.set(key, rejection);
+  }
+}
+
+/** Equal for all attempts of a call. etcd's client has separate streams for the watches that require a leader. */
+function keyOf(call: ServerCall, request: Uint8Array | null): string {
+  const checksum = request === null ? 0 : crc32(request);
+  return `${withoutPort(call.remoteAddress)} ${call.path} ${call.header("hasleader") ?? ""} ${checksum}`;
+}

@@ -1,0 +1,71 @@
+/**
+ * The states of a running member, and what each state means for clients, readiness, the quorum, and leadership. The router,
+ * membership changes, metrics, `doctor`, and the operator all read this table. `node/member/state-keeper.ts` finds the state.
+ */
+
+/** What a member does with calls and streams that any member could answer. Calls about the member itself are always its own. */
+export const CALL_HANDLINGS = {
+  serve: "serves them",
+  hold: "holds them until its state changes",
+  forward: "forwards them to a peer that is ready. Without such a peer, it steers them",
+  steer: "serves them slowly, and asks their clients to use another member if they have one",
+  reject: "rejects those that need a quorum, and asks their clients to connect again",
+  withhold: "rejects all of them, and asks their clients to connect again",
+} as const;
+
+export type CallHandling = keyof typeof CALL_HANDLINGS;
+
+export interface StateTraits {
+  /** Continues "this member". */
+  readonly means: string;
+  readonly calls: CallHandling;
+  /** Whether `/ready` succeeds. */
+  readonly isReady: boolean;
+  /** Whether a decision that needs a quorum afterward, such as the removal of a voter, may rely on the member. */
+  readonly counts: boolean;
+  /** Whether leadership may be transferred to the member while another one could take it. */
+  readonly mayLead: boolean;
+}
+
+const UNREADY = { isReady: false, counts: true, mayLead: false } as const;
+const ABSENT = { isReady: false, counts: false, mayLead: false } as const;
+
+/** The names appear in `/boot`, in metrics, and in the reports between members, so they must not change. */
+export const MEMBER_STATES = {
+  serving: { means: "is healthy", calls: "serve", isReady: true, counts: true, mayLead: true },
+  distant: {
+    means: "is healthy, but much farther from its peers than they are from each other",
+    calls: "serve",
+    isReady: true,
+    counts: true,
+    mayLead: false,
+  },
+  starting: { means: "is catching up after starting", calls: "hold", ...UNREADY },
+  behind: { means: "is catching up with its peers", calls: "forward", ...ABSENT },
+  impaired: {
+    means: "has a slow or stalled disk, or a bad link to the leader",
+    calls: "forward",
+    ...UNREADY,
+  },
+  slow: { means: "has slow links to its peers, or lacks CPU time", calls: "steer", ...UNREADY },
+  cutOff: { means: "gets no answer from its peers", calls: "reject", ...ABSENT },
+  leaderless: { means: "has no leader", calls: "serve", ...UNREADY, mayLead: true },
+  stale: {
+    means: "is a read replica whose data are too old",
+    calls: "serve",
+    ...UNREADY,
+    mayLead: true,
+  },
+  learner: { means: "is a learner", calls: "serve", ...ABSENT },
+  corrupt: { means: "has the alarm CORRUPT", calls: "serve", ...ABSENT },
+  stopping: { means: "is stopping", calls: "serve", ...ABSENT },
+  suspended: { means: "has a disk that lacks data that it had", calls: "withhold", ...ABSENT },
+  keptOut: { means: "has another history than the majority", calls: "withhold", ...ABSENT },
+} as const satisfies Readonly<Record<string, StateTraits>>;
+
+export type MemberState = keyof typeof MEMBER_STATES;
+
+/** Returns null for the empty name that earlier releases report, and for a state that only a later release knows. */
+export function toMemberState(name: string): MemberState | null {
+  return Object.hasOwn(MEMBER_STATES, name) ? (name as MemberState) : null;
+}

@@ -1,0 +1,67 @@
+/** Makes a member of a `Sickness` fall sick, and finds out what it has concluded. */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Cluster, Member } from "../support/cluster.ts";
+import { scrape, valueOf } from "../support/scrape.ts";
+import type { Fault } from "../support/sickness.ts";
+import { until } from "../support/tools.ts";
+import { awaitLeader, withClient } from "./support.ts";
+
+export const THREE = { product: "quorate", members: 3 } as const;
+export const STALL: Fault = { kind: "writes", ms: Infinity };
+export const SLOW_DISK: Fault = { kind: "writes", ms: 300 };
+/** Three times as long as a verdict takes. */
+export const VERDICT_MS = 3_000;
+
+export async function stateOf(member: Member): Promise<string | undefined> {
+  const { samples = [] } = (await scrape(member.clientUrl)).get("quorate_server_state") ?? {};
+  return samples.find(({ value }) => value === 1)?.labels.get("state");
+}
+
+export async function awaitState(member: Member, state: string): Promise<void> {
+  await until(
+    `${member.name} is ${state}`,
+    60_000,
+    async () => (await stateOf(member).catch(String)) === state,
+    100,
+  );
+}
+
+export async function counterOf(member: Member, what: "forwarded" | "redirected"): Promise<number> {
+  return valueOf((await scrape(member.clientUrl)).get(`quorate_server_${what}_calls_total`)) ?? NaN;
+}
+
+export async function impairmentOf(member: Member): Promise<string | null> {
+  const { samples = [] } = (await scrape(member.clientUrl)).get("quorate_server_impaired") ?? {};
+  return samples.find(({ value }) => value === 1)?.labels.get("cause") ?? null;
+}
+
+export async function awaitImpairment(member: Member, causes: RegExp): Promise<void> {
+  await until(`${member.name} is impaired: ${causes}`, 30_000, async () =>
+    causes.test(String(await impairmentOf(member))),
+  );
+}
+
+export async function readiness(member: Member): Promise<string> {
+  return (await (await fetch(`${member.clientUrl}/ready`)).text()).trim();
+}
+
+export async function awaitAllReady({ members }: Cluster): Promise<void> {
+  for (const member of members)
+    await until(`${member.name} is ready`, 30_000, async () => (await readiness(member)) === "ok");
+}
+
+/** Gives every disk something to do, without waiting for a sick one. */
+export function nudge(member: Member): void {
+  const request = { key: Buffer.from("nudge"), value: Buffer.from("1") };
+  withClient(member, (client) => client.call("KV/Put", request)).catch(() => {});
+}
+
+/** Also gives new members the time to learn that their peers are healthy, which nothing shows. */
+export async function roles(cluster: Cluster): Promise<[Member, Member, Member]> {
+  await sleep(VERDICT_MS / 2);
+  const leader = await awaitLeader(cluster);
+  const [one, other] = cluster.members.filter((member) => member !== leader);
+  assert.ok(one !== undefined && other !== undefined);
+  return [leader, one, other];
+}
