@@ -2972,6 +2972,15 @@ spec:
                   description: URL for clients. While the cluster moves to TLS or away from it, the condition TLSReady says what clients have to do.
                   maxLength: 512
                   type: string
+                endpoints:
+                  description: Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses the Service. The list is empty if the members' certificates are not valid for these names.
+                  items:
+                    description: URL of one member.
+                    maxLength: 512
+                    type: string
+                  maxItems: 32
+                  type: array
+                  x-kubernetes-list-type: set
                 follow:
                   description: How far the cluster has followed the other one. Written at most once a minute; kubectl quorate follow shows the present.
                   properties:

@@ -1748,6 +1748,15 @@ spec:
                   type: string
                   maxLength: 512
                   description: URL for clients. While the cluster moves to TLS or away from it, the condition TLSReady says what clients have to do.
+                endpoints:
+                  type: array
+                  x-kubernetes-list-type: set
+                  maxItems: 32
+                  items:
+                    type: string
+                    maxLength: 512
+                    description: URL of one member.
+                  description: Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses the Service. The list is empty if the members' certificates are not valid for these names.
                 dbSize:
                   x-kubernetes-int-or-string: true
                   anyOf:

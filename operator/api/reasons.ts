@@ -34,6 +34,10 @@ const FROZEN = info(
   "Delete it when you no longer need it, or let it follow the other one with kubectl quorate demote.",
 );
 
+const MEMBERS_IMPAIRED = info(
+  "A member is much slower than its peers. The cluster serves, but a rollout does not restart the other members.",
+  "Check the disk, the network, and the CPU limit of the member that the message names, or replace the member.",
+);
 const CLAIMS_DELETED = info(
   "Volume claims of members are being deleted. Their data is lost when their pods stop, so the members are replaced one at a time.",
   "Do not delete these pods or drain their nodes until then.",
@@ -231,6 +235,7 @@ export const CLUSTER_CONDITIONS = {
       NotBegun: NOT_BEGUN,
       InProgress: info("A change has just begun."),
       NoQuorum: info("Fewer voters than a quorum are healthy, so writes are refused.", QUORUM),
+      MembersImpaired: MEMBERS_IMPAIRED,
       NodeDown: info(
         "The node of a member does not report to Kubernetes.",
         "If it does not come back, use one of the commands in the message.",
@@ -273,6 +278,7 @@ export const CLUSTER_CONDITIONS = {
     reasons: {
       None: NOTHING,
       ClaimsDeleted: CLAIMS_DELETED,
+      MembersImpaired: MEMBERS_IMPAIRED,
       MembersAbsent: info("Members are not healthy.", "The message says what is wrong with each."),
     },
   },

@@ -1,4 +1,5 @@
 /** Talks to members: through the client library, and over plain HTTP for `/boot`. */
+import { CANARY_KEY } from "../../src/api/impairments.ts";
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
 import { isFreezeId } from "../../src/api/freeze-alarm.ts";
@@ -29,8 +30,6 @@ const ATTEMPT_MS = 2_000;
 const LONG_MS = 600_000;
 /** Deadline of a call for which the leader asks a cluster elsewhere. */
 const OTHER_PLACE_MS = 20_000;
-/** A key that is never written: reading it shows whether a member is healthy. */
-const CANARY = "quorate.io/canary";
 
 interface Entry {
   readonly digest: string;
@@ -181,7 +180,7 @@ export class MemberAdmin implements Admin {
 
   async linearizableRead(member: string): Promise<number> {
     const endpoint = this.#endpoint(member);
-    return (await this.#call(({ kv }) => kv.range(CANARY, { endpoint }))).revision;
+    return (await this.#call(({ kv }) => kv.range(CANARY_KEY, { endpoint }))).revision;
   }
 
   async hashKv(member: string, revision: number): ReturnType<Admin["hashKv"]> {

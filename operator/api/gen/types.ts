@@ -1206,6 +1206,11 @@ export interface QuorateClusterStatus {
    * to do.
    */
   readonly endpoint?: string | undefined;
+  /**
+   * Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses
+   * the Service. The list is empty if the members' certificates are not valid for these names.
+   */
+  readonly endpoints?: readonly string[] | undefined;
   /** Size of the largest database among the members, rounded up to two digits. */
   readonly dbSize?: string | number | undefined;
   /** Size of a database above which the cluster refuses writes. */

@@ -98,6 +98,11 @@ export const CLUSTER_STATUS: ObjectNode = object(
       "URL for clients. While the cluster moves to TLS or away from it, the condition TLSReady says what clients have to do.",
       { maxLength: 512 },
     ),
+    endpoints: list(
+      "Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses the Service. The list is empty if the members' certificates are not valid for these names.",
+      string("URL of one member.", { maxLength: 512 }),
+      { maxItems: 32, keys: [] },
+    ),
     dbSize: quantity("Size of the largest database among the members, rounded up to two digits."),
     dbQuota: quantity("Size of a database above which the cluster refuses writes."),
     volumeSize: quantity(

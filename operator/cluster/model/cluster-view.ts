@@ -1,5 +1,6 @@
 /** The observed state by member: its pod, claim and entry in the member list, whether it is healthy, and which one leads. */
 import { type BootFile, type BootReport, isSidelined } from "../../../src/api/boot.ts";
+import { MEMBER_STATES, type StateTraits, toMemberState } from "../../../src/api/member-states.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { MemberEntry, MemberState } from "../../members/port.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
@@ -58,6 +59,8 @@ export interface MemberSlot {
   readonly state: MemberState | null;
   /** A voter with a ready pod that knows a leader, answers linearizable reads and is not far behind. */
   readonly isHealthy: boolean;
+  /** The member reports that it is much slower than its peers. It can be healthy all the same, since a quorum can rely on it. */
+  readonly isImpaired: boolean;
 }
 
 export interface ClusterView {
@@ -171,6 +174,8 @@ function buildSlot(
     state.appliedIndex + LAG_MAX >= lastIndex &&
     // A frozen cluster refuses such reads, and one that follows another one asks that one.
     (found?.linearizableRead.known === true || isFollowing(observed) || isFrozen(observed));
+  // The member knows its state several seconds before the kubelet's probes do.
+  const counts = isActive && traitsOf(boot).counts;
   return {
     ordinal,
     name,
@@ -181,8 +186,26 @@ function buildSlot(
     member,
     boot,
     state,
-    isHealthy: isActive && !member.isLearner && !isFencedByUser(journal, name),
+    isHealthy: counts && !member.isLearner && !isFencedByUser(journal, name),
+    isImpaired: boot?.isImpaired === true,
   };
+}
+
+/** Releases before 0.3.0 report only whether they are impaired. */
+function traitsOf(boot: BootReport | null): StateTraits {
+  const assumed = boot?.isImpaired === true ? "impaired" : "serving";
+  return MEMBER_STATES[toMemberState(boot?.state ?? "") ?? assumed];
+}
+
+/** Whether the member is healthy, but would give leadership away because its peers are nearer to each other. */
+export function isDistant({ boot }: MemberSlot): boolean {
+  const { isReady: isServing, mayLead } = traitsOf(boot);
+  return isServing && !mayLead;
+}
+
+/** The members to which leadership may be transferred. */
+export function successorsOf({ slots, leader }: ClusterView): MemberSlot[] {
+  return slots.filter((slot) => slot.isHealthy && slot !== leader && traitsOf(slot.boot).mayLead);
 }
 
 /** The member that calls itself the leader in the highest term. */

@@ -14,6 +14,7 @@ import {
   canRemove,
   slotOf,
   quorumOf,
+  successorsOf,
 } from "../model/cluster-view.ts";
 import { describePod } from "./pod-diagnosis.ts";
 import { isQuotaRaised } from "./space-repair.ts";
@@ -68,8 +69,7 @@ function transferLeadership(
 ): Action | null {
   if (view.leader?.name !== slot.name || operation.attempts >= TRANSFERS_MAX) return null;
   if (operation.step !== "MoveLeader") return proceed(view, operation, { step: "MoveLeader" });
-  const target = view.slots.find(({ isHealthy, name }) => isHealthy && name !== slot.name);
-  const targetId = target?.member?.id;
+  const targetId = successorsOf(view)[0]?.member?.id;
   return targetId === undefined ? null : { kind: "moveLeader", from: slot.name, targetId };
 }
 

@@ -9,6 +9,7 @@ import {
   type ClusterView,
   canRemove,
   mayServe,
+  successorsOf,
   slotOf,
   quorumOf,
 } from "../model/cluster-view.ts";
@@ -52,8 +53,7 @@ function remove(
   if (isServing && isBackupReading(view.observed))
     return wait("AwaitBackup", "a backup is reading from a member");
   if (operation.reason === "Asked" && view.leader?.name === slot.name) {
-    const target = view.slots.find(({ isHealthy, name }) => isHealthy && name !== slot.name);
-    const targetId = target?.member?.id;
+    const targetId = successorsOf(view)[0]?.member?.id;
     if (targetId !== undefined) return { kind: "moveLeader", from: slot.name, targetId };
   }
   return { kind: "memberRemove", id };

@@ -1,7 +1,7 @@
 /**
  * Gives outdated pods the new template, one at a time. If only CPU and memory differ they change in place. Others restart:
- * unhealthy members first, then followers, the leader last. The next restart waits until the previous member was seen healthy
- * twice.
+ * unhealthy and impaired members first, then followers, the leader last. The next restart waits until the previous member was
+ * seen healthy twice, and while it is impaired.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -16,6 +16,7 @@ import {
   canRestart,
   isOutdated,
   slotOf,
+  successorsOf,
   revisionOf,
   updateRevision,
   isDown,
@@ -214,9 +215,7 @@ function replacePod(
   const deletion: Action = { kind: "deletePod", name: slot.name, uid };
   if (view.leader?.name !== slot.name || view.voters.length < 2) return deletion;
   if (operation.attempts >= TRANSFERS_MAX) return deletion;
-  const target = view.slots.find(
-    (other) => other.isHealthy && other.name !== slot.name && !isOutdated(view, other),
-  );
+  const target = successorsOf(view).find((other) => !isOutdated(view, other));
   const targetId = target?.member?.id;
   if (targetId === undefined) return deletion;
   return operation.step === "MoveLeader"
@@ -224,7 +223,7 @@ function replacePod(
     : proceed(view, operation, { step: "MoveLeader" });
 }
 
-/** Unhealthy members first, then followers from the highest ordinal, the leader last. */
+/** Unhealthy members first, then impaired ones, then followers from the highest ordinal, the leader last. */
 function choosePod(view: ClusterView): MemberSlot | null {
   const outdated = view.slots.filter(
     (slot) => isOutdated(view, slot) && slot.pod !== null && !isTerminating(slot.pod),
@@ -232,7 +231,8 @@ function choosePod(view: ClusterView): MemberSlot | null {
   const rank = (slot: MemberSlot): number => {
     if (slot.member === null || isDown(slot)) return 0;
     if (!slot.isHealthy) return 1;
-    return slot.name === view.leader?.name ? 3 : 2;
+    if (slot.isImpaired) return 2;
+    return slot.name === view.leader?.name ? 4 : 3;
   };
   const sorted = outdated.toSorted((a, b) => rank(a) - rank(b) || b.ordinal - a.ordinal);
   return sorted[0] ?? null;
@@ -253,6 +253,13 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
     return wait(
       "AwaitParticipating",
       `${lagging.name} is not healthy: ${describePod(view, lagging)}`,
+    );
+  // Without a healthy member, every write would wait for the impaired one.
+  const impaired = view.slots.find(({ isImpaired }) => isImpaired);
+  if (impaired !== undefined && next.isHealthy && !next.isImpaired)
+    return wait(
+      "AwaitParticipating",
+      `${impaired.name} is not healthy: ${describePod(view, impaired)}`,
     );
   if (view.learners.length > 0) return wait("AwaitLearner", "a learner has to be promoted first");
   const isClear =

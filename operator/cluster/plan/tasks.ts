@@ -9,7 +9,14 @@ import type { Journal, Operation } from "../model/journal.ts";
 import { appendHistory, revised } from "../model/journal.ts";
 import { begin, finish } from "../model/step.ts";
 import { isOver } from "../model/task-status.ts";
-import { type MemberSlot, type ClusterView, canRemove, slotOf } from "../model/cluster-view.ts";
+import {
+  type MemberSlot,
+  type ClusterView,
+  canRemove,
+  slotOf,
+  successorsOf,
+  isDistant,
+} from "../model/cluster-view.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { withAbandonedReplacement } from "./abandoned-replacement.ts";
 import { nextRotationPhase } from "./ca-rotation.ts";
@@ -158,13 +165,14 @@ export function besideAbort(view: ClusterView, operation: Operation): Partial<Jo
 }
 
 /**
- * The requested replacement of a member that does not answer. It goes before other tasks and repairs, since those may wait for
- * this member.
+ * The requested replacement of a member that does not answer or is impaired. It goes before other tasks, repairs, and rollouts,
+ * since those may wait for this member.
  */
 export function planUrgentReplacement(view: ClusterView): Action | null {
   for (const { spec, metadata } of openTasks(view)) {
     const slot = slotOf(view, spec.replaceMember?.member ?? "");
-    if (slot === null || slot.member === null || slot.boot !== null) continue;
+    if (slot === null || slot.member === null) continue;
+    if (slot.boot !== null && !slot.isImpaired) continue;
     if (canRemove(view, slot) && awaitReplacement(view, slot) === null)
       return beginReplacement(view, slot, "Asked", metadata.uid ?? "");
   }
@@ -264,11 +272,10 @@ function beginRestore(view: ClusterView, task: QuorateTask): Action {
   return begin(view, restoreInPlace(view, source), {}, task.metadata.uid ?? "");
 }
 
-/** The healthy follower with the longest log. */
+/** The successor with the longest log. */
 function bestTransferTarget(view: ClusterView): MemberSlot | null {
-  const able = view.slots.filter(({ isHealthy, name }) => isHealthy && name !== view.leader?.name);
   const index = ({ state }: MemberSlot): number => state?.raftIndex ?? 0;
-  return able.toSorted((a, b) => index(b) - index(a))[0] ?? null;
+  return successorsOf(view).toSorted((a, b) => index(b) - index(a))[0] ?? null;
 }
 
 export function planMoveLeaderStep(view: ClusterView, operation: Operation<"MoveLeader">): Action {
@@ -278,8 +285,13 @@ export function planMoveLeaderStep(view: ClusterView, operation: Operation<"Move
   if (view.observed.now - Date.parse(operation.startedAt) > TRANSFER_MS)
     return finish(view, "Failed", `${operation.member} did not become the leader within a minute`);
   if (leader === null) return wait("AwaitLeader", "the cluster has no leader now");
-  const targetId = slotOf(view, operation.member)?.member?.id;
+  const target = slotOf(view, operation.member);
+  const targetId = target?.member?.id;
   if (targetId === undefined) return finish(view, "Failed", `${operation.member} is not a member`);
+  if (target !== null && (target.isImpaired || isDistant(target))) {
+    const why = target.isImpaired ? "impaired" : "far from its peers";
+    return finish(view, "Failed", `${target.name} is ${why}, and would give leadership away`);
+  }
   return { kind: "moveLeader", from: leader.name, targetId };
 }
 

@@ -179,14 +179,21 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
     view.memberList === null ? ordinal < view.journal.size : member !== null && !isHealthy,
   );
   const deleted = deletedClaimsWait(view);
+  const impaired = view.slots.filter((slot) => slot.isImpaired && !absent.includes(slot));
   if (deleted !== null && absent.length === 0)
     return condition("Degraded", true, "ClaimsDeleted", deleted.message);
   const reasons = [
-    ...absent.map((slot) => `${slot.name}: ${describePod(view, slot)}`),
+    ...[...absent, ...impaired].map((slot) => `${slot.name}: ${describePod(view, slot)}`),
     ...view.unknownMembers.map(({ peerUrls }) => `${peerUrls.join(", ")}: no pod has this URL`),
   ];
   if (reasons.length === 0) return condition("Degraded", false, "None", "all members are healthy");
-  return condition("Degraded", true, "MembersAbsent", reasons.join("; "));
+  const isOnlyImpaired = view.slots.filter((slot) => slot.isImpaired).length === reasons.length;
+  return condition(
+    "Degraded",
+    true,
+    isOnlyImpaired ? "MembersImpaired" : "MembersAbsent",
+    reasons.join("; "),
+  );
 }
 
 function buildUpdated(view: ClusterView | null): ClusterCondition<"Updated"> {

@@ -75,6 +75,8 @@ function newWarnings(
     if (warning?.status === "True" && !problems.some(({ reason }) => reason === warning.reason))
       raised.push(warning);
   }
+  const degraded = findCondition(status.conditions, "Degraded");
+  if (degraded?.reason === "MembersImpaired") raised.push(degraded);
   const ready = findCondition(status.conditions, "Ready");
   const hasLostQuorum =
     ready?.reason === "NoQuorum" &&

@@ -41,6 +41,14 @@ export function buildReady(
   }
   if (available.status === "False" && journal.operation === null && journal.clusterId !== null)
     return condition("Ready", false, "NoQuorum", `${healthy}; ${available.message}`);
+  const impaired = view.slots.filter(({ isImpaired }) => isImpaired).map(({ name }) => name);
+  if (impaired.length > 0 && journal.operation === null)
+    return condition(
+      "Ready",
+      false,
+      "MembersImpaired",
+      `${healthy}; much slower than the others: ${impaired.join(", ")}`,
+    );
   const isWhole =
     view.voters.length === spec.replicas &&
     healthyVoters(view) === spec.replicas &&
@@ -59,7 +67,8 @@ export function buildReady(
 function healthyMembers(view: ClusterView): string {
   const { replicas } = view.spec;
   const all = Math.max(replicas, view.voters.length);
-  const healthy = `${healthyVoters(view)} of ${all} members are healthy`;
+  const count = view.slots.filter(({ isHealthy, isImpaired }) => isHealthy && !isImpaired).length;
+  const healthy = `${count} of ${all} members are healthy`;
   return all > replicas ? `${healthy}, and the spec asks for ${replicas}` : healthy;
 }
 

@@ -13,7 +13,7 @@ import { isReady, isTerminating } from "../model/kube-types.ts";
 import { describePod } from "../plan/pod-diagnosis.ts";
 import { expectsQuorum } from "../plan/quorum-recovery.ts";
 import { followingState } from "./following.ts";
-import { endpointOf } from "./tls-condition.ts";
+import { endpointOf, memberEndpointsOf } from "./tls-condition.ts";
 import {
   type MemberSlot,
   type ClusterView,
@@ -63,6 +63,7 @@ export function buildStatus(
     layoutRevision: journal.pinned.layoutRevision,
     ...(view.leader === null ? {} : { leader: view.leader.name }),
     endpoint: endpointOf(view),
+    endpoints: memberEndpointsOf(view),
     ...sizeOf(view.slots),
     ...volumeSizeOf(view),
     alarms: alarms.map(({ alarm, memberId }) => `${alarm} ${memberId}`),

@@ -1,6 +1,6 @@
 /** The condition TLSReady while a cluster is not purely on TLS, and the address for clients. */
 import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
-import { CLIENT_PORT, clusterNames } from "../model/names.ts";
+import { CLIENT_PORT, clusterNames, podHost } from "../model/names.ts";
 import { transportStepOf } from "../plan/tls-migration.ts";
 import {
   type Scheme,
@@ -20,8 +20,28 @@ function running({ slots }: ClusterView): readonly Transport[] {
 
 /** The URL with which clients reach every member, now and after restarts. */
 export function endpointOf(view: ClusterView): string {
-  const { transport } = view.journal.pinned;
-  return endpointBy(view, commonScheme(wantedTransport(view.spec), transport, running(view)));
+  return endpointBy(view, clientSchemeOf(view));
+}
+
+/** Without a quorum there is no member list, so the list has the members that the cluster is meant to have. */
+export function memberEndpointsOf(view: ClusterView): string[] {
+  const { journal, observed, slots, spec } = view;
+  const scheme = clientSchemeOf(view);
+  if (scheme === "https" && spec.tls?.client?.names === "ExtraNames") return [];
+  const { name, namespace = "" } = observed.cluster.metadata;
+  return slots
+    .filter(
+      ({ ordinal, member }) =>
+        ordinal < Math.min(journal.size, spec.replicas) && member?.isLearner !== true,
+    )
+    .map(
+      (slot) =>
+        `${scheme}://${podHost({ name, namespace }, slot.name, journal.pinned.clusterDomain)}:${CLIENT_PORT}`,
+    );
+}
+
+function clientSchemeOf(view: ClusterView): Scheme {
+  return commonScheme(wantedTransport(view.spec), view.journal.pinned.transport, running(view));
 }
 
 /** A certificate with added names only is not valid for the Service's own name. */
