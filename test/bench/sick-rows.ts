@@ -14,8 +14,14 @@ export interface Row {
   readonly hasTls?: true;
   /** The fault begins again every `2 * cycleSeconds`, and lasts half of that. */
   readonly cycleSeconds?: number;
-  /** The client knows only the sick member, as under kubeadm. It cannot be helped, so it is only compared with the other side. */
+  /** The client knows only the sick member, as under kubeadm. Without a floor, it is only compared with the other side. */
   readonly isPinned?: true;
+  /** There is one client for each member. Each knows only a balancer, as with a Kubernetes Service. */
+  readonly hasService?: true;
+  /** All gets read the same key. */
+  readonly polls?: true;
+  /** The default is etcd's Go client. */
+  readonly client?: "quorate" | "grpcio" | "gateway";
   /** No other trial runs at the same time, because this one uses the whole machine, or needs all of its short time slices. */
   readonly isAlone?: true;
   /** A cut affects only the link to one peer, which is the leader if a follower is sick. */
@@ -47,12 +53,14 @@ const starved = (runsMs: number, everyMs: number): Case => ({
 });
 const CUT: Case = { name: "peers are cut off", fault: { kind: "cut" } };
 
+const DISKS: readonly Case[] = [Infinity, 300].map((ms) => ({ ...writes(ms), badPercentMax: 2 }));
+const LINKS: readonly Case[] = [late(200), CUT];
+const STARVED = starved(50, 500);
+
 const BASIC: readonly Case[] = [
-  { ...writes(Infinity), badPercentMax: 2 },
-  { ...writes(300), badPercentMax: 2 },
-  { ...late(200), badPercentMax: 15 },
-  { ...CUT, badPercentMax: 15 },
-  { ...starved(50, 500), badPercentMax: 20 },
+  ...DISKS,
+  ...LINKS.map((each) => ({ ...each, badPercentMax: 2 })),
+  { ...STARVED, badPercentMax: 20 },
 ];
 
 function group(title: string, cases: readonly Case[], shared: Partial<Row> = {}): Row[] {
@@ -68,10 +76,24 @@ const WITHOUT_FLOORS = BASIC.map(({ name, fault }) => ({ name, fault }));
 const aloneIfStarved = (each: Case): Case =>
   each.fault !== "full load" && each.fault.kind === "starved" ? { ...each, isAlone: true } : each;
 
-export const DEFAULT_ROWS: RegExp = /^basic/;
+/** The setups in which the client cannot choose another member by itself, or cannot be told from one that has none. */
+function diskRows(suffix: string, shared: Partial<Row> = {}): Row[] {
+  return [
+    ...group(`Service${suffix}`, DISKS, { ...shared, hasService: true }),
+    ...group(`one endpoint${suffix}`, DISKS, { ...shared, isPinned: true }),
+    ...group(`polling${suffix}`, DISKS.slice(0, 1), { ...shared, polls: true }),
+  ];
+}
+
+export const DEFAULT_ROWS: RegExp = /^(basic|Service|polling):|^one endpoint: durable/;
 
 export const ROWS: readonly Row[] = [
   ...group("basic", BASIC),
+  ...diskRows(""),
+  ...group("Service", LINKS, { hasService: true, badPercentMax: 5, seconds: 25 }),
+  ...(["quorate", "grpcio", "gateway"] as const).flatMap((client) =>
+    diskRows(`, ${client}`, { client }),
+  ),
   ...group("TLS", BASIC, { hasTls: true }),
   ...group("five members", BASIC, { members: 5 }),
   ...group("reads", [reads(Infinity), reads(500)]),
@@ -89,7 +111,7 @@ export const ROWS: readonly Row[] = [
     { ...starved(50, 2000), isAlone: true },
   ]),
   ...group("comes and goes", WITHOUT_FLOORS, { seconds: 40, cycleSeconds: 5 }),
-  ...group("one endpoint", WITHOUT_FLOORS.map(aloneIfStarved), { isPinned: true }),
+  ...group("one endpoint", [...LINKS, STARVED].map(aloneIfStarved), { isPinned: true }),
   ...group(
     "control",
     [

@@ -1,8 +1,12 @@
-/** One fault on a new cluster, under the load of `kubeload/sick.go`. */
+/**
+ * One fault on a new cluster, under the load of a client program. The program prints a line when its load is steady. It reads a
+ * line when the fault begins, when requests begin to count, and when the fault ends. Then it prints what it has seen.
+ */
 import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Balancer } from "../support/balancer.ts";
 import { Cluster, type Member, USUAL } from "../support/cluster.ts";
 import { parseMetrics, scrape, valueOf } from "../support/scrape.ts";
 import { type Fault, Sickness } from "../support/sickness.ts";
@@ -26,6 +30,8 @@ export interface Outcome extends Seen {
   readonly badPercent: number;
   readonly leaderChanges: number;
   readonly redirectedCalls: number;
+  /** How long a member with bad links stayed behind the balancer. Null for other rows. */
+  readonly leftSeconds: number | null;
 }
 
 export interface Trial {
@@ -38,6 +44,13 @@ export interface Trial {
   readonly logs: string | undefined;
 }
 
+/** Requests count from this long after the fault began. */
+export const GRACE_SECONDS = 3;
+/**
+ * With bad links behind a Service, they count from two seconds after the member has left it, which it must do within this time.
+ */
+export const LEAVE_SECONDS_MAX = 10;
+const SETTLE_SECONDS = 2;
 const KEYS = 200;
 /** Twice as many values as Quorate caches, so that gets need the disk. */
 const UNCACHED_KEYS = 16_000;
@@ -79,23 +92,63 @@ export async function runTrial(trial: Trial): Promise<Outcome> {
 /** Begins the fault at once, and resolves when it has ended. */
 type Harm = (victims: readonly Member[], leader: Member) => Promise<void>;
 
-async function observe({ row, seconds }: Trial, cluster: Cluster, harm: Harm): Promise<Outcome> {
-  const leader = await leaderOf(cluster);
-  const victim = row.on === "follower" ? otherThan(leader, cluster) : leader;
-  const floods = row.fault === "full load";
-  const client = new Running(
-    [
+function commandFor(
+  row: Row,
+  cluster: Cluster,
+  victim: Member,
+  balancer: Balancer | null,
+): string[] {
+  if (row.client === undefined)
+    return [
       tool("kubeload"),
       "--sick",
       `--endpoints=${cluster.endpoints}`,
-      `--interval=${seconds}s`,
       `--keys=${isAboutReads(row) ? UNCACHED_KEYS : KEYS}`,
-      `--flood=${floods}`,
+      `--flood=${row.fault === "full load"}`,
       `--pinned=${row.isPinned ? victim.endpoint : ""}`,
+      `--service=${balancer?.endpoint ?? ""}`,
+      `--poll=${row.polls === true}`,
       ...(cluster.tls?.clientFlags ?? []),
-    ],
-    { timeoutMs: seconds * 1000 + SLACK_MS },
-  );
+    ];
+  const known = row.isPinned ? [victim] : [...new Set([victim, ...cluster.members])];
+  const clients =
+    balancer === null
+      ? [known.map(({ endpoint }) => endpoint).join(",")]
+      : cluster.members.map(() => balancer.endpoint);
+  const program =
+    row.client === "grpcio"
+      ? [tool("python-clients"), join(import.meta.dirname, "sick_client.py")]
+      : [process.execPath, join(import.meta.dirname, "sick-client.ts"), row.client];
+  return [...program, String(row.polls === true), ...clients];
+}
+
+/** Resolves when requests begin to count. */
+async function awaitCounting(
+  { fault }: Row,
+  victim: Member,
+  balancer: Balancer | null,
+): Promise<number | null> {
+  if (balancer === null || fault === "full load" || fault.kind === "writes")
+    return await sleep(GRACE_SECONDS * 1000, null);
+  const beganMs = performance.now();
+  const seconds = (): number => (performance.now() - beganMs) / 1000;
+  while (balancer.has(victim) && seconds() <= LEAVE_SECONDS_MAX) await sleep(50);
+  return await sleep(SETTLE_SECONDS * 1000, seconds());
+}
+
+async function observe(
+  { row, side, seconds }: Trial,
+  cluster: Cluster,
+  harm: Harm,
+): Promise<Outcome> {
+  const leader = await leaderOf(cluster);
+  const victim = row.on === "follower" ? otherThan(leader, cluster) : leader;
+  const floods = row.fault === "full load";
+  using balancer = row.hasService
+    ? await Balancer.start(cluster.members, side === "etcd" ? "/readyz" : "/ready")
+    : null;
+  const timeoutMs = seconds * 1000 + SLACK_MS;
+  const client = new Running(commandFor(row, cluster, victim, balancer), { timeoutMs });
   try {
     await until("the load is steady", SLACK_MS, () => {
       assert.equal(client.child.exitCode ?? client.child.signalCode, null, client.stderr);
@@ -103,8 +156,14 @@ async function observe({ row, seconds }: Trial, cluster: Cluster, harm: Harm): P
     });
     const before = await countersOf(cluster);
     assert.ok(leader === (await leaderOf(cluster)), "the leader changed before the fault");
-    client.child.stdin?.end("\n");
-    await harm(row.on === "all" ? cluster.members : [victim], leader);
+    const tell = (): unknown => client.child.stdin?.write("\n");
+    tell();
+    const [leftSeconds] = await Promise.all([
+      awaitCounting(row, victim, balancer).finally(tell),
+      harm(row.on === "all" ? cluster.members : [victim], leader),
+      sleep(seconds * 1000),
+    ]);
+    tell();
     const { code, stdout, stderr } = await client.finished;
     assert.equal(code, 0, stderr);
     const seen = JSON.parse(stdout.slice(stdout.indexOf("\n"))) as Seen;
@@ -116,6 +175,7 @@ async function observe({ row, seconds }: Trial, cluster: Cluster, harm: Harm): P
       after.map((counters, at) => counters[name] - (before[at]?.[name] ?? 0));
     return {
       ...seen,
+      leftSeconds,
       badPercent: (100 * seen.bad) / seen.requests,
       // What a majority saw. A member that was cut off also counts the leader that it finds again.
       leaderChanges: median(growth("leaderChanges")),

@@ -3,7 +3,13 @@ import { writeFileSync } from "node:fs";
 import type { Pki } from "../support/tls.ts";
 import { type Side, toHead, toLine } from "./figures.ts";
 import { DEFAULT_ROWS, type Row, ROWS } from "./sick-rows.ts";
-import { isAboutReads, type Outcome, runTrial } from "./sick-trial.ts";
+import {
+  GRACE_SECONDS,
+  isAboutReads,
+  LEAVE_SECONDS_MAX,
+  type Outcome,
+  runTrial,
+} from "./sick-trial.ts";
 
 export interface SickOptions {
   /** `b` may be "none". Only `a` is judged. */
@@ -32,8 +38,6 @@ interface Measured {
 }
 
 const SECONDS = 15;
-/** Requests count from this long after the fault began: `grace` in kubeload/sick.go. */
-const GRACE_SECONDS = 3;
 const SILENCE_SECONDS_MAX = 4;
 /** By this much, one side may be worse than the other. */
 const NOISE = { badPercent: 5, silenceSeconds: 1 };
@@ -54,7 +58,8 @@ function missedFloors(row: Row, own: Outcome, other: Outcome | null): string[] {
     if (figure > max) missed.push(`${what}: ${+figure.toFixed(2)}, at most ${+max.toFixed(2)}`);
   };
   demand("bad requests, %", own.badPercent, badPercentMax);
-  if (!isPinned) {
+  demand("time behind the balancer, s", own.leftSeconds ?? 0, LEAVE_SECONDS_MAX);
+  if (!isPinned || row.badPercentMax !== undefined) {
     demand("silence of a watch, s", own.silenceSeconds, SILENCE_SECONDS_MAX);
     demand("leases ended", own.leasesEnded, 0);
   }

@@ -1,5 +1,4 @@
-// The client of `npm run bench -- sick`. It prints a line when its load is steady, reads one when the fault has begun, and prints
-// an `outcome` after -interval and the time for recovery.
+// The client of `npm run bench -- sick`. sick-trial.ts explains its input and output.
 
 package main
 
@@ -24,8 +23,6 @@ const (
 	requestTimeout = 5 * time.Second
 	goodWithin     = 250 * time.Millisecond
 	leaseSeconds   = 8
-	// Requests count from this long after the fault began.
-	grace = 3 * time.Second
 	// Watches and leases are still judged after the fault, since a member that wakes up may act on what it believed before.
 	recovery      = 3 * time.Second
 	compactEvery  = 10 * time.Second
@@ -33,15 +30,19 @@ const (
 )
 
 var (
-	sick   = flag.Bool("sick", false, "runs the trial of a sick member instead of phases")
-	pinned = flag.String("pinned", "", "with -sick: the requests, and the watch and the lease of this endpoint, know no other")
-	floods = flag.Bool("flood", false, "with -sick: -callers further callers write as fast as they can")
+	sick    = flag.Bool("sick", false, "runs the trial of a sick member instead of phases")
+	pinned  = flag.String("pinned", "", "with -sick: the requests, and the watch and the lease of this endpoint, know no other")
+	service = flag.String("service", "", "with -sick: there is one client for each member, and each knows only this balancer")
+	polls   = flag.Bool("poll", false, "with -sick: all gets read one key")
+	floods  = flag.Bool("flood", false, "with -sick: -callers further callers write as fast as they can")
 )
 
 type outcome struct {
 	Requests int64 `json:"requests"`
 	// Requests that failed or took longer than goodWithin.
 	Bad int64 `json:"bad"`
+	// Those of them that got an error, or no answer within requestTimeout.
+	Failed int64 `json:"failed"`
 	// The longest time without an event, of any watch.
 	SilenceSeconds float64 `json:"silenceSeconds"`
 	// How often the client library gave up a watch. kube-apiserver would list again.
@@ -56,15 +57,23 @@ func runSickTrial() {
 	client = connectLikeKubernetes(all...)
 	inParallel(*callers, *keys, func(i int) { check(put(client, watchedPrefix, i)) })
 	var residents []*resident
-	for _, endpoint := range all {
-		residents = append(residents, settle(endpoint, all))
+	measured := &load{clients: []*clientv3.Client{client}}
+	if *service == "" {
+		for _, endpoint := range all {
+			residents = append(residents, settle(endpoint, all))
+		}
+	} else {
+		measured.clients = nil
+		for range all {
+			r := settle(*service, []string{*service})
+			residents, measured.clients = append(residents, r), append(measured.clients, r.client)
+		}
 	}
-	measured := &load{client: client}
 	if *pinned != "" {
-		measured.client = connectLikeKubernetes(*pinned)
+		measured.clients = []*clientv3.Client{connectLikeKubernetes(*pinned)}
 		// The other members have clients too, whose writes the watches must report.
 		others := slices.DeleteFunc(slices.Clone(all), func(endpoint string) bool { return endpoint == *pinned })
-		go (&load{client: connectLikeKubernetes(others...)}).run()
+		go (&load{clients: []*clientv3.Client{connectLikeKubernetes(others...)}}).run()
 	}
 	go measured.run()
 	// The next renewal, about three seconds later, shows where each stream is now. Meanwhile the load warms the members up.
@@ -72,25 +81,31 @@ func runSickTrial() {
 		<-r.renewed
 	}
 	fmt.Println("ready")
-	must(bufio.NewReader(os.Stdin).ReadString('\n'))
+	input := bufio.NewReader(os.Stdin)
+	must(input.ReadString('\n'))
 
-	began := time.Now()
 	for _, r := range residents {
 		r.begin()
 	}
 	var flooded atomic.Int64
-	during, stop := context.WithTimeout(background, *interval)
-	defer stop()
+	during, stop := context.WithCancel(background)
 	if *floods {
 		flood(during, connectLikeKubernetes(all...), &flooded)
 	}
-	time.Sleep(time.Until(began.Add(grace)))
+	must(input.ReadString('\n'))
+	if *service != "" {
+		// Nothing can help these clients before the member has left the balancer.
+		for _, r := range residents {
+			r.change(func() { r.lastEvent, r.silence = time.Now(), 0 })
+		}
+	}
 	measured.isCounting.Store(true)
-	<-during.Done()
+	must(input.ReadString('\n'))
+	stop()
 	measured.isCounting.Store(false)
 	time.Sleep(recovery)
 
-	total := outcome{Requests: measured.sent.Load(), Flooded: flooded.Load()}
+	total := outcome{Requests: measured.sent.Load(), Failed: measured.failed.Load(), Flooded: flooded.Load()}
 	total.Bad = total.Requests - measured.good.Load()
 	for _, r := range residents {
 		r.addTo(&total)
@@ -131,25 +146,33 @@ func getOne(c *clientv3.Client, prefix string, index int) error {
 
 // A load sends requests at a fixed rate, whether or not earlier ones have been answered.
 type load struct {
-	client     *clientv3.Client
+	clients    []*clientv3.Client
 	isCounting atomic.Bool
 	sent, good atomic.Int64
+	failed     atomic.Int64
 }
 
 func (l *load) run() {
 	random := rand.New(rand.NewPCG(3, 3))
 	pair := []func(*clientv3.Client, string, int) error{put, getOne}
-	for due := time.Now(); ; {
+	for due, turn := time.Now(), 0; ; turn++ {
+		c := l.clients[turn%len(l.clients)]
 		// In a fixed order, the client's round robin could send all puts to one member.
 		for _, which := range random.Perm(len(pair)) {
 			due = due.Add(requestEvery)
 			time.Sleep(time.Until(due))
 			index, deadline, counts := random.IntN(*keys), due.Add(goodWithin), l.isCounting.Load()
+			if *polls && which == 1 {
+				index = 0
+			}
 			if counts {
 				l.sent.Add(1)
 			}
 			go func() {
-				if pair[which](l.client, watchedPrefix, index) == nil && counts && time.Now().Before(deadline) {
+				err := pair[which](c, watchedPrefix, index)
+				if counts && err != nil {
+					l.failed.Add(1)
+				} else if counts && time.Now().Before(deadline) {
 					l.good.Add(1)
 				}
 			}()
@@ -181,6 +204,7 @@ func flood(during context.Context, c *clientv3.Client, written *atomic.Int64) {
 
 // A resident is a client with a watch and a renewed lease, both begun on one member.
 type resident struct {
+	client   *clientv3.Client
 	endpoint string
 	memberID uint64
 	lease    clientv3.LeaseID
@@ -200,7 +224,7 @@ type resident struct {
 func settle(endpoint string, all []string) *resident {
 	c := connectLikeKubernetes(endpoint)
 	granted := must(c.Grant(background, leaseSeconds))
-	r := &resident{endpoint: endpoint, memberID: granted.MemberId, lease: granted.ID, renewed: make(chan struct{})}
+	r := &resident{client: c, endpoint: endpoint, memberID: granted.MemberId, lease: granted.ID, renewed: make(chan struct{})}
 	renewals := must(c.KeepAlive(background, r.lease))
 	<-renewals
 	events := c.Watch(clientv3.WithRequireLeader(background), watchedPrefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
