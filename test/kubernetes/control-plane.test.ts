@@ -1,4 +1,4 @@
-// @needs prometheus
+// @needs prometheus, kubeload
 // @shares
 /** A kube-apiserver keeps its state in a QuorateCluster, and the members restart while Deployments are created and deleted. */
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-// @needs prometheus
+// @needs prometheus, kubeload
 // @shares
 /** Clusters that follow another one: a move from an etcd, read replicas, and a standby in another namespace, as another place. */
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-// @needs prometheus
+// @needs prometheus, kubeload
 /**
  * A Prometheus in the cluster scrapes the pods that the PodMonitors of chart and operator select, and the client port with mutual
  * TLS. It evaluates the PrometheusRules of both. The test configures it as the Prometheus operator would.
