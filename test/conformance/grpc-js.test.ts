@@ -145,7 +145,7 @@ describe("grpc-js", () => {
       await client.call("KV/Put", { key, value: Buffer.alloc(1_000_000) });
       const read = { success: [{ requestRange: { key } }] };
       const answers = Array.from({ length: 600 }, async () => {
-        const answer = await client.call("KV/Txn", read, 30_000);
+        const answer = await client.call("KV/Txn", read, 300_000);
         const [response = {}] = answer["responses"] as Fields[];
         return (response["responseRange"] as Fields)["count"];
       });

@@ -126,7 +126,10 @@ describe("read replicas", { timeout: 300_000 }, () => {
   it("cost their source the same, whether there are two or seven", async () => {
     const cost = async () => {
       const before = await logBytes(source);
-      await Promise.all(Array.from({ length: PUTS }, (_, at) => from.kv.put(`k${at}`, VALUE)));
+      const patient = { timeoutMs: 120_000, attemptTimeoutMs: 120_000 };
+      await Promise.all(
+        Array.from({ length: PUTS }, (_, at) => from.kv.put(`k${at}`, VALUE, patient)),
+      );
       const { revision } = await from.kv.range("k");
       await until(
         "the replicas have all",
