@@ -8,6 +8,7 @@ import { run, succeed } from "../../support/tools.ts";
 import { api } from "./api.ts";
 
 const SIZE_GIB = 1;
+const ACCESS = "ReadWriteOnce";
 
 export class OwnDisks {
   /** The value of `spec.storage` for the cluster. */
@@ -20,7 +21,7 @@ export class OwnDisks {
   constructor(cluster: ObjectRef) {
     this.#cluster = cluster;
     this.#className = `${cluster.namespace}-${cluster.name}`;
-    this.storage = { size: `${SIZE_GIB}Gi`, storageClassName: this.#className };
+    this.storage = { size: `${SIZE_GIB}Gi`, storageClassName: this.#className, accessMode: ACCESS };
   }
 
   /** Creates volumes that are reserved for the claims of the members. */
@@ -45,7 +46,7 @@ export class OwnDisks {
         metadata: { name: `${this.#className}-${member}` },
         spec: {
           capacity: { storage: `${SIZE_GIB}Gi` },
-          accessModes: ["ReadWriteOnce"],
+          accessModes: [ACCESS],
           storageClassName: this.#className,
           hostPath: { path },
           claimRef: { namespace: this.#cluster.namespace, name: `data-${member}` },
