@@ -245,8 +245,11 @@ function countersOf({ members, tls }: Cluster): Promise<Counters[]> {
 }
 
 async function leaderOf(cluster: Cluster): Promise<Member> {
-  const counters = await countersOf(cluster);
-  const [leader, second] = cluster.members.filter((_, at) => counters[at]?.isLeader === 1);
-  assert.ok(leader !== undefined && second === undefined, "there is no single leader");
-  return leader;
+  let leaders: Member[] = [];
+  await until("there is a single leader", SLACK_MS, async () => {
+    const counters = await countersOf(cluster);
+    leaders = cluster.members.filter((_, at) => counters[at]?.isLeader === 1);
+    return leaders.length === 1;
+  });
+  return leaders[0] ?? assert.fail();
 }

@@ -1,4 +1,5 @@
 // @needs etcd, kubeload
+// @quiet
 /** `npm run bench -- sick` measures and judges. It runs on etcd, whose answer to a stalled disk is known. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
