@@ -21,6 +21,7 @@ import {
   forwardRequest,
 } from "../../src/api/gen/peer.ts";
 import { Client } from "../../src/client/client.ts";
+import { freePorts } from "../support/cluster.ts";
 import { Sickness } from "../support/sickness.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
@@ -225,6 +226,31 @@ it("a forwarded call has the permissions that its caller has now, with a certifi
         (await Promise.all(ends)).join("; "),
         /permission denied.*; .*invalid auth token/,
       );
+    },
+  );
+});
+
+it("a member that has TLS for its clients sends no password over a plain link to a peer", async () => {
+  const flags = new Map();
+  await Sickness.use(
+    { ...THREE, flagsOf: (at) => flags.get(at) ?? [] },
+    async (sickness, cluster) => {
+      const [, sick, other] = await roles(cluster);
+      const [port] = await freePorts(1);
+      await sick.stop("SIGTERM");
+      const urls = `${sick.clientUrl},https://127.0.0.1:${port}`;
+      flags.set(cluster.members.indexOf(sick), [`--listen-client-urls=${urls}`, "--auto-tls"]);
+      cluster.restart(sick);
+      await awaitState(sick, "serving");
+      await roles(cluster);
+      await stall(sickness, sick, other);
+      await withClient(sick, async (client) => {
+        await client.call("KV/Put", { key: bytes("k") });
+        const before = await counterOf(sick, "forwarded");
+        assert.ok(before > 0);
+        await assert.rejects(client.call("Auth/Authenticate", { name: "a", password: "b" }, 1_000));
+        assert.equal(await counterOf(sick, "forwarded"), before);
+      });
     },
   );
 });
