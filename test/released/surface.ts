@@ -268,6 +268,7 @@ function operatorWords(): Names {
     ({ path }) => !path.startsWith("operator/api/"),
   );
   code.push(...readTree(["src/base"], /^columns\.ts$/));
+  code.push(...readTree(["src/api"], /^impairments\.ts$/));
   const words = code.flatMap(({ text }) => [...text.matchAll(WORD)].map(([, word = ""]) => word));
   const observable = [...new Set(words)].filter((word) => !word.endsWith("Error"));
   return sorted(observable.map((word) => [word, ""]));
