@@ -120,7 +120,7 @@ export class HealthMonitor {
     return this.#impairment !== null || this.#isOutrun;
   }
 
-  get wantsSuccessor(): boolean {
+  get #wantsSuccessor(): boolean {
     return this.isSick || this.#isDistant;
   }
 
@@ -181,7 +181,7 @@ export class HealthMonitor {
   tick(nowMs: number, lateMs: number, cpuMs: number): void {
     const { config, identity, links, machine } = this.#context;
     const all = links.all();
-    if (all.length === 0 && !this.wantsSuccessor) return;
+    if (all.length === 0 && !this.#wantsSuccessor) return;
     const { voters } = machine.membership();
     const others = all.filter(({ peer }) => voters.includes(peer));
     const quorum = majority(voters.length);
@@ -225,7 +225,7 @@ export class HealthMonitor {
       this.#reportedAtMs.clear();
     this.#reportedState = state;
     this.#sendReports(all, nowMs);
-    if (this.wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
+    if (this.#wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
   }
 
   /**

@@ -70,8 +70,10 @@ function exposeHealth(registry: Registry, { detours, forwarder, health, states }
     "quorate_server_state",
     "1 for the state that this member is in, and 0 for the other states.",
     ["state"],
-    () =>
-      Object.keys(MEMBER_STATES).map((state): Sample => [{ state }, Number(states.own === state)]),
+    () => {
+      const { own } = states;
+      return Object.keys(MEMBER_STATES).map((state): Sample => [{ state }, Number(own === state)]);
+    },
   );
   exposeLabeled(
     registry,
