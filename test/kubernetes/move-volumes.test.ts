@@ -45,6 +45,7 @@ describe("a cluster of three, under load", () => {
     await kubectl([
       "drain",
       node,
+      "--delete-emptydir-data",
       "--pod-selector=statefulset.kubernetes.io/pod-name=kv-3",
     ]).finally(() => kubectl(["uncordon", node]));
   }
