@@ -1,5 +1,4 @@
 /** Reads the values of flags that have a syntax of their own. */
-import { availableParallelism } from "node:os";
 import { throwConfigError } from "./flag.ts";
 
 const LOG_LEVELS: readonly string[] = ["debug", "info", "warn", "error", "fatal", "panic"];
@@ -25,13 +24,8 @@ export function logOutputs(given: readonly string[]): readonly string[] {
   return outputs.length === 0 ? ["default"] : [...new Set(outputs)];
 }
 
-/** With fewer processors the event loop and the log need them. More threads would bring the event loop more than it can serve. */
-export function defaultNetworkThreads(processors: number): number {
-  return processors >= 4 ? 2 : 0;
-}
-
 export function networkThreads(text: string): number {
-  if (text === "auto" || text === "") return defaultNetworkThreads(availableParallelism());
+  if (text === "auto" || text === "") return 0;
   if (!/^\d{1,3}$/.test(text)) {
     throwConfigError(`--network-threads=${text} must be auto or a number of threads, such as 2`);
   }

@@ -246,10 +246,7 @@ const BUDGETS = {
   "watch-stream-bytes": free(integer(MIB, "events waiting on one watch stream", { min: 64 * KIB })),
   "wal-segment-bytes": free(integer(64 * MIB, "largest size of a write-ahead log file", { min: 4 * MIB }), "walSegmentBytes"),
   "network-threads": free(
-    map(
-      text("auto", "threads for the connections of clients; auto is 2 with four processors or more, otherwise 0"),
-      networkThreads,
-    ),
+    map(text("auto", "number of threads that handle the connections of clients; auto means none"), networkThreads),
     "networkThreads",
   ),
 };

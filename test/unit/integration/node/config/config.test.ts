@@ -1,10 +1,8 @@
 /** Flags, environment variables and files: their order, their values, and one-line errors. */
 import assert from "node:assert/strict";
-import { availableParallelism } from "node:os";
 import { describe, it } from "node:test";
 
 import { buildConfig, loadConfig, type Config } from "../../../../../node/config/config.ts";
-import { defaultNetworkThreads } from "../../../../../node/config/flag-values.ts";
 import { FLAG_NAMES, FLAGS, nearestFlag } from "../../../../../node/config/flags.ts";
 import { readSettings, type Settings } from "../../../../../node/config/sources.ts";
 import { QuorateError } from "../../../../../src/base/errors.ts";
@@ -64,10 +62,9 @@ describe("settings", () => {
     assert.throws(() => settings(["name=x"]), /'name=x' is not a flag/);
   });
 
-  it("choose the number of network threads by the processors, unless it is given", () => {
+  it("start no network threads unless their number is given", () => {
     const threads = (...args: string[]): number => config(...args).networkThreads;
-    assert.deepEqual([1, 2, 3, 4, 64].map(defaultNetworkThreads), [0, 0, 0, 2, 2]);
-    assert.equal(threads(), defaultNetworkThreads(availableParallelism()));
+    assert.equal(threads(), 0);
     assert.equal(threads("--network-threads=auto"), threads());
     assert.equal(threads("--network-threads=0"), 0);
     assert.equal(threads("--network-threads=3"), 3);
