@@ -1,5 +1,5 @@
 /** Records failed and slow calls, rejected connections, and heavy callers. A call that succeeds in time costs nothing here. */
-import { API_ERRORS, codeOfStatus, STATUS_NAMES } from "../../src/api/api-errors.ts";
+import { API_ERRORS, codeOfStatus, isServerError, STATUS_NAMES } from "../../src/api/api-errors.ts";
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { TrafficVitals } from "../../src/api/gen/events.ts";
 import { REDIRECTED } from "../../src/api/impairments.ts";
@@ -12,7 +12,7 @@ import { isSurvey, type SlowRequests } from "../stats/slow-requests.ts";
 import type { Credentials } from "../tls/credentials.ts";
 import type { MemberTls } from "../tls/open.ts";
 import type { RecorderContext } from "./context.ts";
-import { type Episode, REASON_LENGTH_MAX, TEXT_LENGTH_MAX } from "./event-record.ts";
+import { type Episode, QUIET_MS, REASON_LENGTH_MAX, TEXT_LENGTH_MAX } from "./event-record.ts";
 import { percentOf } from "./process-events.ts";
 
 /** A caller is heavy with one of these rates, per second. */
@@ -22,6 +22,9 @@ const HEAVY_BYTES = 5 * 1024 * 1024;
 const HEAVIEST = 3;
 /** Of one host. A signature takes up to a millisecond to check, and a host may have thousands of connections. */
 const NAMED_CONNECTIONS_MAX = 32;
+
+/** For each error that is not the cluster's fault, so many pairs of a client and a method get episodes of their own. */
+const FAILING_CALLERS_MAX = 8;
 
 /** A status text may contain a key, so only its name is recorded. */
 const ERROR_NAMES = new Map(Object.entries(API_ERRORS).map(([name, { text }]) => [text, name]));
@@ -39,6 +42,7 @@ export interface Listeners {
 }
 
 interface Counted {
+  readonly cause: string;
   readonly first: { readonly method: string; readonly address: string; readonly user: string };
   readonly firstMs: number;
   count: number;
@@ -57,7 +61,9 @@ interface Load {
 export class CallEvents {
   readonly #context: RecorderContext;
   readonly #listeners: Listeners;
-  /** By cause, since the last `flush`. */
+  /** By error, and then by address and method: when a call of that caller last failed. */
+  readonly #failingCallers = new Map<string, Map<string, number>>();
+  /** By the subject of the episode, since the last `flush`. */
   readonly #failed = new Map<string, Counted>();
   readonly #slow = new Map<string, Counted>();
   #failedCalls = 0;
@@ -78,15 +84,15 @@ export class CallEvents {
       if (hasGivenUp && (!isUnary || WAITING.has(call.path))) return;
       const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
       this.#failedCalls++;
-      this.#count(this.#failed, call, cause, isUnary ? elapsedMs : 0);
+      this.#countFailure(call, cause, isUnary ? elapsedMs : 0);
     };
     listeners.slow.onCounted = (call, phase, elapsedMs) => {
-      if (!WAITING.has(call.path)) this.#count(this.#slow, call, phase, elapsedMs);
+      if (!WAITING.has(call.path)) this.#count(this.#slow, phase, call, phase, elapsedMs);
     };
   }
 
   onWatchFailed(call: ServerCall, text: string): void {
-    this.#count(this.#failed, call, ERROR_NAMES.get(text) ?? "invalidArgument", 0);
+    this.#countFailure(call, ERROR_NAMES.get(text) ?? "invalidArgument", 0);
   }
 
   /** Called once a second. */
@@ -95,6 +101,9 @@ export class CallEvents {
     const elapsedMs = performance.now() - this.#lookedMs;
     this.#lookedMs += elapsedMs;
     this.flush();
+    for (const callers of this.#failingCallers.values())
+      for (const [caller, atMs] of callers)
+        if (this.#lookedMs - atMs >= QUIET_MS) callers.delete(caller);
     this.#noteRejected("limit", clients.counters.connectionsRefused);
     this.#noteFailedTls("clientTls", tls.client);
     this.#noteFailedTls("peerTls", tls.peer);
@@ -112,15 +121,16 @@ export class CallEvents {
     }
   }
 
-  #flush(kind: "failedCalls" | "slowCalls", byCause: Map<string, Counted>): Episode[] {
+  #flush(kind: "failedCalls" | "slowCalls", bySubject: Map<string, Counted>): Episode[] {
     const { events } = this.#context;
-    const episodes = [...byCause].map(([cause, { first, firstMs, count, totalMs, worstMs }]) => {
-      const episode = events.episode({ kind, cause }, performance.now() - firstMs);
+    const episodes = [...bySubject].map(([subject, counted]) => {
+      const { cause, first, firstMs, count, totalMs, worstMs } = counted;
+      const episode = events.episode({ kind, cause }, performance.now() - firstMs, subject);
       if (episode.count === 0) Object.assign(episode, first);
       events.tally(episode, count, totalMs, worstMs);
       return episode;
     });
-    byCause.clear();
+    bySubject.clear();
     return episodes;
   }
 
@@ -149,13 +159,30 @@ export class CallEvents {
     };
   }
 
-  #count(byCause: Map<string, Counted>, call: ServerCall, cause: string, elapsedMs: number): void {
-    let counted = byCause.get(cause);
+  /** A fault of the cluster fails the calls of all clients alike, so they share one episode. */
+  #countFailure(call: ServerCall, cause: string, elapsedMs: number): void {
+    const callers = this.#failingCallers.get(cause) ?? new Map<string, number>();
+    this.#failingCallers.set(cause, callers);
+    const caller = `${withoutPort(call.remoteAddress)} ${call.path}`;
+    const hasRoom = callers.has(caller) || callers.size < FAILING_CALLERS_MAX;
+    const isApart = hasRoom && !isServerError(cause);
+    if (isApart) callers.set(caller, performance.now());
+    this.#count(this.#failed, isApart ? `${cause} ${caller}` : cause, call, cause, elapsedMs);
+  }
+
+  #count(
+    bySubject: Map<string, Counted>,
+    subject: string,
+    call: ServerCall,
+    cause: string,
+    elapsedMs: number,
+  ): void {
+    let counted = bySubject.get(subject);
     if (counted === undefined) {
       const user = this.#listeners.userOf(call).slice(0, TEXT_LENGTH_MAX);
       const first = { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
-      counted = { first, firstMs: performance.now(), count: 0, totalMs: 0, worstMs: 0 };
-      byCause.set(cause, counted);
+      counted = { cause, first, firstMs: performance.now(), count: 0, totalMs: 0, worstMs: 0 };
+      bySubject.set(subject, counted);
     }
     counted.count++;
     counted.totalMs += elapsedMs;

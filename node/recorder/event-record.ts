@@ -14,7 +14,7 @@ const DROPPED_EVENTS = 200;
 export const BURST_EVENTS = 200;
 const REFILL_MS = 30_000;
 /** An episode ends when its condition has not occurred for so long. */
-const QUIET_MS = 30_000;
+export const QUIET_MS = 30_000;
 /** A longer condition becomes several episodes, so that their figures tell when it was worst. */
 const EPISODE_MS_MAX = 600_000;
 /** Clients choose their user names. */
@@ -97,10 +97,10 @@ export class EventRecord {
 
   /**
    * Notes that a condition has held for the last `sinceMs`, and returns its episode. Conditions with the same kind, cause, peer,
-   * address, and user share one.
+   * address, and user share one, unless their `subject` differs.
    */
-  episode(fields: NewEvent, sinceMs: number = 0): Episode {
-    const key = keyOf(fields);
+  episode(fields: NewEvent, sinceMs: number = 0, subject: string = ""): Episode {
+    const key = keyOf(fields) + subject;
     const nowMs = this.#clock.now();
     let open = this.#open.get(key);
     if (open === undefined || nowMs - open.openedMs >= EPISODE_MS_MAX) {

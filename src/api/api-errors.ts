@@ -284,3 +284,25 @@ export const WATCH_REASONS = {
   duplicateId: "mvcc: duplicate watch ID provided on the WatchStream",
   compacted: "etcdserver: mvcc: required revision has been compacted",
 } as const;
+
+/** The statuses for which a client is not to blame, unlike for a compacted revision or a missing permission. */
+const SERVER_STATUSES = [
+  "unavailable",
+  "deadlineExceeded",
+  "resourceExhausted",
+  "internal",
+  "dataLoss",
+];
+const SERVER_ERRORS: ReadonlySet<string> = new Set([
+  ...SERVER_STATUSES,
+  ...Object.entries(API_ERRORS).flatMap(([name, { code }]) =>
+    SERVER_STATUSES.includes(code) ? name : [],
+  ),
+  // etcd sends this one with the status Unknown.
+  "tooManyRequests",
+]);
+
+/** `cause` is a name in `API_ERRORS`, or that of a gRPC status. */
+export function isServerError(cause: string): boolean {
+  return SERVER_ERRORS.has(cause);
+}

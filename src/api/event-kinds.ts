@@ -40,8 +40,8 @@ export interface EventCauses {
   readonly peerUnreachable: "gone" | "silent" | "rejecting" | "dnsFailing" | "unknownName";
   /**
    * An episode of `count` calls. The cause is a name in `API_ERRORS`, or else of a gRPC status, such as "noSpace" or
-   * "deadlineExceeded". `method`, `address`, and `user` are those of the first call. A watch that is rejected or compacted counts
-   * as a call.
+   * "deadlineExceeded". `method`, `address`, and `user` are those of the first call. If the error is not the cluster's fault,
+   * each address and method has its own episode, up to a limit. A watch that is rejected or compacted counts as a call.
    */
   readonly failedCalls: string;
   /**

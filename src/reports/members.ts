@@ -5,7 +5,7 @@ import type { Client, Member, StatusResponse } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
 import { idText, printable, type Report } from "./report.ts";
 
-/** A member that takes longer to report its status counts as down. */
+/** A member that takes longer to report its status counts as down, unless all members do. */
 const STATUS_TIMEOUT_MS = 2_000;
 /** The `reason` of a member without client URLs. */
 export const NEVER_STARTED = "it has never started";
@@ -52,9 +52,15 @@ interface MemberList {
 
 /** Rejects only if no member returns the member list. */
 export async function surveyMembers(client: Client): Promise<Survey> {
+  const quick = await surveyWithin(client, STATUS_TIMEOUT_MS);
+  // A member has returned the list, so it is up. On a starved machine, every answer can take the client's whole timeout.
+  return quick.reached.length > 0 ? quick : await surveyWithin(client);
+}
+
+async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey> {
   const probes = new Map<string, Promise<Probe>>();
   const probe = (endpoint: string): Promise<Probe> =>
-    probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint));
+    probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint, timeoutMs));
   const given = client.endpoints.map(probe);
   const lists = client.endpoints.map(async (endpoint): Promise<MemberList> => {
     const members = await client.cluster.list({ serializable: true, endpoint });
@@ -177,10 +183,10 @@ export function byName(a: { readonly name: string }, b: { readonly name: string 
   return a.name.localeCompare(b.name, "en", { numeric: true });
 }
 
-async function probeStatus(client: Client, endpoint: string): Promise<Probe> {
+async function probeStatus(client: Client, endpoint: string, timeoutMs?: number): Promise<Probe> {
   const startedMs = performance.now();
   try {
-    const status = await client.maintenance.status({ endpoint, timeoutMs: STATUS_TIMEOUT_MS });
+    const status = await client.maintenance.status({ endpoint, timeoutMs });
     return { endpoint, status, statusMs: performance.now() - startedMs };
   } catch (thrown) {
     return printable(toClientError(thrown).message);

@@ -57,6 +57,16 @@ describe("quorate ctl doctor", () => {
     );
   });
 
+  it("waits for as long as its timeout allows if every member is slow to answer", () =>
+    withMembers(1, [], async (cluster) => {
+      cluster.member(0).signal("SIGSTOP");
+      const timeouts = ["--command-timeout=60s", "--dial-timeout=60s"];
+      const verdict = doctor([`--endpoints=${cluster.endpoints}`, ...timeouts]);
+      await sleep(3_000);
+      cluster.member(0).signal("SIGCONT");
+      assert.match((await verdict).findings.at(-1).cause, /m0 leads/);
+    }));
+
   it("names the prefix at the quota, but not to a user who may not read it, nor in the report", () =>
     withMembers(1, ["--quota-backend-bytes=1000000", "--bcrypt-cost=4"], async (cluster) => {
       using folder = scratch();

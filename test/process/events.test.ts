@@ -169,6 +169,8 @@ describe("the members' events", () => {
         count: 5,
         ...caller,
       });
+      await assert.rejects(rita.kv.put("secret/other", ""));
+      await awaitEvent(root, { cause: "permissionDenied", count: 1, ...caller, method: "KV/Put" });
       const put = (): Promise<unknown> => rita.kv.put("secret/own", Buffer.alloc(1e6, "secret"));
       await put();
       const read = (): Promise<unknown> =>

@@ -1,7 +1,7 @@
 /** What keeps failing for a client although the cluster is not at fault, such as a request that is too large. */
+import { isServerError } from "../../api/api-errors.ts";
 import { span } from "../../base/time-text.ts";
 import { errorText } from "../event-text.ts";
-import { isServerError } from "./correlate.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, joined, periodOf, runsOf, sum } from "./fault.ts";
 import { clientText, counted, list } from "./words.ts";

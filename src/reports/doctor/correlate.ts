@@ -1,5 +1,5 @@
 /** Attaches what clients have suffered, such as elections, failed calls, and ended leases, to the fault that explains it best. */
-import { API_ERRORS } from "../../api/api-errors.ts";
+import { isServerError } from "../../api/api-errors.ts";
 import { isClusterFault } from "../../api/lease-ends.ts";
 import { span } from "../../base/time-text.ts";
 import { callText, errorText, phaseText } from "../event-text.ts";
@@ -48,22 +48,6 @@ const LEADER_LOSSES: ReadonlySet<string> = new Set([
 ]);
 /** Members notice a silent peer after four or five seconds. */
 const NOTICE_MS = 6_000;
-/** The statuses for which a client is not to blame, unlike for a compacted revision or a missing permission. */
-const SERVER_STATUSES = [
-  "unavailable",
-  "deadlineExceeded",
-  "resourceExhausted",
-  "internal",
-  "dataLoss",
-];
-const SERVER_ERRORS: ReadonlySet<string> = new Set([
-  ...SERVER_STATUSES,
-  ...Object.entries(API_ERRORS).flatMap(([name, { code }]) =>
-    SERVER_STATUSES.includes(code) ? name : [],
-  ),
-  // etcd sends this one with the status Unknown.
-  "tooManyRequests",
-]);
 
 const ABSENT: readonly FaultKind[] = ["down", "crashed", "restarted", "paused", "partition"];
 const SLOW: readonly FaultKind[] = [
@@ -111,13 +95,16 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
     .filter(mayHarm)
     .toSorted((a, b) => Math.sign(b.elections.length) - Math.sign(a.elections.length));
   const suspectsNear = indexByTime(suspects, (one) => joined([one, ...one.elections]));
+  const undated = suspects.filter(({ isUndated }) => isUndated === true);
   const leaderAt = leadersOf(evidence);
   for (const event of evidence.events.filter(isHarm)) {
     const period = periodOf(event, evidence);
     // A lease has waited since its last renewal.
     const waited = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
     const leader = leaderAt(period.untilMs);
-    const found = suspectsNear(waited).find((one) => harms(one, event, waited, leader));
+    const found = [...suspectsNear(waited), ...undated].find((one) =>
+      harms(one, event, waited, leader),
+    );
     if (found !== undefined) found.harms.push(event);
     else if (event.kind !== "slowCalls" || isWidespread(event))
       add(byItself(event, period)).harms.push(event);
@@ -152,10 +139,6 @@ function mayHarm({ kind, severity, elections }: Incident): boolean {
   return (
     severity !== null || elections.length > 0 || kind === "heavyCaller" || kind === "restarted"
   );
-}
-
-export function isServerError(cause: string): boolean {
-  return SERVER_ERRORS.has(cause);
 }
 
 function isHarm({ kind, cause }: ShownEvent): boolean {
@@ -253,7 +236,8 @@ function harms(
   if (only !== undefined) {
     const isFull = severity === "problem" || kind === "prefixLimit";
     const isThere = isFull && (kind !== "diskFull" || member === event.member);
-    return only.includes(kind) && isThere && overlaps(incident, period, SLACK_MS);
+    const isThen = incident.isUndated === true || overlaps(incident, period, SLACK_MS);
+    return only.includes(kind) && isThere && isThen;
   }
 
   const waited = {
