@@ -86,7 +86,7 @@ export function findingsText(
     const { severity, cause, effect, remedy } = finding;
     const when = severity === "ok" ? "" : `${whenText(finding, nowMs)}: `;
     const lines = [
-      severity.toUpperCase().padEnd(INDENT.length) + when + cause,
+      severity.toUpperCase().padEnd(INDENT.length) + when + cause.replaceAll("\n", `\n${INDENT}  `),
       ...(effect === "" ? [] : [`${INDENT}Effect: ${effect}`]),
       ...(remedy === "" ? [] : [`${INDENT}Remedy: ${remedy}`]),
     ];

@@ -149,7 +149,7 @@ function findingOf(run: readonly Incident[], told: Incident): Finding {
     member,
     unixMs: dated.length === 0 ? null : Math.round(joined(dated).fromMs),
     isOngoing,
-    cause: occasions.length > 1 ? `${told.cause} ${again}` : told.cause,
+    cause: occasions.length > 1 ? told.cause.replace(/$/m, ` ${again}`) : told.cause,
     effect: effectOf(run, told.effect ?? effect, isOngoing),
     remedy: told.remedy ?? remedy,
   };

@@ -1,21 +1,20 @@
 /**
- * Faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So this leaves out the
- * links that a fault at either end explains, and blames the member that all remaining ones have in common.
+ * Finds faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So these rules leave
+ * out the links that a fault at either end explains. A cut is reported with every cause that the members have recorded.
  */
-import { WRONG_SOURCE_ADDRESS } from "../../api/event-kinds.ts";
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
-import { type Cut, CUT_MS, cutsOf, datedPeriod, endsOf, linkOf, type Spell } from "./cuts.ts";
+import { ADVICE } from "./advice.ts";
+import { type Cut, cutsOf, datedPeriod, EPISODE_GAP_MS, type Spell } from "./cuts.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, joined, now, overlaps, type Period, periodOf, runsOf, sum } from "./fault.ts";
+import { type Fault, now, overlaps, type Period, periodOf, runsOf } from "./fault.ts";
 import { indexByTime, type Near } from "./time-index.ts";
-import { list } from "./words.ts";
+import { counted, list } from "./words.ts";
 
+/** A shorter cut is not worth a finding. */
+const CUT_MS = 2_000;
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;
-const TLS_FAILURES = 3;
-/** Only the failures of this last period explain a cut that lasts. */
-const TLS_RECENT_MS = 60_000;
 /** For the fastest of the recent round trips. Load does not raise that one. */
 const SLOW_TRIP_MS = 20;
 /** For the mean of an episode, which load does raise. */
@@ -24,7 +23,14 @@ const SLOW_EPISODE = { meanMs: 150, trips: 5 };
 const DISTANT_TRIP_MS = 150;
 
 /** By the cause of the event `peerUnreachable`. */
-export const LOOKUP_FAULTS = {
+export const LINK_CAUSES = {
+  silent: { what: "no answer", remedy: ADVICE.partition[1] },
+  gone: { what: "the connection was refused or closed", remedy: ADVICE.partition[1] },
+  rejecting: {
+    what: "the peer rejects the member",
+    remedy:
+      "If a member has another cluster's data or an old copy of its disk, give it the right disk or replace it (docs/recovery.md).",
+  },
   dnsFailing: {
     what: "DNS did not answer",
     remedy:
@@ -35,32 +41,35 @@ export const LOOKUP_FAULTS = {
     remedy: "Check the host names in the peer URLs, and their DNS records.",
   },
 } as const;
-
-/** The records from about the time of a cut. */
-interface Nearby {
-  /** Also those that a fault of a member explains. */
-  readonly unreachable: Near<Spell>;
-  readonly tlsFailures: Near<ShownEvent & Period>;
-}
+/** For a link with any other cause that has a reason. */
+const CERTIFICATE = {
+  what: "the peer's certificate was rejected",
+  remedy:
+    "Replace a certificate that is rejected, or correct --peer-trusted-ca-file (docs/tls.md).",
+};
 
 /** `faults` are those of the members themselves. */
 export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[] {
-  const isMember = ({ peer }: Spell): boolean => evidence.members.some(({ name }) => name === peer);
+  const names = evidence.members.map(({ name }) => name);
+  const isMember = ({ peer }: Spell): boolean => names.includes(peer);
   const near = indexByTime(faults, (fault) => fault);
+  const tlsFailures = evidence.events
+    .filter(({ kind, cause }) => kind === "rejectedConnections" && cause === "peerTls")
+    .map((event) => ({ ...event, ...periodOf(event, evidence) }));
+  const tlsFailuresNear = indexByTime(tlsFailures, (failure) => failure);
 
-  const unreachable = cutSpells(evidence);
-  const nearby = {
-    unreachable: indexByTime(unreachable, (spell) => spell),
-    tlsFailures: indexByTime(tlsFailures(evidence), (failure) => failure),
-  };
-  const unexplained = unreachable.filter(
-    (spell) => isMember(spell) && !near(spell).some((fault) => explainsCut(fault, spell)),
+  const unreachable = cutSpells(evidence).filter(isMember);
+  const unexplained = new Set(
+    unreachable.filter((spell) => !near(spell).some((fault) => explainsCut(fault, spell))),
   );
+  const cuts = cutsOf(unreachable, names)
+    .map((cut) => ({ ...cut, spells: cut.spells.filter((spell) => unexplained.has(spell)) }))
+    .filter((cut) => cut.spells.some((spell) => overlaps(spell, cut, 0)));
   const slow = slowSpells(evidence).filter(
     (spell) => isMember(spell) && !near(spell).some((fault) => explainsDelay(fault, spell)),
   );
   return [
-    ...cutsOf(unexplained).map((cut) => partition(cut, nearby, evidence)),
+    ...cuts.map((cut) => partition(cut, tlsFailuresNear, evidence)),
     ...runsOf(slow, RECONNECT_MS).map((run) => slowNetwork(run, evidence)),
   ];
 }
@@ -135,118 +144,79 @@ function slowSpells(evidence: Evidence): Spell[] {
   return [...dated, ...present];
 }
 
-/** Whether the parts together lasted for half of the whole, less `slackMs`. They may overlap. */
-function coverHalf(parts: readonly Period[], whole: Period, slackMs: number = 0): boolean {
-  const within = parts.filter((part) => overlaps(part, whole, 0));
-  const sharedMs = sum(
-    runsOf(within, 0).map(joined),
-    ({ fromMs, untilMs }) => Math.min(untilMs, whole.untilMs) - Math.max(fromMs, whole.fromMs),
-  );
-  return within.length > 0 && sharedMs + slackMs >= (whole.untilMs - whole.fromMs) / 2;
-}
-
-/** Returns the spells that explain the cut. While it lasts, its present cause counts, and afterward the one for most of it. */
-function explaining({ spells, period }: Cut, hasCause: (spell: Spell) => boolean): Spell[] {
-  const found = spells.filter((spell) => hasCause(spell) && spell.isOngoing === period.isOngoing);
-  // For example, the name of a pod is gone for a moment at each restart, which does not explain a long cut.
-  return period.isOngoing || coverHalf(found, period) ? found : [];
-}
-
-function partition(cut: Cut, nearby: Nearby, evidence: Evidence): Fault {
-  const { spells: run, period, extent, common, others } = cut;
+function partition(cut: Cut, tlsFailures: Near<ShownEvent & Period>, evidence: Evidence): Fault {
+  const { member, spells, isSplit, ...period } = cut;
   const lastedMs = period.untilMs - period.fromMs;
   const lasted = period.isUndated ? "" : ` for ${span(lastedMs)}`;
-  const member = common.length === 1 ? (common[0] ?? null) : null;
-  const isBrief = !period.isUndated && lastedMs < CUT_MS;
-  const grave = period.isOngoing && common.length < 2 ? "problem" : "warning";
-  const ends = member === null ? [...common, ...others] : [];
-  const fault = {
-    ...period,
-    ...extent,
+  const grave = period.isOngoing && isSplit ? "problem" : "warning";
+  const severity = period.isUndated || lastedMs >= CUT_MS ? grave : null;
+  const fault = { ...period, severity, weight: lastedMs } as const;
+
+  const peer = unrecordedPeer(spells, evidence);
+  if (peer !== null && !period.isOngoing) {
+    const cause = `${list(spells.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It has no record of why.`;
+    const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
+    return { ...fault, ...advice, kind: "down", member: peer, cause };
+  }
+  const ends = endsOf(spells);
+  const was = period.isOngoing ? "has been" : "was";
+  const what =
+    member === null
+      ? `The network between ${list(ends)} ${was} cut${lasted}.`
+      : `${member} ${was} cut off from ${list(ends.filter((end) => end !== member))}${lasted}.`;
+  const failures = tlsFailures(cut).filter(
+    (failure) => ends.includes(failure.member) && overlaps(failure, cut, 0),
+  );
+  const records = [...linkRecords(cut), ...failures.map(tlsRecord)];
+  const remedies = new Set(records.map(({ remedy }) => remedy));
+  return {
+    ...fault,
     kind: "partition",
     member,
-    ends,
-    weight: lastedMs,
-  } as const;
-  const severity = isBrief ? null : grave;
-  const was = period.isOngoing ? "has been" : "was";
-  const unlinked =
-    member === null
-      ? `The link between ${list(ends)} ${was} down`
-      : `${member} ${was} cut off from ${list(others)}`;
-  const rejected = explaining(cut, ({ cause }) => cause === "rejecting");
-  if (rejected.length > 0) {
-    const told = rejected.find(({ reason }) => reason);
-    const why = told ? ` ${told.peer} says of ${told.observer}: ${told.reason}.` : "";
-    const cause = `${unlinked}${lasted}, because the members reject each other.${why}`;
-    const remedy =
-      "Their logs say more. If a member has another cluster's data or an old copy of its disk, give it the right disk or replace it (docs/recovery.md).";
-    return { ...fault, severity, cause, remedy };
-  }
-  const tls = tlsFailure(cut, member, nearby);
-  if (tls !== null) {
-    const cause = `${unlinked}${lasted}, because TLS failed.${tls && ` ${tls}`}`;
-    const remedy = `${tls ? "Replace that certificate" : "Their logs say which certificate is rejected, and why. Replace it"}, or correct --peer-trusted-ca-file (docs/tls.md).`;
-    return { ...fault, related: "certificate", severity, cause, remedy };
-  }
-  const peer = unrecordedPeer(run, evidence);
-  if (peer !== null && !period.isOngoing) {
-    const cause = `${list(run.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It has no record of why.`;
-    const advice = { effect: "The cluster tolerated one failure less.", remedy: "Read its log." };
-    return { ...fault, ...advice, kind: "down", member: peer, ends: [], severity, cause };
-  }
-  for (const [name, { what, remedy }] of Object.entries(LOOKUP_FAULTS)) {
-    const spells = explaining(cut, ({ cause }) => cause === name);
-    if (spells.length === 0) continue;
-    const [observers, peers] = [
-      spells.map((spell) => spell.observer),
-      spells.map((spell) => spell.peer),
-    ];
-    const whom = list(observers) === list(peers) ? "each other" : list(peers);
-    const cause = `${list(observers)} could not reach ${whom}${lasted}: ${what}.`;
-    return { ...fault, severity, cause, remedy };
-  }
-  if (member === null) {
-    const cause = `The network between ${list(ends)} ${was} cut${lasted}.`;
-    return { ...fault, severity, cause };
-  }
-  const cause = `${member} ${was} cut off from ${list(others)}${lasted}, while its process was running.`;
-  return { ...fault, severity, cause };
-}
-
-function tlsFailures(evidence: Evidence): (ShownEvent & Period)[] {
-  // A peer tries more often than a port scanner or a monitor, unless the check of its address waits for DNS.
-  const isOfPeer = ({ kind, cause, count, durationMs, reason }: ShownEvent): boolean =>
-    kind === "rejectedConnections" &&
-    cause === "peerTls" &&
-    count >= TLS_FAILURES &&
-    (reason.startsWith(WRONG_SOURCE_ADDRESS) || count >= durationMs / RECONNECT_MS);
-  return evidence.events
-    .filter(isOfPeer)
-    .map((event) => ({ ...event, ...periodOf(event, evidence) }));
-}
-
-/** A sentence about the rejected certificate. Empty if no member has recorded which it is, and null if TLS did not fail. */
-function tlsFailure(cut: Cut, member: string | null, nearby: Nearby): string | null {
-  const told = explaining(cut, ({ cause, reason }) => cause !== "rejecting" && Boolean(reason));
-  const spell = told.find(({ peer }) => peer === member) ?? told[0];
-  if (spell) return `${spell.observer} rejects the certificate of ${spell.peer}: ${spell.reason}.`;
-  const links = new Set(cut.spells.map(linkOf));
-  const { fromMs, untilMs, isOngoing } = cut.period;
-  const period = {
-    ...cut.period,
-    fromMs: isOngoing ? Math.max(fromMs, untilMs - TLS_RECENT_MS) : fromMs,
+    ends: member === null ? ends : [],
+    cause: [what, ...new Set(records.map(({ text }) => text))].join("\n"),
+    remedy: [...remedies].join(" "),
+    ...(remedies.has(CERTIFICATE.remedy) ? { related: "certificate" } : {}),
   };
-  const failures = nearby.tlsFailures(period).filter((failure) => {
-    if (!overlaps(failure, period, 0)) return false;
-    // A link that worked during most of the failures was not cut by them.
-    const down = nearby.unreachable(failure).filter((one) => links.has(linkOf(one)));
-    return isOngoing || coverHalf(down, failure, RECONNECT_MS);
-  });
-  if (!coverHalf(failures, period)) return null;
-  const named = failures.find(({ reason }) => reason);
-  if (named === undefined) return "";
-  return `${named.member} rejects a certificate${named.address && ` from ${named.address}`}: ${named.reason}.`;
+}
+
+/** Something that a member has recorded during a cut. */
+interface CutRecord {
+  readonly text: string;
+  readonly remedy: string;
+}
+
+/** Has a record for each direction of a link and each cause, such as "m0 to m1: no answer (39 s)". */
+function linkRecords(cut: Cut): CutRecord[] {
+  const recordOf = ({ observer, peer, cause, reason }: Spell): CutRecord => {
+    const plain = Object.entries(LINK_CAUSES).find(([name]) => name === cause)?.[1];
+    const { what, remedy } =
+      reason && cause !== "rejecting" ? CERTIFICATE : (plain ?? LINK_CAUSES.silent);
+    return { text: `${observer} to ${peer}: ${what}${reason ? `: ${reason}` : ""}`, remedy };
+  };
+  return [...Map.groupBy(cut.spells, (spell) => recordOf(spell).text).values()]
+    .flatMap((alike) => runsOf(alike, EPISODE_GAP_MS))
+    .flatMap((run) => {
+      const { isUndated, ...period } = datedPeriod(run);
+      if (run[0] === undefined || !overlaps(period, cut, 0)) return [];
+      const { text, remedy } = recordOf(run[0]);
+      return { text: isUndated ? text : text + lengthText(period, cut), remedy };
+    })
+    .toSorted((a, b) => a.text.localeCompare(b.text));
+}
+
+function tlsRecord({ member, count, address, reason }: ShownEvent): CutRecord {
+  const connections = `${counted(count, "connection")} to its port for peers`;
+  const text = `${member}: TLS failed for ${connections}${address && `, also from ${address}`}`;
+  return { text: reason ? `${text}: ${reason}` : text, remedy: CERTIFICATE.remedy };
+}
+
+function lengthText({ fromMs, untilMs, isOngoing }: Period, cut: Cut): string {
+  return ` (${span(untilMs - fromMs)}${cut.isOngoing && !isOngoing ? ", over" : ""})`;
+}
+
+function endsOf(spells: readonly Spell[]): string[] {
+  return [...new Set(spells.flatMap(({ observer, peer }) => [observer, peer]))];
 }
 
 /** The one peer of the run, if it has no record that would tell a restart from a cut. */
@@ -261,7 +231,8 @@ function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
   // Links that have recovered say nothing about whose fault the others are.
   const lasting = run.filter(({ isOngoing }) => isOngoing);
   const spells = lasting.length > 0 ? lasting : run;
-  const { common, others } = endsOf(spells);
+  const ends = endsOf(spells);
+  const common = ends.filter((end) => spells.every((spell) => endsOf([spell]).includes(end)));
   const tripMs = Math.max(...spells.map((spell) => spell.tripMs));
   const period = datedPeriod(run);
   const fault = { ...period, kind: "slowNetwork", weight: tripMs } as const;
@@ -270,7 +241,7 @@ function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
   if (member === undefined || common.length === 2) {
     const isEveryLink = member === undefined || evidence.members.length === 2;
     const severity = isEveryLink && tripMs < DISTANT_TRIP_MS ? null : "warning";
-    const cause = `A round trip between ${list([...common, ...others])} ${takes}.`;
+    const cause = `A round trip between ${list(ends)} ${takes}.`;
     return { ...fault, member: null, severity, cause };
   }
   const cause = `A round trip between ${member} and its peers ${takes}, while the peers reach each other quickly. The network or the CPU of ${member} is slow.`;

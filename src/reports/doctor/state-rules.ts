@@ -6,7 +6,7 @@ import { CLOSES_AT_ONCE } from "./closing.ts";
 import { WRITE_PROBLEM_MS, WRITE_WARNING_MS } from "./disk-limits.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, quorumOf, sinceRaised } from "./fault.ts";
-import { LOOKUP_FAULTS } from "./link-rules.ts";
+import { LINK_CAUSES } from "./link-rules.ts";
 import { clientText, counted, list } from "./words.ts";
 
 const CLOCK_MS = 1_000;
@@ -105,7 +105,7 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
       },
     ];
   if (seen?.cause === "dnsFailing") {
-    const { what, remedy } = LOOKUP_FAULTS.dnsFailing;
+    const { what, remedy } = LINK_CAUSES.dnsFailing;
     return [
       { ...fault, ...grade, cause: `${name} could not be reached${since}: ${what}.`, remedy },
     ];

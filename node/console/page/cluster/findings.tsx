@@ -22,7 +22,7 @@ export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {
       <Icon name={worst.severity} />
       <span>
         {(isStale || error !== null) && "At the last check: "}
-        {withCode(worst.cause)}
+        {withCode(worst.cause.split("\n")[0] ?? "")}
       </span>
       <a class="link" href={linkTo("cluster")}>
         {others.length === 0 ? "See what to do" : `See all ${others.length + 1} findings`}

@@ -39,7 +39,7 @@ export const NAMES: Series = series("names", withNames, [
         await serve(members.map(({ name }) => `${name}.test=0`));
       };
       const said = {
-        cause: /m0, m1, and m2 could not reach each other .*DNS did not answer/,
+        cause: /between m0, m1, and m2 has been cut .*DNS did not answer/s,
         remedy: /Check the DNS servers/,
       };
       return { kind: "partition", member: null, ...said, follow };
@@ -129,8 +129,8 @@ export const CERTIFICATES: Series = series("certificates", withTls, [
       const other = new Pki(join(scene.cluster.folder, "other"));
       await scene.start(member, ...other.flags.filter((flag) => flag.startsWith("--peer-")));
       const said = {
-        cause: /m2 has been cut off from m0 and m1 .* certificate of m2: .* not a trusted CA/,
-        remedy: /Replace that certificate/,
+        cause: /m2 has been cut off from m0 and m1 .*m0 to m2: .* not a trusted CA/s,
+        remedy: /Replace a certificate that is rejected/,
       };
       return { kind: "partition", member: "m2", ...said, follow: () => scene.start(member) };
     },

@@ -42,63 +42,31 @@ function record({ link, from, until }: Outage): ShownEvent[] {
   return events;
 }
 
-const sharedSeconds = (...all: Outage[]): number =>
-  Math.min(...all.map(({ from }) => from)) - Math.max(...all.map(({ until }) => until));
+/** Returns the links that were down in the second that began so long ago. */
+const downAt = (all: Outage[], ago: number): string[] =>
+  all.filter(({ from, until }) => from >= ago && until < ago).map(({ link }) => link);
 
-it("a member is reported as cut off only if it was, and whenever it lost its last link", () => {
+/** Of three members, one is cut off if exactly its two links are down. */
+const isCutOff = (name: string, down: string[]): boolean =>
+  down.length === 2 && down.every((link) => link.includes(name));
+
+it("a member is reported as cut off exactly if it was alone for two seconds", () => {
   const property = fc.property(outages, (all) => {
     const { findings } = judge(evidence(all.flatMap(record)));
     const cuts = findings.filter(({ kind }) => kind === "partition");
-    const lasting = all.filter(({ until }) => until === 0);
-    const current = cuts.filter(({ isOngoing }) => isOngoing);
+    const times = all.flatMap(({ from, until }) => [from, until]);
+    const lasts = (holds: (down: string[]) => boolean) => (ago: number) =>
+      holds(downAt(all, ago)) && holds(downAt(all, ago - 1));
     assert.equal(cuts.length > 0, all.length > 0);
-    assert.equal(current.length > 0, lasting.length > 0);
-    assert.equal(current[0]?.severity === "problem", lasting.length > 1);
     for (const name of NAMES) {
-      const own = all.filter(({ link }) => link.includes(name));
-      const was = own.some((a) =>
-        own.some((b) => a.link !== b.link && a.from >= b.until && b.from >= a.until),
-      );
-      if (!was) assert.ok(!cuts.some(({ member }) => member === name), name);
-      const wasForLong = own.some((a) =>
-        own.some((b) => a.link !== b.link && sharedSeconds(a, b) >= 2),
-      );
-      if (wasForLong && own.length === all.length)
-        assert.ok(
-          cuts.some(({ member }) => member === name),
-          name,
-        );
-      const is = own.filter(({ until }) => until === 0).length === 2;
-      // If all links are down, the finding may be about the whole network.
-      if (!is || lasting.length === 2)
-        assert.equal(
-          current.some(({ member }) => member === name),
-          is,
-          name,
-        );
+      const own = cuts.filter(({ member }) => member === name);
+      const isAlone = lasts((down) => isCutOff(name, down));
+      assert.equal(own.length > 0, times.some(isAlone), name);
+      assert.equal(own[0]?.isOngoing ?? false, isAlone(2), name);
     }
-  });
-  fc.assert(property, { numRuns: runs(500) });
-});
-
-it("a member that lost both links at about the same time is named, also if the third failed briefly with them", () => {
-  const time = fc.tuple(fc.nat(20), fc.integer({ min: 4, max: 20 }));
-  const property = fc.property(fc.tuple(time, time, time), (times) => {
-    const all = times.map(([until, length], at) => ({
-      link: LINKS[at],
-      from: until + length,
-      until,
-    }));
-    const { findings } = judge(evidence(all.flatMap(record)));
-    for (const name of NAMES) {
-      const own = all.filter(({ link }) => link.includes(name));
-      const isLong = own.every((one) => sharedSeconds(...own) > sharedSeconds(one) / 2);
-      if (isLong && sharedSeconds(...all) < sharedSeconds(...own) / 2)
-        assert.ok(
-          findings.some(({ member }) => member === name),
-          name,
-        );
-    }
+    const [first] = cuts.filter(({ isOngoing }) => isOngoing);
+    assert.equal(first !== undefined, downAt(all, 1).length > 0);
+    assert.equal(first?.severity === "problem", downAt(all, 1).length > 1);
   });
   fc.assert(property, { numRuns: runs(500) });
 });

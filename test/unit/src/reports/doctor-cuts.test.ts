@@ -34,74 +34,44 @@ function episode(member: string, what: string, seconds: number, agoSeconds = 0):
 const findings = (...events: ShownEvent[][]) =>
   judge(evidence(events.flat())).findings.filter(({ severity }) => severity !== "ok");
 const told = (...events: ShownEvent[][]): string[] =>
-  findings(...events).map(({ severity, cause }) => `${severity}: ${cause}`);
-const RUNNING = "while its process was running.";
+  findings(...events).map(({ severity, cause }) => `${severity}: ${cause.split("\n")[0]}`);
+const recordsOf = (...events: ShownEvent[][]): string[] =>
+  findings(...events)
+    .find(({ kind }) => kind === "partition")
+    .cause.split("\n")
+    .slice(1);
 const REJECTED = "rejectedConnections peerTls";
 const FAILED = "failedCalls unavailable";
 
 describe("a brief cut during a long one of another link", () => {
   const brief = down("bc", 5, 25);
-  const BRIEF = `warning: b was cut off from a and c for 5 s, ${RUNNING}`;
+  const BRIEF = "warning: b was cut off from a and c for 5 s.";
 
-  it("is a finding of its own while the long one lasts", () => {
+  it("cuts the common member off, and the long one is a cut of its own before and afterward", () => {
     assert.deepEqual(told(down("ab", 60), brief), [
-      "warning: The network between a and b has been cut for 60 s.",
+      "warning: The network between a and b has been cut for 25 s. There were 2 such episodes in 60 s.",
       BRIEF,
     ]);
-  });
-
-  it("is a finding of its own after both have ended", () => {
     assert.deepEqual(told(down("ab", 60, 10), brief), [
-      "warning: The network between a and b was cut for 60 s.",
+      "warning: The network between a and b was cut for 40 s. There were 2 such episodes in 60 s.",
       BRIEF,
     ]);
   });
 
-  it("cuts the common member off from when it comes back, if it lasts", () => {
-    assert.deepEqual(told(down("ab", 60), brief, down("bc", 10)), [
-      `problem: b has been cut off from a and c for 10 s, ${RUNNING} There were 2 such episodes in 30 s.`,
-      "warning: The network between a and b has been cut for 60 s.",
+  it("is listed with the whole duration of each link", () => {
+    assert.deepEqual(recordsOf(down("ab", 720), down("bc", 39)), [
+      "a to b: no answer (12 min)",
+      "b to a: no answer (12 min)",
+      "b to c: no answer (39 s)",
+      "c to b: no answer (39 s)",
     ]);
   });
 
   it("does not count the time between its repetitions", () => {
-    assert.deepEqual(told(down("ab", 60, 10), down("bc", 5, 60), down("bc", 5, 15)), [
-      "warning: The network between a and b was cut for 60 s.",
+    assert.equal(
+      told(down("ab", 60, 10), down("bc", 5, 60), down("bc", 5, 15))[1],
       `${BRIEF} There were 2 such episodes in 50 s.`,
-    ]);
-  });
-
-  it("is not blamed on the certificate that causes the long one", () => {
-    const rejected = episode("a", REJECTED, 60).map((one) => ({ ...one, count: 50 }));
-    const [first = "", ...others] = told(down("ab", 60), brief, rejected);
-    assert.match(first, /between a and b .* TLS failed/);
-    assert.deepEqual(others, [BRIEF]);
-  });
-
-  it("has the cause of the long one while it lasts", () => {
-    const [first = ""] = told(down("ab", 60), down("bc", 10), episode("b", REJECTED, 60));
-    assert.match(first, /^problem: b has been cut off from a and c for 10 s, because TLS failed/);
-  });
-
-  it("differs from a member whose links come back a few seconds apart", () => {
-    assert.deepEqual(told(down("ab", 8, 20), down("bc", 5, 23)), [
-      `warning: b was cut off from a and c for 5 s, ${RUNNING}`,
-    ]);
-  });
-
-  it("is told apart from a link that was down for more than twice as long", () => {
-    assert.deepEqual(told(down("ab", 8, 20), down("bc", 3, 25)).toSorted(), [
-      "warning: The network between a and b was cut for 8 s.",
-      `warning: b was cut off from a and c for 3 s, ${RUNNING}`,
-    ]);
-  });
-
-  it("is not merged with a cut of the third link", () => {
-    assert.deepEqual(told(down("ab", 100, 10), down("bc", 40, 30), down("ac", 5, 50)), [
-      "warning: The network between a and b was cut for 100 s.",
-      `warning: b was cut off from a and c for 40 s, ${RUNNING}`,
-      "warning: The network between a, b, and c was cut for 5 s.",
-    ]);
+    );
   });
 
   it("is blamed for the calls that failed at the common member", () => {
@@ -121,116 +91,91 @@ describe("a brief cut during a long one of another link", () => {
 });
 
 describe("a member whose links fail one after the other", () => {
+  const members = [...NAMES, "d", "e"].map((name) => healthy(name));
+  const firstOf = (events, more): string =>
+    judge(evidence(events, more)).findings[0].cause.split("\n")[0];
+
   it("was cut off while all were down", () => {
     assert.deepEqual(told(down("ab", 30, 18), down("ac", 30, 10)), [
-      `warning: a was cut off from b and c for 22 s, ${RUNNING}`,
+      "warning: The network between a and b was cut for 8 s.",
+      "warning: a was cut off from b and c for 22 s.",
+      "warning: The network between a and c was cut for 8 s.",
+    ]);
+  });
+
+  it("is one finding if they fail less than two seconds apart", () => {
+    assert.deepEqual(told(down("ab", 30, 11), down("ac", 30, 10)), [
+      "warning: a was cut off from b and c for 29 s.",
     ]);
   });
 
   it("is cut off from each of its four peers", () => {
-    const members = [...NAMES, "d", "e"].map((name) => healthy(name));
     const events = ["ae", "be", "ce", "de"].flatMap((link, at) => down(link, 60 - 8 * at));
-    const [first, ...others] = judge(evidence(events, { members })).findings;
-    assert.equal(first?.cause, `e has been cut off from a, b, c, and d for 36 s, ${RUNNING}`);
-    assert.deepEqual(
-      others.map(({ severity }) => severity),
-      ["ok"],
-    );
+    assert.equal(firstOf(events, { members }), "e has been cut off from a, b, c, and d for 36 s.");
   });
 
-  it("is blamed for an election before its last link failed", () => {
-    const members = [...NAMES, "d", "e"].map((name) => healthy(name));
-    const events = ["ab", "ac", "ad", "ae"].flatMap((link, at) => down(link, 60 - 8 * at));
-    assert.deepEqual(found([...events, election(secondOf(42))], { members }), [
-      "problem partition a",
+  it("is cut off although one of those links is lost because its peer has crashed", () => {
+    const crash = event("d", secondOf(9), "start unclean", { lastSeenUnixMs: NOW - 70_000 });
+    const events = ["ae", "be", "ce"].flatMap((link) => down(link, 60, 10));
+    const gone = ["a", "b", "c", "e"].map((name) => cut(name, "d", secondOf(70), 60, "gone"));
+    assert.deepEqual(found([...events, ...gone, crash], { members }).toSorted(), [
+      "warning crashed d",
+      "warning partition e",
     ]);
   });
 
   it("is dated by the peer that records events, if the others do not", () => {
     const links = [{ peer: "b", isConnected: false, stateMs: null, roundTripMs: null }];
     const older = [healthy("b"), healthy("c", { links })].map((one) => ({ ...one, vitals: null }));
-    const members = [healthy("a"), ...older];
-    const [first, ...others] = judge(evidence(down("ab", 100).slice(0, 1), { members })).findings;
-    assert.equal(first?.cause, `b has been cut off from a and c for 100 s, ${RUNNING}`);
-    assert.deepEqual(
-      others.map(({ severity }) => severity),
-      ["ok"],
-    );
+    const [events, more] = [down("ab", 100).slice(0, 1), { members: [healthy("a"), ...older] }];
+    assert.equal(firstOf(events, more), "b has been cut off from a and c for 100 s.");
+    assert.deepEqual(found(events, more), ["problem partition b"]);
   });
 });
 
-describe("a member that was cut off", () => {
-  it("is named although the third link failed just before it came back", () => {
-    assert.deepEqual(told(down("ab", 60, 20), down("bc", 60, 20), down("ac", 25)), [
-      "warning: The network between a and c has been cut for 25 s.",
-      `warning: b was cut off from a and c for 60 s, ${RUNNING}`,
+describe("a cut without a member", () => {
+  it("is the time in which no link worked", () => {
+    assert.deepEqual(told(down("ab", 60, 70), down("bc", 120, 10), down("ac", 65, 10)), [
+      "warning: b was cut off from a and c for 55 s.",
       "warning: The network between a, b, and c was cut for 5 s.",
+      "warning: c was cut off from a and b for 60 s.",
     ]);
   });
 
-  it("is named, and so is the next one, if they overlap", () => {
-    assert.deepEqual(told(down("ab", 60, 70), down("bc", 120, 10), down("ac", 65, 10)), [
-      `warning: b was cut off from a and c for 60 s, ${RUNNING}`,
-      `warning: c was cut off from a and b for 65 s, ${RUNNING}`,
-      "warning: The network between a, b, and c was cut for 5 s.",
-    ]);
+  it("is a problem if it divides the members into groups", () => {
+    const members = [...NAMES, "d", "e"].map((name) => healthy(name));
+    const between = ["ad", "ae", "bd", "be", "cd", "ce"].map((link) => down(link, 60));
+    assert.deepEqual(found(between.flat(), { members }), ["problem partition -"]);
+    assert.deepEqual(found(between.slice(1).flat(), { members }), ["warning partition -"]);
   });
 });
 
 describe("a cut whose cause changes", () => {
   const reason = "the certificate has expired";
-  const isolated = (seconds: number, ago: number, cause = "silent"): ShownEvent[] =>
-    ["ab", "bc"].flatMap((link) => down(link, seconds, ago, cause));
-  const CAUSES: Record<string, (seconds: number, ago: number) => ShownEvent[]> = {
-    [reason]: (...time) => isolated(...time).map((one) => ({ ...one, reason })),
-    "TLS failed": (...time) => [...isolated(...time), ...episode("a", REJECTED, ...time)],
-    "reject each other": (...time) =>
-      isolated(...time, "rejecting").map((one) => ({ ...one, reason: "another cluster" })),
-    "DNS did not answer": (...time) => isolated(...time, "dnsFailing"),
-  };
+  const seen = (seconds, ago, cause, fields = {}): ShownEvent[] => [
+    { ...down("ab", seconds, ago, cause)[0], ...fields },
+  ];
 
-  const cuts = (...events: ShownEvent[][]): string[] =>
-    told(...events).filter((line) => !line.includes("rejected 500 connections"));
-
-  it("is not blamed on a few handshakes of a port scanner", () => {
-    const scans = episode("a", REJECTED, 40, 10).map((one) => ({ ...one, count: 4 }));
-    const [first = ""] = told(isolated(500, 0), scans);
-    assert.equal(first, `problem: b has been cut off from a and c for 8 min, ${RUNNING}`);
+  it("has every recorded cause and its remedy, and says which are over", () => {
+    const events = [
+      seen(100, 202, "dnsFailing"),
+      seen(100, 101, "rejecting", { reason: "another cluster" }),
+      seen(100, 0, "silent", { reason }),
+      episode("b", REJECTED, 100).map((one) => ({ ...one, address: "::1", reason })),
+    ];
+    assert.deepEqual(recordsOf(...events), [
+      "a to b: DNS did not answer (100 s, over)",
+      "a to b: the peer rejects the member: another cluster (100 s, over)",
+      `a to b: the peer's certificate was rejected: ${reason} (100 s)`,
+      `b: TLS failed for 500 connections to its port for peers, also from ::1: ${reason}`,
+    ]);
+    assert.match(findings(...events)[0].remedy, /DNS servers.*right disk.*Replace a certificate/);
   });
 
-  it("is blamed on rare rejections of a certificate only if they can have waited for DNS", () => {
-    for (const ago of [0, 10]) {
-      const besideRare = (why: string): string => {
-        const rare = episode("a", REJECTED, 100, ago).map((one) => ({
-          ...one,
-          count: 15,
-          reason: why,
-        }));
-        return told(down("ab", 100, ago), rare).join();
-      };
-      assert.match(
-        besideRare("its certificate is not valid for its source address ::1"),
-        /because TLS failed.* source address/,
-      );
-      assert.match(besideRare(reason), /The network between a and b/);
-    }
+  it("has no failures of TLS from another member or another time", () => {
+    const others = [episode("c", REJECTED, 60), episode("a", REJECTED, 20, 70)];
+    assert.deepEqual(recordsOf(seen(60, 0, "silent"), ...others), ["a to b: no answer (60 s)"]);
   });
-
-  for (const [words, caused] of Object.entries(CAUSES)) {
-    it(`has its present cause while it lasts: ${words}`, () => {
-      assert.match(cuts(isolated(500, 101), caused(100, 0)).join(), new RegExp(words));
-      assert.deepEqual(cuts(caused(500, 101), isolated(100, 0)), [
-        `problem: b has been cut off from a and c for 10 min, ${RUNNING}`,
-      ]);
-    });
-
-    it(`has its longest cause once it has ended: ${words}`, () => {
-      assert.match(cuts(caused(500, 111), isolated(100, 10)).join(), new RegExp(words));
-      assert.deepEqual(cuts(isolated(500, 111), caused(100, 10)), [
-        `warning: b was cut off from a and c for 10 min, ${RUNNING}`,
-      ]);
-    });
-  }
 });
 
 describe("the cut of one link", () => {
@@ -295,21 +240,8 @@ describe("a cut that outlasts the ten minutes of an episode", () => {
     });
 
     it(`keeps its cause if it ${state}`, () => {
-      const reason = "the certificate has expired";
-      const withReason = isolated(ago).map((one) => (one.peer === "b" ? { ...one, reason } : one));
-      assert.match(told(withReason).join(), /for 30 min, because TLS failed.* has expired/);
-      const rejections = [1202, 601, 0].flatMap((each) => episode("a", REJECTED, 600, ago + each));
-      assert.match(told(isolated(ago), rejections).join(), /for 30 min, because TLS failed/);
-      assert.match(told(isolated(ago, "dnsFailing")).join(), /for 30 min: DNS did not answer/);
+      const { cause } = findings(isolated(ago, "dnsFailing")).find(({ member }) => member === "b");
+      assert.match(cause, /^a to b: DNS did not answer \(30 min\)$/m);
     });
   }
-});
-
-it("a certificate stays the cause of a cut although the member was restarted during it", () => {
-  const pieces = [222, 116, 10].flatMap((ago) => [
-    ...down("ab", 100, ago),
-    ...down("bc", 100, ago),
-  ]);
-  const all = told(pieces, episode("a", REJECTED, 312, 10));
-  assert.match(all.join(), /b was cut off from a and c for 100 s, because TLS failed/);
 });

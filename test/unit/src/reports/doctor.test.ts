@@ -469,11 +469,15 @@ describe("a failed lookup", () => {
   const causeOf = (events: readonly ShownEvent[], more: Partial<Evidence> = {}): string =>
     judge(evidence(events, more)).findings[0]?.cause ?? "";
 
-  it("is named as the cause of a cut, unless it was a small part of it", () => {
+  it("is among the causes of a cut, with its duration", () => {
     const both = ["b", "c"].map((peer) => cut("a", peer, 0, 60, "dnsFailing"));
-    assert.match(causeOf(both), /^a could not reach b and c for .*: DNS did not answer/);
+    assert.match(
+      causeOf(both),
+      /^a was cut off from b and c for 60 s.\na to b: DNS did not answer/,
+    );
     assert.match(causeOf([cut("a", "b", 0, 60, "unknownName")]), /DNS did not know/);
-    assert.match(causeOf([cut("a", "b", 0, 60), cut("a", "b", 60, 3, "unknownName")]), /was cut/);
+    const late = [cut("a", "b", 0, 60), cut("a", "b", 60, 3, "unknownName")];
+    assert.match(causeOf(late), /know the name \(3 s\)\na to b: no answer \(60 s\)/);
   });
 
   it("is named if the command cannot reach the member either", () => {
@@ -488,4 +492,10 @@ describe("a failed lookup", () => {
     const seen = { ...cut("a", "c", 0, 36_000, "dnsFailing"), isOngoing: true };
     assert.match(causeOf([seen], { members }), /^c could not be reached: DNS did not answer/);
   });
+});
+
+it("counts the writes that a full prefix has rejected earlier as its effect", () => {
+  const growth = { isComplete: true, fullInMs: null, limits: [{ usedBytes: 9, limitBytes: 9 }] };
+  const rejected = event("a", 0, "failedCalls noSpace", { count: 50, durationMs: 5_000 });
+  assert.deepEqual(found([rejected], { growth }), ["problem prefixLimit -"]);
 });
