@@ -8,12 +8,15 @@ import { hashes } from "../support/client.ts";
 import type { Cluster } from "../support/cluster.ts";
 import { PatientClient, lifecycle } from "./support/deployments.ts";
 import { ControlPlane } from "./support/kubernetes.ts";
+import { doctor } from "../support/doctor.ts";
 import { scrape } from "../support/scrape.ts";
-import { recordTiming, timedSize } from "../support/timings.ts";
+import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
 import { run, tool } from "../support/tools.ts";
 import { withQuorate } from "./support/twins.ts";
 
 const DEPLOYMENTS = timedSize(50, 15);
+/** Longer than a client must keep failing before `doctor` reports it. */
+const BUSY_MS = 25_000;
 
 /** Kills each member in turn and waits until it is back. */
 async function killEach(cluster: Cluster): Promise<void> {
@@ -46,11 +49,22 @@ async function usesRangeStream(): Promise<boolean> {
   return Number(minor) >= 37;
 }
 
+/** Conflicts and compacted revisions are normal for kube-apiserver. Other tests can really make the members or the disk late. */
+async function assertDoctorIsContent(cluster: Cluster, client: PatientClient): Promise<void> {
+  const signal = { harming: true };
+  setTimeout(() => (signal.harming = false), BUSY_MS);
+  await lifecycle(client, DEPLOYMENTS, signal);
+  const verdict = await doctor([`--endpoints=${cluster.endpoints}`, "--command-timeout=60s"]);
+  const excused = IS_TIMED ? [] : ["stalled", "slowNetwork", "slowDisk", "slowCalls"];
+  const kinds = verdict.findings.map(({ kind }) => kind).filter((kind) => !excused.includes(kind));
+  assert.deepEqual(kinds, ["checked"], JSON.stringify(verdict, null, 1));
+}
+
 describe("kube-apiserver", () => {
   it(`runs ${DEPLOYMENTS} Deployments from creation to deletion while each member is killed once`, async (context) => {
     await withQuorate({ members: 3 }, async (cluster) => {
       const urls = cluster.members.map(({ clientUrl }) => clientUrl);
-      const plane = await ControlPlane.start(urls);
+      const plane = await ControlPlane.start(urls, { flags: ["--etcd-compaction-interval=2s"] });
       let keep = true;
       try {
         const client = new PatientClient(plane);
@@ -58,6 +72,7 @@ describe("kube-apiserver", () => {
         const streamed = await streamedLists(cluster);
         context.diagnostic(`${streamed} lists by RangeStream`);
         assert.equal(streamed > 0, await usesRangeStream());
+        await assertDoctorIsContent(cluster, client);
         const signal = { harming: true };
         const work = lifecycle(client, DEPLOYMENTS, signal);
         await Promise.all([killEach(cluster).finally(() => (signal.harming = false)), work]);
