@@ -27,6 +27,7 @@ jobs:
           - release upgrades
           - release mutants
           - release sweep
+          - release variations
           - search --minutes 120
     uses: ./.github/workflows/run.yaml
     with:

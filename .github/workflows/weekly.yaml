@@ -16,6 +16,7 @@ jobs:
           - release upgrades
           - release mutants
           - release sweep
+          - release variations
     uses: ./.github/workflows/run.yaml
     with:
       arguments: ${{ matrix.arguments }}

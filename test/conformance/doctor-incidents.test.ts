@@ -1,5 +1,5 @@
 // @needs root
-// @parts 3
+// @long 3
 // @quiet
 /**
  * Scores `quorate ctl doctor` on incidents that are staged on real members. Its first finding must name the cause, and its remedy
@@ -16,11 +16,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Finding } from "../../src/reports/doctor-report.ts";
 import { mountSmall } from "../process/small-disk.ts";
 import { assertUnchecked, doctor, isAbout, type Verdict } from "../support/doctor.ts";
-import { partOf } from "../support/parts.ts";
+import { IS_LONG, partOf } from "../support/parts.ts";
 import { IS_TIMED, recordTiming, timedSize } from "../support/timings.ts";
 import { until } from "../support/tools.ts";
 import { type Scene, STABLE, type Staged, WAIT_MS } from "./support/incidents/scene.ts";
-import { GROUPS } from "./support/incidents/table.ts";
+import { COMMON, GROUPS } from "./support/incidents/table.ts";
 
 // The members get a network, a resolver, and disks that only this process sees.
 if (process.env["HAS_OWN_NETWORK"] === undefined) {
@@ -129,7 +129,7 @@ async function checkHealthy(scene: Scene): Promise<void> {
   assert.match(verdict.findings.at(-1)?.cause ?? "", /m0, m1, and m2 have the same data/);
 }
 
-for (const [group, all] of IS_TIMED ? [] : partOf(Object.entries(GROUPS)))
+for (const [group, all] of IS_TIMED ? [] : partOf(Object.entries(IS_LONG ? GROUPS : COMMON)))
   describe(`doctor names incidents of ${group}`, { concurrency: 3 }, () => {
     for (const { name, play } of all)
       it(name, (t) =>

@@ -1,3 +1,4 @@
+// @long 1
 // @needs control-plane
 /** The values that kube-apiserver stores are decoded to what it serves, and `kubectl apply` takes them back. */
 import assert from "node:assert/strict";
@@ -18,6 +19,7 @@ import { Cluster } from "../support/cluster.ts";
 import { run, tool, until } from "../support/tools.ts";
 import { command } from "../unit/node/cli/command-io.ts";
 import { ControlPlane } from "./support/kubernetes.ts";
+import { IS_LONG } from "../support/parts.ts";
 
 const OBJECTS = readFileSync(new URL("support/objects.yaml", import.meta.url), "utf8");
 
@@ -55,7 +57,7 @@ const SETUPS: readonly (readonly [custom: Encoding, flags: readonly string[]])[]
   ["kubernetes-cbor", ["--feature-gates=CBORServingAndStorage=true"]],
 ];
 
-for (const [custom, flags] of SETUPS) {
+for (const [custom, flags] of IS_LONG ? SETUPS : SETUPS.slice(-1)) {
   describe(`behind a kube-apiserver that stores custom resources as ${custom}`, () => {
     const folder = mkdtempSync(join(tmpdir(), "kubernetes-values-"));
     let cluster: Cluster;

@@ -1,3 +1,4 @@
+// @long 1
 // @needs old-etcd
 /** What the manual promises for etcd 3.4 to 3.6: adoption and `revert`, snapshots in both directions, and live migration. */
 import assert from "node:assert/strict";
@@ -20,6 +21,7 @@ import {
   WAIT_MS,
 } from "./support/old-etcd.ts";
 import type { Fields } from "./support/twin-client.ts";
+import { IS_LONG } from "../support/parts.ts";
 
 const LEASE = 7001n;
 
@@ -55,7 +57,8 @@ async function assertReaderIsLimited(member: Member): Promise<void> {
   await assert.rejects(reader.kv.get("large"), /permission denied/);
 }
 
-for (const { version, restorer } of VERSIONS)
+// Most people run 3.5, and adoption.test.ts has every version.
+for (const { version, restorer } of VERSIONS.filter((each) => IS_LONG || each.version === "3.5"))
   describe(`etcd ${version}`, () => {
     const etcd = [tool(`etcd-${version}`)];
     const etcdctl = ({ endpoint }: Member, ...words: string[]): Promise<string> =>

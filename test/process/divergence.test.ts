@@ -1,3 +1,4 @@
+// @long 1
 /**
  * A member with valid checksums but other data than its peers: it is found by comparison, named by an alarm, and rebuilt if
  * configured.
@@ -11,6 +12,7 @@ import { type Fields, findLeader, hashes, MemberClient, statusOf } from "../supp
 import { Cluster, type Member } from "../support/cluster.ts";
 import { divert } from "../support/damage.ts";
 import { until } from "../support/tools.ts";
+import { variation } from "../support/parts.ts";
 
 const REPAIR = "--corruption-repair";
 const GATES = "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true";
@@ -92,7 +94,7 @@ describe("a member with divergent data", () => {
     await withDivergent({ members: 3, flags }, awaitRebuilt);
   });
 
-  it("transfers leadership and is rebuilt, if it is the leader itself", async () => {
+  variation("transfers leadership and is rebuilt, if it is the leader itself", async () => {
     const flags = ["--corrupt-check-time=4s", REPAIR];
     await withDivergent({ members: 3, flags }, async (cluster, divergent) => {
       await divergent.awaitHealthy();
@@ -107,7 +109,7 @@ describe("a member with divergent data", () => {
     });
   });
 
-  it("is found by the hashes after a compaction", async () => {
+  variation("is found by the hashes after a compaction", async () => {
     const flags = ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s", REPAIR];
     await withDivergent({ members: 3, flags }, async (cluster, divergent) => {
       await divergent.awaitHealthy();
@@ -123,12 +125,15 @@ describe("a member with divergent data", () => {
     });
   });
 
-  it("does not start without --corruption-repair, if members compare their data at start", async () => {
-    await withDivergent({ members: 3, flags: [GATES] }, async (_, divergent) => {
-      await until("it ends", 20_000, () => !divergent.running);
-      assert.match(divergent.logTail(), /found data inconsistency with peers: start it with/);
-    });
-  });
+  variation(
+    "does not start without --corruption-repair, if members compare their data at start",
+    async () => {
+      await withDivergent({ members: 3, flags: [GATES] }, async (_, divergent) => {
+        await until("it ends", 20_000, () => !divergent.running);
+        assert.match(divergent.logTail(), /found data inconsistency with peers: start it with/);
+      });
+    },
+  );
 
   it("without --corruption-repair is named by the alarm and rejects reads, and the cluster rejects writes", async () => {
     const flags = ["--corrupt-check-time=1s"];

@@ -1,3 +1,4 @@
+// @long 1
 /**
  * A member that is much slower than its peers gives up leadership and readiness. Equally slow members do not. Each kind of fault
  * occurs here once, and the simulation's `sickness` varies them.
@@ -26,6 +27,7 @@ import {
   VERDICT_MS,
 } from "./sick-members.ts";
 import { awaitLeader, moveLeaderTo, putMany, statusFields, withClient } from "./support.ts";
+import { variation } from "../support/parts.ts";
 
 it("a sick leader gives up leadership and readiness, says why, and does not lead again when it has recovered", async () => {
   const cases: readonly (readonly [Fault, RegExp])[] = [
@@ -50,25 +52,31 @@ it("a sick leader gives up leadership and readiness, says why, and does not lead
   });
 });
 
-it("a leader whose reads stall stays responsive, and is impaired until they return", async () => {
-  await Sickness.use({ ...THREE, flags: ["--value-cache-bytes=0"] }, async (sickness, cluster) => {
-    const [sick] = await roles(cluster);
-    await withClient(sick, async (client) => {
-      const written = await putMany(client, "k", 20, 3_000);
-      await client.call("Maintenance/Defragment", {}, 20_000);
-      const bout = sickness.begin(sick, { kind: "reads", ms: Infinity });
-      const gets = [...written.keys()].map((key) =>
-        client.call("KV/Range", { key: Buffer.from(key), serializable: true }, 120_000),
-      );
-      await awaitImpairment(sick, /disk/);
-      await awaitLeader(cluster, sick);
-      await until("the member logs why", 30_000, () => /is impaired/.test(sick.logTail()));
-      bout.end();
-      await Promise.all(gets);
-    });
-    await awaitAllReady(cluster);
-  });
-});
+variation(
+  "a leader whose reads stall stays responsive, and is impaired until they return",
+  async () => {
+    await Sickness.use(
+      { ...THREE, flags: ["--value-cache-bytes=0"] },
+      async (sickness, cluster) => {
+        const [sick] = await roles(cluster);
+        await withClient(sick, async (client) => {
+          const written = await putMany(client, "k", 20, 3_000);
+          await client.call("Maintenance/Defragment", {}, 20_000);
+          const bout = sickness.begin(sick, { kind: "reads", ms: Infinity });
+          const gets = [...written.keys()].map((key) =>
+            client.call("KV/Range", { key: Buffer.from(key), serializable: true }, 120_000),
+          );
+          await awaitImpairment(sick, /disk/);
+          await awaitLeader(cluster, sick);
+          await until("the member logs why", 30_000, () => /is impaired/.test(sick.logTail()));
+          bout.end();
+          await Promise.all(gets);
+        });
+        await awaitAllReady(cluster);
+      },
+    );
+  },
+);
 
 it("a member whose reads have stalled for long still writes its log, and its event loop outlasts a stop", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
@@ -162,74 +170,86 @@ it("a member with a round trip of 150 ms gives up leadership, but stays ready an
   });
 });
 
-it("a leader with thin links does not wait for its backlog before another member takes over", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [sick] = await roles(cluster);
-    using connection = new Connection(sick, { "user-agent": "test" });
-    sickness.begin(sick, { kind: "thin", kbitPerSecond: 250 });
-    // The links need a minute for these. Each message is short, so the followers keep hearing the leader.
-    for (let at = 0; at < 500; at++) {
-      void connection.put("backlog", 4_000);
-      await sleep(2);
-    }
-    await awaitLeader(cluster, sick);
-  });
-});
-
-it("leadership is not passed around if the load fills the links of whichever member leads", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [leader] = await roles(cluster);
-    for (const member of cluster.members)
-      sickness.begin(member, { kind: "thin", kbitPerSecond: 750 });
-    let isOver = false;
-    const write = async (member: Member): Promise<void> => {
-      using connection = new Connection(member, { "user-agent": "test" });
-      for (;;) {
-        await connection.put("load", 4_000);
-        if (isOver) return;
+variation(
+  "a leader with thin links does not wait for its backlog before another member takes over",
+  async () => {
+    await Sickness.use(THREE, async (sickness, cluster) => {
+      const [sick] = await roles(cluster);
+      using connection = new Connection(sick, { "user-agent": "test" });
+      sickness.begin(sick, { kind: "thin", kbitPerSecond: 250 });
+      // The links need a minute for these. Each message is short, so the followers keep hearing the leader.
+      for (let at = 0; at < 500; at++) {
+        void connection.put("backlog", 4_000);
+        await sleep(2);
       }
-    };
-    const blamed = (): string[] =>
-      cluster.members
-        .filter(({ logFile }) => /transferring leadership/.test(readFileSync(logFile, "utf8")))
-        .map(({ name }) => name);
-    const writers = Array.from({ length: 15 }, (_, at) => write(cluster.member(at % 3)));
-    try {
-      // If the answers of another leader came late during the start, this leader waits for up to a minute.
-      await until("the leader gives up", 120_000, () => blamed().length > 0, 500);
-      await sleep(4 * VERDICT_MS);
-    } finally {
-      isOver = true;
-      await Promise.all(writers);
-    }
-    assert.deepEqual(blamed(), [leader.name]);
-  });
-});
+      await awaitLeader(cluster, sick);
+    });
+  },
+);
 
-it("a follower does not blame its link to the leader while the load keeps that link busy", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [leader, behind] = await roles(cluster);
-    // The follower falls behind, as it does when the load saturates its machine.
-    sickness.begin(behind, { kind: "thin", kbitPerSecond: 80_000 });
-    using connection = new Connection(leader, { "user-agent": "test" });
-    for (let at = 0; at < 100; at++) await connection.put("load", 1_000_000);
-    await withClient(behind, (client) =>
-      client.call("KV/Range", { key: Buffer.from("k") }, 60_000),
-    );
-    assert.doesNotMatch(readFileSync(behind.logFile, "utf8"), /"cause":"(leaderLink|network)"/);
-  });
-});
+variation(
+  "leadership is not passed around if the load fills the links of whichever member leads",
+  async () => {
+    await Sickness.use(THREE, async (sickness, cluster) => {
+      const [leader] = await roles(cluster);
+      for (const member of cluster.members)
+        sickness.begin(member, { kind: "thin", kbitPerSecond: 750 });
+      let isOver = false;
+      const write = async (member: Member): Promise<void> => {
+        using connection = new Connection(member, { "user-agent": "test" });
+        for (;;) {
+          await connection.put("load", 4_000);
+          if (isOver) return;
+        }
+      };
+      const blamed = (): string[] =>
+        cluster.members
+          .filter(({ logFile }) => /transferring leadership/.test(readFileSync(logFile, "utf8")))
+          .map(({ name }) => name);
+      const writers = Array.from({ length: 15 }, (_, at) => write(cluster.member(at % 3)));
+      try {
+        // If the answers of another leader came late during the start, this leader waits for up to a minute.
+        await until("the leader gives up", 120_000, () => blamed().length > 0, 500);
+        await sleep(4 * VERDICT_MS);
+      } finally {
+        isOver = true;
+        await Promise.all(writers);
+      }
+      assert.deepEqual(blamed(), [leader.name]);
+    });
+  },
+);
 
-it("the successor of a leader that fell silent gives up leadership if its own links turn slow", async () => {
-  await Sickness.use(THREE, async (sickness, cluster) => {
-    const [first] = await roles(cluster);
-    first.signal("SIGSTOP");
-    const second = await awaitLeader(cluster, first).finally(() => first.signal("SIGCONT"));
-    sickness.begin(second, { kind: "late", ms: 200 });
-    await awaitImpairment(second, /network/);
-    await awaitLeader(cluster, second);
-  });
-});
+variation(
+  "a follower does not blame its link to the leader while the load keeps that link busy",
+  async () => {
+    await Sickness.use(THREE, async (sickness, cluster) => {
+      const [leader, behind] = await roles(cluster);
+      // The follower falls behind, as it does when the load saturates its machine.
+      sickness.begin(behind, { kind: "thin", kbitPerSecond: 80_000 });
+      using connection = new Connection(leader, { "user-agent": "test" });
+      for (let at = 0; at < 100; at++) await connection.put("load", 1_000_000);
+      await withClient(behind, (client) =>
+        client.call("KV/Range", { key: Buffer.from("k") }, 60_000),
+      );
+      assert.doesNotMatch(readFileSync(behind.logFile, "utf8"), /"cause":"(leaderLink|network)"/);
+    });
+  },
+);
+
+variation(
+  "the successor of a leader that fell silent gives up leadership if its own links turn slow",
+  async () => {
+    await Sickness.use(THREE, async (sickness, cluster) => {
+      const [first] = await roles(cluster);
+      first.signal("SIGSTOP");
+      const second = await awaitLeader(cluster, first).finally(() => first.signal("SIGCONT"));
+      sickness.begin(second, { kind: "late", ms: 200 });
+      await awaitImpairment(second, /network/);
+      await awaitLeader(cluster, second);
+    });
+  },
+);
 
 it("the survivor of a lost quorum does not count as impaired", async () => {
   await Sickness.use(THREE, async (_, cluster) => {

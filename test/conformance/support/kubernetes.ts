@@ -12,12 +12,12 @@ import { tool, until } from "../../support/tools.ts";
 
 export const TOKEN = "conformance";
 
-/** An end of the range of Kubernetes versions that the manual supports. */
-export type End = "oldest" | "newest";
+/** An end of the range of Kubernetes versions that the manual supports, or the kube-apiserver after it. */
+export type End = "oldest" | "newest" | "next";
 
 /** The name of a program of Kubernetes at that end. */
 export function programAt(end: End, name: "kube-apiserver" | "kubectl"): string {
-  return end === "oldest" ? `oldest-${name}` : name;
+  return end === "newest" ? name : `${end}-${name}`;
 }
 
 export interface Answer {

@@ -2,6 +2,8 @@
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 K8S_VERSION=${K8S_VERSION:-1.37.3}
+# The first version that can compress what it stores.
+NEXT_K8S_VERSION=${NEXT_K8S_VERSION:-1.38.0-rc.0}
 ETCD_VERSION=${ETCD_VERSION:-3.7.4}
 # The module with etcd's `benchmark` is published less often than the server's.
 BENCHMARK_VERSION=${BENCHMARK_VERSION:-3.7.3}

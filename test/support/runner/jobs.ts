@@ -80,7 +80,7 @@ export function jobsOf(file: SourceFile): Job[] {
       turns,
     })),
     ...(tags.has("threads")
-      ? [{ ...job({ QUORATE_NETWORK_THREADS: "2" }), suite: "all", isQuick: false }]
+      ? [{ ...job({ QUORATE_NETWORK_THREADS: "2" }), suite: "variations", isQuick: false }]
       : []),
     ...partsOf(tags.get("long")).map((part) => job({ TEST_LONG: "1", ...part })),
   ];

@@ -19,6 +19,7 @@ export const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
     "etcdutl-3.6",
   ],
   "oldest-kubernetes": ["oldest-kube-apiserver", "oldest-kubectl"],
+  "next-kubernetes": ["next-kube-apiserver"],
   helm: ["helm", "helm-4"],
   buildah: [],
   nodes: [],

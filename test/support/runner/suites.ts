@@ -20,19 +20,51 @@ const ALWAYS: readonly string[] = [
   "released",
 ];
 
-/** The parts of `.ci/run release`. `sweep` also has the long forms of all files outside these parts. */
+/** Each key repeats a case at another size, with another program, or in another setup. Its value has that case in `all`. */
+export const VARIATIONS: Readonly<Record<string, string>> = {
+  "conformance/backup-clouds.test.ts": "conformance/backup-transfer.test.ts",
+  "conformance/benchmark.test.ts": "conformance/go-client.test.ts",
+  "conformance/console-incidents.test.ts": "conformance/console.test.ts",
+  "conformance/console-million.test.ts": "conformance/console.test.ts",
+  "conformance/follow-million.test.ts": "conformance/follow.test.ts",
+  "conformance/kubernetes-compression.test.ts": "conformance/kubernetes-values.test.ts",
+  "conformance/npm-etcd3.test.ts": "conformance/grpc-js.test.ts",
+  "kubernetes/follow.test.ts": "model/operator/following.test.ts",
+  "kubernetes/issuers.test.ts": "kubernetes/certificates.test.ts",
+  "kubernetes/rights.test.ts": "conformance/operator/rights.test.ts",
+  "kubernetes/strict-cluster.test.ts": "conformance/operator/strict.test.ts",
+  "kubernetes/transport.test.ts": "process/move-to-tls.test.ts",
+  "model/simulation/service/repeat.test.ts": "model/simulation/service/service.test.ts",
+  "process/flips.test.ts": "process/repair.test.ts",
+};
+
+/** The parts of `.ci/run release`. `sweep` and `variations` also have the long forms of the files outside these parts. */
 export const RELEASE_PARTS: Readonly<Record<string, readonly string[]>> = {
-  packaging: ["packaging", "conformance/operator/deploy.test.ts"],
+  packaging: [
+    "packaging",
+    "conformance/installers.test.ts",
+    "conformance/operator/deploy.test.ts",
+    "conformance/operator/kubernetes-pages.test.ts",
+    "conformance/operator/newest-kubernetes.test.ts",
+    "conformance/operator/oldest-kubernetes.test.ts",
+    "process/client/examples.test.ts",
+  ],
   kubeadm: ["kubernetes/kubeadm"],
   upgrades: [
     "kubernetes/upgrades",
+    "conformance/downgrade.test.ts",
     "conformance/operator/releases.test.ts",
     "process/rollback.test.ts",
+    "process/store-format-cluster.test.ts",
     "process/upgrade.test.ts",
   ],
   mutants: ["model/mutants"],
   sweep: [],
+  variations: Object.keys(VARIATIONS),
 };
+
+/** The long forms of these files belong to `sweep`. */
+const SWEEPS: readonly string[] = ["process/sweep", "unit/integration/src/backend/soak.test.ts"];
 
 /** These files have no fixed case, and take too long for `.ci/run all`. */
 const SEARCH_ONLY: readonly string[] = ["kubernetes/chaos.test.ts"];
@@ -69,7 +101,7 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
   },
   {
     paths: ["test/model/simulation", "test/support/history"],
-    adds: ["model/mutants/members.test.ts"],
+    adds: ["model/mutants/members.test.ts", "model/simulation/service/repeat.test.ts"],
   },
 ];
 
@@ -84,7 +116,7 @@ export function suiteOf(
 ): string {
   const part = Object.entries(RELEASE_PARTS).find(([, entries]) => isAmong(path, entries));
   if (part !== undefined) return part[0];
-  if (isLong) return "sweep";
+  if (isLong) return isAmong(path, SWEEPS) ? "sweep" : "variations";
   if (isAmong(path, SEARCH_ONLY)) return "search";
   return isAlways || isAmong(path, ALWAYS) ? "always" : "all";
 }

@@ -6,7 +6,13 @@ import { describe, it } from "node:test";
 import { readOrder } from "../../support/runner/command-line.ts";
 import { jobsOf } from "../../support/runner/jobs.ts";
 import { Search } from "../../support/runner/search.ts";
-import { addedBy, CHANGES, isAmong, QUICK_FOLDERS } from "../../support/runner/suites.ts";
+import {
+  addedBy,
+  CHANGES,
+  isAmong,
+  QUICK_FOLDERS,
+  VARIATIONS,
+} from "../../support/runner/suites.ts";
 import { ROOT, readTree } from "../conventions/scan.ts";
 
 const PATH = "test/new-folder/a.test.ts";
@@ -44,6 +50,23 @@ describe("the tests of this repository", () => {
     assert.ok(fixed.some(({ path }) => path === "test/released/members.test.ts"));
     assert.ok(fixed.some(({ path }) => path === "test/process/acknowledged.test.ts"));
     assert.ok(fixed.every((job) => all.includes(job)));
+  });
+
+  it("that are variations have their plain case in `all`", () => {
+    const pathsOf = (...words) => new Set(selected(...words).map(({ path }) => path));
+    const [all, variations] = [pathsOf("all"), pathsOf("release", "variations")];
+    for (const [variation, plain] of Object.entries(VARIATIONS)) {
+      assert.ok(variations.has(`test/${variation}`), variation);
+      assert.ok(all.has(`test/${plain}`), plain);
+    }
+  });
+
+  it("that have variations of their own have a long form, which runs them", () => {
+    const long = new Set(everyJob.filter(({ isLong }) => isLong).map(({ path }) => path));
+    const files = readTree(["test"], /\.test\.ts$/);
+    const users = files.filter(({ text }) => /^import \{.*\b(IS_LONG|variation)\b/m.test(text));
+    assert.ok(users.length > 0);
+    for (const { path } of users) assert.ok(long.has(path), path);
   });
 
   it("are searched in the simulation, the operator's model, chaos, fuzzing, and the soak", () => {
@@ -96,8 +119,8 @@ describe("a test file", () => {
       [
         "always TEST_PART=1/2",
         "always TEST_PART=2/2",
-        "all QUORATE_NETWORK_THREADS=2",
-        "sweep TEST_LONG=1 TEST_PART=1/1",
+        "variations QUORATE_NETWORK_THREADS=2",
+        "variations TEST_LONG=1 TEST_PART=1/1",
       ],
     );
   });

@@ -17,6 +17,12 @@ export const GROUPS: Readonly<Record<string, readonly Series[]>> = {
   "clients and resources": [READERS, FLOODS, CERTIFICATES, RESOURCES, CONNECTIONS, ETCD],
 };
 
+/** The short form has one series for each place of a fault: the network, the disk, the process, the setup, and the clients. */
+export const COMMON: typeof GROUPS = {
+  "links, data, and certificates": [SICK_LINKS, DAMAGE, CERTIFICATES],
+  "processes and clients": [PROCESSES, READERS],
+};
+
 /** Alerts about members whose cause no incident stages, with the reason. Their rules are tested on recorded events. */
 export const UNSTAGED_ALERTS: Readonly<Record<string, string>> = {
   ApplyBehind:
