@@ -28,6 +28,8 @@ import { StreamTable, type StreamTableHost } from "./stream-table.ts";
 
 /** How long a client may take to react to a GOAWAY. */
 const GOAWAY_GRACE_MS = 1_000;
+/** How long the client of a drained connection may take to read its last replies. */
+const LAST_REPLY_MS = 30_000;
 /** An unfinished header block holds memory, and stops all other calls of its connection. */
 const HEADER_BLOCK_MS_MAX = 10_000;
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
@@ -62,6 +64,8 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #drainedAtMs: number | null = null;
   /** When the last GOAWAY was written; null before. From then on input is ignored. */
   #endedAtMs: number | null = null;
+  /** When the connection had ended, but was last seen with bytes to send. */
+  #sendingAtMs = -Infinity;
   #lost = false;
   #openedAtMs: number;
   #blockSinceMs = 0;
@@ -166,7 +170,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   sweep(nowMs: number): void {
     const { limits } = this.engine;
     if (this.#endedAtMs !== null) {
-      if (nowMs - this.#endedAtMs >= GOAWAY_GRACE_MS) this.destroy();
+      const isInTime = this.#drainedAtMs !== null && nowMs - this.#endedAtMs < LAST_REPLY_MS;
+      if (isInTime && this.#writer.hasUnsent) this.#sendingAtMs = nowMs;
+      if (nowMs - Math.max(this.#endedAtMs, this.#sendingAtMs) >= GOAWAY_GRACE_MS) this.destroy();
       return;
     }
     if (this.#drainedAtMs !== null && nowMs - this.#drainedAtMs >= GOAWAY_GRACE_MS)

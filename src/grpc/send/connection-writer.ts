@@ -156,6 +156,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     else if (this.#endAfterFlush) this.#socket.end();
   }
 
+  get hasUnsent(): boolean {
+    return this.#waiting() > 0;
+  }
+
   /** Closes the socket after the next flush. */
   endAfterFlush(): void {
     this.#endAfterFlush = true;

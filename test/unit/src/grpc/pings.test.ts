@@ -59,10 +59,14 @@ describe("the answer to a PING", () => {
     const drained = echo.server.drain(60_000);
     raw.write(frame(FrameType.ping, 1, 0, (await raw.next(FrameType.ping, 0)).payload));
     await raw.until(() => raw.of(FrameType.goaway, 0).length === 2, "the second GOAWAY");
+    raw.socket.pause();
     echo.held[0]?.reply(reply);
     echo.server.flush();
     t.mock.timers.tick(1_000);
     t.mock.timers.reset();
+    // Longer than a client may take to react to a GOAWAY.
+    await new Promise((resolve) => setTimeout(resolve, 2_200));
+    raw.socket.resume();
     await raw.until(() => raw.closed, "the end");
     await drained;
     assert.equal(raw.body(1).length, MESSAGE_PREFIX_BYTES + reply.length);
