@@ -40,14 +40,11 @@ describe("a cluster of three, under load", () => {
       await api.delete(POD, ref, { gracePeriodSeconds: 0 });
     }
     await untilOutdated(2);
-    const node = await cluster.nodeOf("kv-3");
-    // The volumes are local, so an evicted member returns only when its node does.
-    await kubectl([
-      "drain",
-      node,
-      "--delete-emptydir-data",
-      "--pod-selector=statefulset.kubernetes.io/pod-name=kv-3",
-    ]).finally(() => kubectl(["uncordon", node]));
+    // The volumes are local, so an evicted member returns only when its node does. A second one there would block the drain.
+    const nodes = await Promise.all([0, 1, 2, 3].map((at) => cluster.nodeOf(`kv-${at}`)));
+    const node = nodes.find((one) => nodes.indexOf(one) === nodes.lastIndexOf(one));
+    const flags = ["--delete-emptydir-data", "--pod-selector=app.kubernetes.io/component=member"];
+    await kubectl(["drain", node, ...flags]).finally(() => kubectl(["uncordon", node]));
   }
 
   it("restarts no member for another class and a smaller size", async () => {
@@ -58,7 +55,7 @@ describe("a cluster of three, under load", () => {
     assert.deepEqual(await cluster.lives(), lives);
   });
 
-  it("moves to such volumes, although the operator is killed and a member is evicted", async () => {
+  it("moves to such volumes, although the operator is killed and a node is drained", async () => {
     await Promise.all([cluster.task("move", { moveVolumes: {} }, 3 * STEP_MS_MAX), disturb()]);
     await cluster.ready(STEP_MS_MAX);
     const { items } = await api.list(PERSISTENT_VOLUME_CLAIM, { namespace: cluster.namespace });

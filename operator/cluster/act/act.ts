@@ -183,9 +183,10 @@ async function createNewVolume(
   const { name, namespace = "" } = cluster.metadata;
   const spec = specOf(cluster);
   const { size, volumeAttributesClassName, storageClassName } = spec.storage;
+  const accepted = (journal?.document.accepted.spec ?? spec).storage;
   const storage = withClass(
-    spec.storage,
-    storageClassName ?? journal?.document.accepted.spec.storage.storageClassName,
+    { ...spec.storage, accessMode: accepted.accessMode },
+    storageClassName ?? accepted.storageClassName,
   );
   const claim = buildClaim(cluster, { ...spec, storage }, size, volumeAttributesClassName);
   claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal) };

@@ -264,6 +264,8 @@ export interface Surge {
   readonly isOver: boolean;
   /** ID of the member that is replaced once more afterwards, to take the place that becomes free; null if none is. */
   readonly displaced: string | null;
+  /** Set if the member has joined for a move to other volumes: the StorageClass that the members are leaving. */
+  readonly formerClass?: string;
 }
 
 /** A task `moveVolumes` that has begun. Earlier releases let the task fail, and remove its surge member. */

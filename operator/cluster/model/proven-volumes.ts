@@ -8,9 +8,9 @@ import { quantityOf } from "../../api/quantity.ts";
 import type { ClusterView, MemberSlot } from "./cluster-view.ts";
 import type { Claim } from "./kube-types.ts";
 import { specOf } from "./observed-state.ts";
-import { SPACE_LOW } from "./space.ts";
+import { SPACE_LOW, isDiskLow } from "./space.ts";
 import { isSurge } from "./surge.ts";
-import { type Storage, capacityOf, withClass, withEarlierVolumes } from "./volumes.ts";
+import { type Storage, capacityOf, changeKey, withClass, withEarlierVolumes } from "./volumes.ts";
 
 /** What only a new volume can provide. An absent field asks for nothing. */
 interface Demand {
@@ -49,15 +49,26 @@ export function withProvenVolumes(
   asked: DefaultedClusterSpec,
   before: DefaultedClusterSpec,
   claims: readonly Claim[],
+  fallbackClass?: string,
 ): DefaultedClusterSpec {
   const bound = claims.filter(({ status }) => status?.phase === "Bound");
   if (bound.length === 0) return asked;
   const demand = demandOf(asked.storage, before.storage);
-  if (demand !== null && !bound.some((claim) => meets(claim, demand)))
+  const isWayBack = demand?.size === undefined && demand?.storageClassName === fallbackClass;
+  if (demand !== null && !isWayBack && !bound.some((claim) => meets(claim, demand)))
     return withEarlierVolumes(asked, before);
   // Nobody knows whether the default class works, so a spec without a class keeps the one that does.
   const { storageClassName = before.storage.storageClassName } = asked.storage;
   return { ...asked, storage: withClass(asked.storage, storageClassName) };
+}
+
+/** The class from before a move, while a member waits for a volume. The last volume of that class may be gone by then. */
+export function fallbackClassOf({ journal, slots }: ClusterView): string | undefined {
+  const isWaiting = slots.some(
+    ({ ordinal, claim }) =>
+      ordinal !== journal.surge?.ordinal && claim?.status?.phase === "Pending",
+  );
+  return isWaiting ? journal.surge?.formerClass : undefined;
 }
 
 /** The claims of the voters. The claim of a surge member counts only during a move, and while the data fit. */
@@ -65,7 +76,12 @@ export function provingClaims(view: ClusterView): Claim[] {
   const { journal, memberList, slots } = view;
   const proves = (slot: MemberSlot): boolean => {
     if (isSurge(view, slot))
-      return slot.isHealthy && isMoveWanted(view) && sizeOfExcessData(view) === null;
+      return (
+        slot.isHealthy &&
+        isMoveWanted(view) &&
+        sizeOfExcessData(view) === null &&
+        crampedMember(view) === undefined
+      );
     return memberList === null
       ? slot.ordinal < (journal.wakeSize ?? journal.size)
       : slot.member?.isLearner === false;
@@ -89,15 +105,32 @@ export function sizeOfExcessData({ observed, slots }: ClusterView): number | nul
   return isLowered && bytes >= SPACE_LOW * quota ? bytes : null;
 }
 
-/** The members whose volumes have another class than the newest spec asks for, or are larger. */
+/** A member whose new volume is nearly full, while a larger old volume still has the data. The log needs space too. */
+export function crampedMember(view: ClusterView): MemberSlot | undefined {
+  const outdated = onOutdatedVolumes(view);
+  const largest = Math.max(0, ...outdated.map(({ claim }) => (claim ? capacityOf(claim) : 0)));
+  return view.slots.find((slot) => {
+    const { claim, state } = slot;
+    if (claim === null || state === null || outdated.includes(slot)) return false;
+    const bytes = capacityOf(claim);
+    return bytes < largest && (state.disk?.isFull === true || isDiskLow(state, bytes));
+  });
+}
+
+/** The members whose volumes have another class than the newest spec asks for, are larger, or are smaller and cannot grow. */
 export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
-  const { storage } = specOf(view.observed.cluster);
+  const { cluster, refusedClaimChanges } = view.observed;
+  const asked = specOf(cluster).storage;
+  const storage = withClass(asked, asked.storageClassName ?? view.spec.storage.storageClassName);
+  const cannotGrow = (claim: Claim): boolean =>
+    capacityOf(claim) < quantityOf(storage.size) &&
+    refusedClaimChanges.has(changeKey({ kind: "expandClaim", name: claim.metadata.name }));
   const size = view.journal.wakeSize ?? view.journal.size;
   return view.slots.filter(
     (slot) =>
       slot.ordinal < size &&
       !isSurge(view, slot) &&
       slot.claim?.status?.phase === "Bound" &&
-      !meets(slot.claim, storage),
+      (!meets(slot.claim, storage) || cannotGrow(slot.claim)),
   );
 }

@@ -8,7 +8,7 @@ import { type ClusterView, type MemberSlot, mayServe, quorumOf } from "./cluster
 import { unreadySince } from "./kube-types.ts";
 import { valueOf } from "./observed-state.ts";
 import { write } from "./step.ts";
-import type { Journal } from "./journal.ts";
+import type { Journal, Surge } from "./journal.ts";
 
 /** Adds the pod of a surge member. Null if the replacement goes ahead without a new one. */
 export function beginSurge(view: ClusterView): Action | null {
@@ -26,9 +26,15 @@ export function beginSurge(view: ClusterView): Action | null {
   return write(view, withSurge(view));
 }
 
-export function withSurge({ journal: { size }, observed }: ClusterView): Partial<Journal> {
+export function withSurge(
+  { journal: { size }, observed }: ClusterView,
+  move: Pick<Surge, "formerClass"> = {},
+): Partial<Journal> {
   const since = new Date(observed.now).toISOString();
-  return { size: size + 1, surge: { ordinal: size, since, isOver: false, displaced: null } };
+  return {
+    size: size + 1,
+    surge: { ordinal: size, since, isOver: false, displaced: null, ...move },
+  };
 }
 
 export function isSurge({ journal }: ClusterView, { ordinal }: MemberSlot): boolean {
@@ -41,11 +47,16 @@ export function unscheduledMs({ observed }: ClusterView, { pod }: MemberSlot): n
   return since === null ? 0 : observed.now - since;
 }
 
-/** Whether this is a surge member that may have taken the only place for the pod of a replacement. */
+/**
+ * Whether this is a surge member that may have taken the only place for the pod of a replacement. During a move, a replacement
+ * that is not scheduled usually lacks a volume instead, and the cluster would lose a voter for nothing.
+ */
 export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
   const patienceMs = durationMs(view.spec.repair.notReadyAfter);
   return (
     isSurge(view, slot) &&
+    view.journal.surge?.formerClass === undefined &&
+    view.voters.length > 1 &&
     view.slots.some((each) => each.member === null && unscheduledMs(view, each) > patienceMs)
   );
 }

@@ -17,7 +17,7 @@ export type ClaimChange =
   | { readonly kind: "modifyClaim"; readonly name: string; readonly attributesClass: string };
 
 /** Identifies a change among those of a cluster. */
-export function changeKey({ kind, name }: ClaimChange): string {
+export function changeKey({ kind, name }: Pick<ClaimChange, "kind" | "name">): string {
   return `${kind} ${name}`;
 }
 

@@ -26,7 +26,12 @@ import { withPossibleQuota } from "../model/volumes.ts";
 import { isTooSmall, knowsPrefixLimits } from "../objects/arguments.ts";
 import { REMEDIES } from "../model/remedies.ts";
 import { specOf } from "../model/observed-state.ts";
-import { awaitsProof, provingClaims, withProvenVolumes } from "../model/proven-volumes.ts";
+import {
+  awaitsProof,
+  fallbackClassOf,
+  provingClaims,
+  withProvenVolumes,
+} from "../model/proven-volumes.ts";
 import { isSameJson } from "../../base/json.ts";
 
 /**
@@ -48,9 +53,7 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   const isKnown = generation === journal.accepted.generation;
   const isComplete = journal.accepted.refusal === null && !awaitsProof(view);
   if ((isKnown && isComplete) || !mayAccept(view)) return null;
-  const proven = withProvenVolumes(specOf(observed.cluster), view.spec, provingClaims(view));
-  const given = withAccessMode(proven, journal.accepted.spec.storage.accessMode);
-  const asked = withCurrentTls(withNextPullPolicy(view, given), journal);
+  const asked = askedSpec(view);
   const tag = wantedTag(asked, observed.defaults, journal);
   // If no pod has the failed version any more, the new version is compared with the one before it.
   const from = (tag === journal.pinned.version ? null : pinnedBefore(view)) ?? journal.pinned;
@@ -78,6 +81,15 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
     ...(pinned.version === journal.pinned.version ? {} : buildBeforeUpgrade(view)),
     ...(isSpent ? { downgradeTo: null } : {}),
   });
+}
+
+/** The newest spec as it would be accepted now, with the settings that the operator has chosen or holds back. */
+export function askedSpec(view: ClusterView): DefaultedClusterSpec {
+  const { observed, journal, spec } = view;
+  const proof = [provingClaims(view), fallbackClassOf(view)] as const;
+  const proven = withProvenVolumes(specOf(observed.cluster), spec, ...proof);
+  const given = withAccessMode(proven, spec.storage.accessMode);
+  return withCurrentTls(withNextPullPolicy(view, given), journal);
 }
 
 /**

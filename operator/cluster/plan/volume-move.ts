@@ -12,6 +12,7 @@ import { claimName } from "../model/names.ts";
 import { specOf, valueOf } from "../model/observed-state.ts";
 import {
   awaitsProof,
+  crampedMember,
   isMoveWanted,
   meets,
   onOutdatedVolumes,
@@ -42,7 +43,8 @@ export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | n
       : null;
   const refusal = excessDataText(view) ?? retainedClaimText(view);
   if (refusal !== null) return end(view, move, "Failed", `nothing was changed, because ${refusal}`);
-  return write(view, { ...withSurge(view), volumeMove: move });
+  const formerClass = onOutdatedVolumes(view)[0]?.claim?.spec?.storageClassName ?? "";
+  return write(view, { ...withSurge(view, { formerClass }), volumeMove: move });
 }
 
 /** Creates the claim of the surge member before its pod, because the claim template has the earlier settings. */
@@ -129,9 +131,7 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   if (slot === null || spec.replicas !== slot.ordinal)
     return "the number of members has changed during the move";
   if (journal.surge?.isOver === true)
-    return slot.member?.isLearner === false
-      ? `the additional member ${slot.name} had to make room for a member that could not be scheduled`
-      : `the additional member ${slot.name} could not join with a new volume: ${describePod(view, slot)}`;
+    return `the additional member ${slot.name} could not join with a new volume: ${describePod(view, slot)}`;
   if (slot.claim !== null && !meets(slot.claim, specOf(observed.cluster).storage))
     return `the volume of the additional member ${slot.name} does not match spec.storage`;
   const excess = excessDataText(view);
@@ -150,6 +150,9 @@ function isIdleTooLong({ journal, observed }: ClusterView, since: string = ""): 
 }
 
 function excessDataText(view: ClusterView): string | null {
+  const cramped = crampedMember(view);
+  if (cramped !== undefined)
+    return `the data leave too little room on the new volume of ${cramped.name}: ${REMEDIES.makeDataFit()}`;
   const bytes = sizeOfExcessData(view);
   if (bytes === null) return null;
   const [data, quota] = [bytes, quotaBackendBytes(specOf(view.observed.cluster))].map((each) =>

@@ -13,7 +13,7 @@ import {
   specForClaims,
 } from "../model/volumes.ts";
 import { REMEDIES } from "../model/remedies.ts";
-import { awaitsProof } from "../model/proven-volumes.ts";
+import { awaitsProof, meets } from "../model/proven-volumes.ts";
 import { isSurge } from "../model/surge.ts";
 
 /** The changes that the newest spec asks for. A surge member that tries a new volume keeps that volume as it is. */
@@ -69,10 +69,11 @@ export function volumeProblem(view: ClusterView): string | null {
 
 function refusedGrowth(view: ClusterView): string | null {
   const wanted = quantityOf(specForClaims(view.observed.cluster, view.journal).storage.size);
+  const { storageClassName } = view.observed.cluster.spec.storage;
   const refused = refusedChanges(view, "expandClaim").filter(({ name }) => {
-    // A claim that cannot be lowered has what the spec asks for.
+    // A claim that cannot be lowered has what the spec asks for. A claim of another class waits for a move anyway.
     const claim = view.observed.claims.get(name);
-    return claim !== undefined && requestOf(claim) < wanted;
+    return claim !== undefined && requestOf(claim) < wanted && meets(claim, { storageClassName });
   });
   const [first] = refused;
   if (first === undefined) return null;

@@ -15,10 +15,11 @@ import {
 } from "../model/cluster-view.ts";
 import { differs } from "../model/drift.ts";
 import { isFrozen } from "../model/freeze.ts";
-import { valueOf, specOf } from "../model/observed-state.ts";
+import { valueOf } from "../model/observed-state.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
 import { type Problem, messageOf } from "./problems.ts";
-import { awaitsProof, provingClaims, withProvenVolumes } from "../model/proven-volumes.ts";
+import { awaitsProof } from "../model/proven-volumes.ts";
+import { askedSpec } from "../plan/spec-acceptance.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
 type Ready = ClusterCondition<"Ready">;
@@ -124,8 +125,7 @@ function followsSpec(view: ClusterView): boolean {
   const [{ cluster }, { accepted }] = [view.observed, view.journal];
   if (accepted.generation === (cluster.metadata.generation ?? 1)) return true;
   const { paused } = accepted.spec;
-  const asked = withProvenVolumes(specOf(cluster), accepted.spec, provingClaims(view));
-  return cluster.spec.paused === true && isSameJson({ ...asked, paused }, accepted.spec);
+  return cluster.spec.paused === true && isSameJson({ ...askedSpec(view), paused }, accepted.spec);
 }
 
 /** Whether the newest revision of the StatefulSet is made from the present spec, so that pods can be compared with it. */

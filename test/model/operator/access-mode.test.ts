@@ -71,6 +71,21 @@ describe("a cluster without storage.accessMode", () => {
     });
   });
 
+  it("moves to a smaller volume with that mode, and stays Ready while it is paused", async () => {
+    await onKind(async (sandbox) => {
+      sandbox.create({ replicas: 1 });
+      await settles(sandbox, 1);
+      sandbox.edit({ storage: { size: "4Gi" } });
+      sandbox.task("move", { moveVolumes: {} });
+      await sandbox.time.run(5 * MINUTE);
+      assert.equal(sandbox.taskStatus("move").phase, "Complete");
+      assert.deepEqual(modesOf(sandbox), ["ReadWriteOnce"]);
+      sandbox.edit({ paused: true });
+      await sandbox.time.run(MINUTE);
+      assert.equal(sandbox.condition("Ready"), "True");
+    });
+  });
+
   it("replaces the unbound claims of an earlier cluster that asked for ReadWriteOncePod", async () => {
     await onKind(async (sandbox) => {
       const storage = { size: "8Gi", storageClassName: "standard" };

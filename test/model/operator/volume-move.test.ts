@@ -190,6 +190,53 @@ describe("a move to other volumes", () => {
       assert.deepEqual(volumesOf(sandbox), OLD_VOLUMES);
     }));
 
+  for (const replicas of [1, 3])
+    it(`keeps ${replicas} voters if the last member gets no volume, and can go back to the old class`, () =>
+      withEdit(
+        { storageClassName: "fast" },
+        async (sandbox) => {
+          const exhaust = async () => {
+            const isLast = () =>
+              sandbox.cluster.status.outdatedVolumes?.length === 1 &&
+              voters(sandbox) === replicas + 1;
+            await sandbox.time.until("one is left", 10 * MINUTE, isLast);
+            sandbox.api.store.delete(STORAGE_CLASS, { namespace: null, name: "fast" });
+          };
+          assert.match(await move(sandbox, exhaust), /^Failed/);
+          assert.equal(voters(sandbox), replicas);
+          sandbox.edit({ storage: { storageClassName: "standard" } });
+          await sandbox.time.until("it is whole", 10 * MINUTE, () => sandbox.isSettled(replicas));
+          await atRest(sandbox);
+        },
+        { replicas },
+      ));
+
+  it("fails and removes nothing if the new volume is full although the quota is not", () =>
+    withEdit(NEW, async (sandbox, lives) => {
+      const fill = async () => {
+        await sandbox.time.until("it runs", 5 * MINUTE, () => sandbox.world.processes.has("kv-3"));
+        sandbox.world.hindrances.fillDisk("kv-3", 0);
+      };
+      assert.match(await move(sandbox, fill), /^Failed: .*too little room on the new volume/);
+      await atRest(sandbox);
+      assert.deepEqual([livesOf(sandbox), quotasOf(sandbox)], [lives, shareOf(8)]);
+    }));
+
+  for (const storageClassName of ["manual", "fast"])
+    it(`replaces volumes that cannot grow with larger ones of the class ${storageClassName}`, () =>
+      withEdit(
+        {},
+        async (sandbox) => {
+          sandbox.edit({ storage: { storageClassName, size: "16Gi" } });
+          await sandbox.time.run(MINUTE);
+          assert.equal(sandbox.condition("Stalled") === "True", storageClassName === "manual");
+          assert.match(await move(sandbox), /^Complete/);
+          await atRest(sandbox);
+          assert.deepEqual(volumesOf(sandbox), [`${storageClassName} 16Gi`]);
+        },
+        { replicas: 1, storage: { size: "8Gi", storageClassName: "manual" } },
+      ));
+
   it("runs between two tasks that replace members", () =>
     withEdit(NEW, async (sandbox) => {
       sandbox.task("a", { replaceMember: { member: "kv-1" } });
