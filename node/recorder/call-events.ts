@@ -23,14 +23,16 @@ const HEAVIEST = 3;
 /** Of one host. A signature takes up to a millisecond to check, and a host may have thousands of connections. */
 const NAMED_CONNECTIONS_MAX = 32;
 
-/** For each error that is not the cluster's fault, so many pairs of a client and a method get episodes of their own. */
+/** For each error of a client, so many combinations of an address, a user, and a method get episodes of their own. */
 const FAILING_CALLERS_MAX = 8;
 
 /** A status text may contain a key, so only its name is recorded. */
 const ERROR_NAMES = new Map(Object.entries(API_ERRORS).map(([name, { text }]) => [text, name]));
 const STATUS_CAUSES = STATUS_NAMES.map((_, status) => codeOfStatus(status) ?? "unknown");
-/** They wait for other clients, so giving up is one of their normal ends, as it is for streams. */
+/** They wait for other clients, so the cluster is not at fault if they take long, or if their client gives up. */
 const WAITING = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
+const GAVE_UP = "gaveUpWaiting";
+const NOBODY = { address: "", user: "" };
 
 export interface Listeners {
   readonly clients: Pick<GrpcServer, "counters" | "takeTraffic" | "remoteAddresses">;
@@ -61,7 +63,7 @@ interface Load {
 export class CallEvents {
   readonly #context: RecorderContext;
   readonly #listeners: Listeners;
-  /** By error, and then by address and method: when a call of that caller last failed. */
+  /** By error, and then by address, user, and method: when a call of that caller last failed. */
   readonly #failingCallers = new Map<string, Map<string, number>>();
   /** By the subject of the episode, since the last `flush`. */
   readonly #failed = new Map<string, Counted>();
@@ -81,17 +83,19 @@ export class CallEvents {
       if (isSurvey(call.path) && status === Status.deadlineExceeded) return;
       const isUnary = kind === "unary";
       const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
-      if (hasGivenUp && (!isUnary || WAITING.has(call.path))) return;
+      if (hasGivenUp && !isUnary) return;
+      if (hasGivenUp && WAITING.has(call.path)) return this.#countFailure(call, GAVE_UP, elapsedMs);
       const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
       this.#failedCalls++;
       this.#countFailure(call, cause, isUnary ? elapsedMs : 0);
     };
     listeners.slow.onCounted = (call, phase, elapsedMs) => {
-      if (!WAITING.has(call.path)) this.#count(this.#slow, phase, call, phase, elapsedMs);
+      if (!WAITING.has(call.path))
+        this.#count(this.#slow, phase, phase, elapsedMs, () => this.#callerOf(call));
     };
   }
 
-  onWatchFailed(call: ServerCall, text: string): void {
+  onStreamRequestFailed(call: ServerCall, text: string): void {
     this.#countFailure(call, ERROR_NAMES.get(text) ?? "invalidArgument", 0);
   }
 
@@ -159,29 +163,36 @@ export class CallEvents {
     };
   }
 
-  /** A fault of the cluster fails the calls of all clients alike, so they share one episode. */
   #countFailure(call: ServerCall, cause: string, elapsedMs: number): void {
+    // A fault of the cluster fails the calls of all clients alike, so they share one episode.
+    if (isServerError(cause))
+      return this.#count(this.#failed, cause, cause, elapsedMs, () => this.#callerOf(call));
     const callers = this.#failingCallers.get(cause) ?? new Map<string, number>();
     this.#failingCallers.set(cause, callers);
-    const caller = `${withoutPort(call.remoteAddress)} ${call.path}`;
-    const hasRoom = callers.has(caller) || callers.size < FAILING_CALLERS_MAX;
-    const isApart = hasRoom && !isServerError(cause);
-    if (isApart) callers.set(caller, performance.now());
-    this.#count(this.#failed, isApart ? `${cause} ${caller}` : cause, call, cause, elapsedMs);
+    const caller = this.#callerOf(call);
+    const subject = JSON.stringify([cause, caller]);
+    if (!callers.has(subject) && callers.size >= FAILING_CALLERS_MAX)
+      return this.#count(this.#failed, cause, cause, elapsedMs, () => ({ ...caller, ...NOBODY }));
+    callers.set(subject, performance.now());
+    this.#count(this.#failed, subject, cause, elapsedMs, () => caller);
+  }
+
+  #callerOf(call: ServerCall): Counted["first"] {
+    const user = this.#listeners.userOf(call).slice(0, TEXT_LENGTH_MAX);
+    return { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
   }
 
   #count(
     bySubject: Map<string, Counted>,
     subject: string,
-    call: ServerCall,
     cause: string,
     elapsedMs: number,
+    caller: () => Counted["first"],
   ): void {
     let counted = bySubject.get(subject);
     if (counted === undefined) {
-      const user = this.#listeners.userOf(call).slice(0, TEXT_LENGTH_MAX);
-      const first = { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
-      counted = { cause, first, firstMs: performance.now(), count: 0, totalMs: 0, worstMs: 0 };
+      const figures = { count: 0, totalMs: 0, worstMs: 0 };
+      counted = { cause, first: caller(), firstMs: performance.now(), ...figures };
       bySubject.set(subject, counted);
     }
     counted.count++;

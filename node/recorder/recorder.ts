@@ -92,8 +92,8 @@ export class Recorder {
   }
 
   /** The stream goes on, so the call itself does not fail. `text` is that of the error. */
-  onWatchFailed(call: ServerCall, text: string): void {
-    this.#calls?.onWatchFailed(call, text);
+  onStreamRequestFailed(call: ServerCall, text: string): void {
+    this.#calls?.onStreamRequestFailed(call, text);
   }
 
   /** Records at once what would wait for the next second. */

@@ -56,6 +56,7 @@ export interface LeaseContext extends CallContext, Quota {
   readonly holders: LeaseHolders;
   readonly leases: LeaseManager;
   readonly peers: PeerCalls;
+  readonly recorder: Recorder;
 }
 
 /** For membership and versions, which depend on the state of the peers. */

@@ -231,7 +231,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     if (grants?.root === true) return;
     for (const watcher of this.#stream.watchers.values()) {
       if (grants !== null && mayWatch(grants, watcher)) continue;
-      this.#cancelReason = statusText(lost ?? API_ERRORS.permissionDenied);
+      const error = lost ?? API_ERRORS.permissionDenied;
+      this.#context.recorder.onStreamRequestFailed(this.#call, error.text);
+      this.#cancelReason = statusText(error);
       watch.cancel(this.#stream, watcher.id);
       this.#cancelReason = "";
     }
@@ -281,7 +283,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
         });
         break;
       case "compacted":
-        this.#context.recorder.onWatchFailed(this.#call, API_ERRORS.compacted.text);
+        this.#context.recorder.onStreamRequestFailed(this.#call, API_ERRORS.compacted.text);
         // As in etcd, this header has no revision.
         this.#respond(0, {
           watchId: BigInt(delivery.watchId),
@@ -308,13 +310,13 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       return;
     }
     if (error !== null) {
-      this.#context.recorder.onWatchFailed(this.#call, error.text);
+      this.#context.recorder.onStreamRequestFailed(this.#call, error.text);
       this.#rejectCreate(statusText(error));
       return;
     }
     const outcome = this.#context.watch.create(this.#stream, toWatchRequest(request));
     if (outcome.kind === "created") return;
-    this.#context.recorder.onWatchFailed(this.#call, WATCH_REASONS[outcome.kind]);
+    this.#context.recorder.onStreamRequestFailed(this.#call, WATCH_REASONS[outcome.kind]);
     this.#rejectCreate(WATCH_REASONS[outcome.kind]);
   }
 

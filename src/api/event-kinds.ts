@@ -41,7 +41,8 @@ export interface EventCauses {
   /**
    * An episode of `count` calls. The cause is a name in `API_ERRORS`, or else of a gRPC status, such as "noSpace" or
    * "deadlineExceeded". `method`, `address`, and `user` are those of the first call. If the error is not the cluster's fault,
-   * each address and method has its own episode, up to a limit. A watch that is rejected or compacted counts as a call.
+   * each address, user, and method has its own episode, up to a limit. A watch that the member rejects or cancels counts as a
+   * call, and so does the renewal of a lease that has ended. "gaveUpWaiting" means that a client stopped waiting for a lock.
    */
   readonly failedCalls: string;
   /**

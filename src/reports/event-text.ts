@@ -247,6 +247,8 @@ export function phaseText(phase: string): string {
 
 /** In quotes, as clients see it. */
 export function errorText(cause: string): string {
+  if (cause === "gaveUpWaiting")
+    return "a timeout, while another client held the lock or led the election";
   const known = Object.entries(API_ERRORS).find(([name]) => name === cause)?.[1].text;
   return `"${known?.replace("etcdserver: ", "") ?? cause}"`;
 }

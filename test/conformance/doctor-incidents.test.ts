@@ -115,8 +115,8 @@ async function checkHealthy(scene: Scene): Promise<void> {
     await (count % 4 === 0
       ? client.kv.put(`load/${count % 100}`, randomBytes(256))
       : client.kv.get("load/0"));
-    // Clients' own mistakes are not the cluster's.
-    if (++calls % 50 === 0) await client.leases.revoke(1n);
+    // A client that recovers from a mistake is healthy.
+    if (++calls === 50) await client.leases.revoke(1n);
   });
   // A forecast takes 15 seconds, and no rule needs longer.
   const endMs = performance.now() + 20_000;

@@ -171,6 +171,8 @@ describe("the members' events", () => {
       });
       await assert.rejects(rita.kv.put("secret/other", ""));
       await awaitEvent(root, { cause: "permissionDenied", count: 1, ...caller, method: "KV/Put" });
+      await rita.leases.renew(1n).catch(() => null);
+      await awaitEvent(root, { cause: "leaseNotFound", method: "Lease/LeaseKeepAlive" });
       const put = (): Promise<unknown> => rita.kv.put("secret/own", Buffer.alloc(1e6, "secret"));
       await put();
       const read = (): Promise<unknown> =>

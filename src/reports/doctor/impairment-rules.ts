@@ -37,14 +37,7 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
     if (known !== undefined) all[all.indexOf(known)] = { ...known, effect: known.effect ?? effect };
     else {
       const cause = `${member} is impaired: ${IMPAIRMENTS[impairment]}.`;
-      all.push({
-        ...now(evidence),
-        kind: kinds[0],
-        member,
-        severity: "warning",
-        cause,
-        effect,
-      });
+      all.push({ ...now(evidence), kind: kinds[0], member, severity: "warning", cause, effect });
     }
   }
   return all;

@@ -26,6 +26,8 @@ const FAILED_CALLS = 20;
 /** A heavy caller is to blame if slow calls are at least so many, and this share of its own. */
 const SLOW_CALLS = 20;
 const SLOW_CALLS_SHARE = 0.1;
+/** The summary lists these as evidence if they are too few for a finding. */
+const FAILURES: readonly FaultKind[] = ["failedCalls", "failingClient"];
 const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 
 /** Among what lasts, these are usually caused by something else. The most general come last. */
@@ -56,9 +58,14 @@ export function judge(evidence: Evidence): Diagnosis {
     (rules) => rules(evidence),
   );
   const faults = withImpairments(evidence, [...own, ...linkFaults(evidence, own)]);
-  const incidents = correlate(evidence, faults)
+  const recent = correlate(evidence, faults)
     .map((incident) => ({ ...incident, severity: severityOf(incident) }))
-    .filter((one) => one.severity !== null && (one.isOngoing || lastMs(one) >= sinceUnixMs));
+    .filter((one) => one.isOngoing || lastMs(one) >= sinceUnixMs);
+  const incidents = recent.filter(({ severity }) => severity !== null);
+  const failures = recent
+    .filter(({ kind, severity }) => severity === null && FAILURES.includes(kind))
+    .toSorted((a, b) => b.untilMs - a.untilMs)
+    .slice(0, FINDINGS_MAX);
   const ranked: Ranked[] = [];
   const gaps: string[] = [];
   const groups = Map.groupBy(incidents, (one) => `${one.kind} ${one.subject ?? subjectOf(one)}`);
@@ -74,11 +81,11 @@ export function judge(evidence: Evidence): Diagnosis {
   const findings = ranked
     .toSorted((a, b) => byUrgency(a, b) || (a.finding.unixMs ?? 0) - (b.finding.unixMs ?? 0))
     .map(({ finding }) => finding);
-  const kinds = incidents.flatMap(({ kind, related = kind }) => [kind, related]);
+  const kinds = [...incidents, ...failures].flatMap(({ kind, related = kind }) => [kind, related]);
   const { summary, notChecked } = coverageOf(evidence, kinds);
-  const all = isAnyAnswering(evidence)
-    ? [...findings, inOrder(summary)]
-    : [nobodyAnswers(evidence)];
+  const last = inOrder([summary, ...failures.map(({ cause }) => cause)].join("\n"));
+  const isAnyAnswering = evidence.members.some(({ status }) => status !== null);
+  const all = isAnyAnswering ? [...findings, last] : [nobodyAnswers(evidence)];
   return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
 }
 
@@ -185,10 +192,6 @@ function electionText(elections: readonly Election[]): string[] {
   const { former, leader } = first;
   const how = former === leader ? "was elected again" : `took over from ${former}`;
   return [`${leader} ${how} after ${without}.`];
-}
-
-function isAnyAnswering({ members }: Evidence): boolean {
-  return members.some(({ status }) => status !== null);
 }
 
 function nobodyAnswers(evidence: Evidence): Finding {

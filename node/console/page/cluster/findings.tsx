@@ -9,8 +9,8 @@ import { Failed, Loading } from "../base/states.tsx";
 import { type Finding, healthOf, troublesOf } from "./health.ts";
 import type { Pulse } from "./pulse.ts";
 
-/** They end the summary, and have a row of their own here. */
-const UNCHECKED_SENTENCES = / Not checked: .*/s;
+/** They end the first line of the summary, and have a row of their own here. */
+const UNCHECKED_SENTENCES = / Not checked: .*/;
 
 /** The worst of what is still wrong, for the top of the other pages. */
 export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {

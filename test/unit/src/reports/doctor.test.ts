@@ -200,7 +200,7 @@ describe("a client that keeps failing", () => {
       failed("a", second, "compacted", 2, { count: 90 }),
     );
     const others = [
-      failed("b", 0, "leaseNotFound", 500),
+      failed("b", 0, "leaseNotFound", 500, { count: 4 }),
       failed("c", 0, "cancelled", 500, { count: 900 }),
     ];
     assert.deepEqual(found([...bursts, ...others]), []);
@@ -498,4 +498,12 @@ it("counts the writes that a full prefix has rejected earlier as its effect", ()
   const growth = { isComplete: true, fullInMs: null, limits: [{ usedBytes: 9, limitBytes: 9 }] };
   const rejected = event("a", 0, "failedCalls noSpace", { count: 50, durationMs: 5_000 });
   assert.deepEqual(found([rejected], { growth }), ["problem prefixLimit -"]);
+});
+
+it("lists failed calls that are too few for a finding, and does not call them fine", () => {
+  const fields = { count: 2, method: "KV/Put", address: "10.0.0.7" };
+  const { findings } = judge(evidence([event("a", 0, "failedCalls permissionDenied", fields)]));
+  const [summary, line] = findings[0].cause.split("\n");
+  assert.deepEqual([findings.length, /failed calls/.test(summary)], [1, false]);
+  assert.match(line, /^The client at 10.0.0.7 failed with "permission denied": 2 calls.*KV\/Put/);
 });
