@@ -120,14 +120,22 @@ for (const product of ["etcd", "quorate"] as const)
       assert.match(wrong.stderr, /deleted no such key/);
     });
 
+    it("does not guess between deletions of the same size", async () => {
+      await putAll("t/", ["config", "job"]);
+      for (const key of ["t/config", "t/job"]) await client.kv.delete(key);
+      assert.equal((await undo(at, "t/ --prefix --yes")).code, 128);
+      assert.deepEqual(await contentOf(client, "t/"), []);
+    });
+
     it("takes a released lock again only if it is asked", async () => {
       const { id } = await client.leases.grant(600);
       const lock = `l/lock/${id.toString(16)}`;
       await client.kv.put(lock, "", { lease: id });
       await putAll("l/", ["config"]);
       const { revision } = await client.kv.delete("l/config");
-      await client.kv.delete(lock);
+      const released = await client.kv.delete(lock);
       await expectUndo(at, "l/ --prefix --yes", 6, { lock: 1 });
+      await expectUndo(at, `l/ --prefix --yes --deletion=${released.revision}`, 6, { lock: 1 });
       const back = `l/ --prefix --yes --revision=${revision - 1}`;
       await expectUndo(at, back, 0, { recreate: 1, lock: 1 });
       assert.deepEqual(await contentOf(client, "l/"), ["l/config=old config"]);

@@ -257,6 +257,14 @@ describe("a snapshot of a member", () => {
       const mixed = await save({ ETCDCTL_ENDPOINTS: `${other.endpoints},${endpoints}` });
       assert.match(mixed.stderr, /belong to different clusters/);
       assert.match((await save({ ETCDCTL_DISCOVERY_SRV: "example.test" })).stderr, /SRV records/);
+      await saves({ ETCDCTL_USER: "root" }, `--endpoints=${endpoints}`);
+
+      const ctl = (environment, ...words) => command(["ctl", ...words], { environment });
+      const listed = { ETCDCTL_ENDPOINTS: `${dead.endpoint},${endpoints}` };
+      assert.equal((await ctl(listed, "snapshot", "save", file)).code, 0);
+      const elsewhere = { ETCDCTL_DISCOVERY_SRV: "example.test" };
+      const read = await ctl(elsewhere, "get", "--prefix", "wanted", `--endpoints=${endpoints}`);
+      assert.match(read.stdout, /^wanted/);
     });
   });
 });

@@ -63,7 +63,7 @@ export function command<
   return declaration as unknown as CtlCommand;
 }
 
-type FullLine = Line<FlagTable & typeof GLOBAL_FLAGS> & Pick<Context, "isSet">;
+type FullLine = Line<FlagTable & typeof GLOBAL_FLAGS> & Pick<Context, "isSet" | "isOnLine">;
 
 export type Output = string | Uint8Array;
 
@@ -85,6 +85,8 @@ export class Context<Own extends FlagTable = NoFlags> {
   readonly args: readonly string[];
   readonly argsBeforeDashes: number | null;
   readonly isSet: (name: keyof Globals) => boolean;
+  /** Unlike `isSet`, this ignores the variables. */
+  readonly isOnLine: (name: keyof Globals) => boolean;
   readonly io: CommandIo;
   readonly input: Input;
   readonly format: Format;
@@ -115,6 +117,7 @@ export class Context<Own extends FlagTable = NoFlags> {
     this.args = line.args;
     this.argsBeforeDashes = line.argsBeforeDashes;
     this.isSet = line.isSet;
+    this.isOnLine = line.isOnLine;
     this.io = io;
     this.input = new Input(io);
     this.format = formatOf(line.flags);

@@ -11,6 +11,12 @@ import { GLOBAL_FLAGS } from "./globals.ts";
 import { KV_COMMANDS } from "./kv.ts";
 import type { Found } from "./tool.ts";
 
+/** Flags, each with another setting that would replace it. A flag on the command line wins over the variable of that setting. */
+const OVERRULING = [
+  ["endpoints", "discovery-srv"],
+  ["user", "auth-jwt-token"],
+] as const;
+
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
   return await runTool(GLOBAL_FLAGS, io, () => findCommand(args));
 }
@@ -32,7 +38,12 @@ export async function runTool(
     const { command, rest } = found;
     ({ atSignal } = command);
     const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...globals };
-    const variables = variablesOf(io.environment, Object.keys(GLOBAL_FLAGS));
+    const { isOnLine } = parseLine(table, rest);
+    const overruled: readonly string[] = OVERRULING.flatMap(([flag, variable]) =>
+      isOnLine(flag) ? variable : [],
+    );
+    const names = Object.keys(GLOBAL_FLAGS).filter((name) => !overruled.includes(name));
+    const variables = variablesOf(io.environment, names);
     const line = parseLine(table, rest, variables);
     context = await Context.open(line, io, command);
     if (command.misuse !== undefined && !fitsUsage(command, line.args))

@@ -37,10 +37,11 @@ export function parseLine<Table extends FlagTable>(
   table: Table,
   words: readonly string[],
   variables: readonly (readonly [name: string, text: string])[] = [],
-): Line<Table> & { readonly isSet: (name: keyof Table & string) => boolean } {
+): Line<Table> & Readonly<Record<"isSet" | "isOnLine", (name: keyof Table & string) => boolean>> {
   const { given, operands, operandsBeforeDashes } = scanFlags(table, words, PFLAG);
   const { values, isSet } = readFlags(table, new Map([...variables, ...given]), PFLAG);
-  return { flags: values, isSet, args: operands, argsBeforeDashes: operandsBeforeDashes };
+  const isOnLine = (name: string): boolean => given.has(name);
+  return { flags: values, isSet, isOnLine, args: operands, argsBeforeDashes: operandsBeforeDashes };
 }
 
 function describe(problem: FlagProblem): string {

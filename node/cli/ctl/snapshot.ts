@@ -2,12 +2,13 @@
 import { TransferError } from "../../../src/backup/transfer/result.ts";
 import { DIGEST_BYTES } from "../../../src/backup/transfer/streams.ts";
 import { timeoutSignal } from "../../../src/base/timer.ts";
+import { chooseMember } from "../base/choose-member.ts";
 import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
 import { type Context, command } from "./context.ts";
 import { CtlError, Exit, fileMessage, messageOf } from "./exit.ts";
 
-async function download(ctl: Context, path: string): Promise<SavedSnapshot> {
-  const client = await ctl.client();
+async function download(ctl: Context, endpoint: string, path: string): Promise<SavedSnapshot> {
+  const client = await ctl.clientOf([endpoint]);
   const limited = ctl.isSet("command-timeout");
   const deadline = limited ? [timeoutSignal(ctl.flags["command-timeout"])] : [];
   const signal = AbortSignal.any([ctl.io.signal, ...deadline]);
@@ -40,11 +41,12 @@ export const SNAPSHOT_COMMAND = command({
   async run(ctl, [path]) {
     const endpoints = await ctl.endpoints();
     try {
-      if (endpoints.length !== 1) {
+      if (endpoints.length !== 1 && ctl.isOnLine("endpoints")) {
         const all = endpoints.join(" ");
         throw new Error(`snapshot must be requested to one selected node, not multiple [${all}]`);
       }
-      const { version } = await download(ctl, path);
+      const endpoint = await chooseMember(endpoints, (one) => ctl.clientOf([one]), ctl.io);
+      const { version } = await download(ctl, endpoint, path);
       ctl.print(`Snapshot saved at ${path}\n`);
       if (version !== "") ctl.print(`Server version ${version}\n`);
     } catch (thrown) {

@@ -8,6 +8,7 @@ import { namesTls, routeTo } from "../../../src/client/route.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { explainDisk } from "../../storage/disk-error.ts";
 import { machineAuthorities } from "../../tls/machine-authorities.ts";
+import { chooseMember } from "../base/choose-member.ts";
 import type { CommandIo } from "../base/command-io.ts";
 import { type SavedSnapshot, saveSnapshot } from "../base/save-snapshot.ts";
 import { sizeText } from "../base/size-text.ts";
@@ -44,7 +45,13 @@ export const COMMAND = command({
       throw usageError(
         "this command does not look up SRV records, but a variable names a domain: use --endpoints, or quorate ctl snapshot save",
       );
-    const endpoints = isOnLine("endpoints") ? remote.endpoints : await chooseMember(remote, io);
+    const listed = isOnLine("endpoints") ? [remote.endpoints] : flag.splitList(remote.endpoints);
+    listed.forEach(describeEndpoint);
+    const endpoints = await chooseMember(
+      listed,
+      (one) => clientOf({ ...remote, endpoints: one }),
+      io,
+    );
     const { bytes, version } = await save({ ...remote, endpoints }, path, io);
     printResult(io, formatOf(flags), {
       header: ["file", "size", "version"],
@@ -54,39 +61,21 @@ export const COMMAND = command({
   },
 });
 
-/** Leaves out the variables that contradict the command line. */
+/** Leaves out the variables that contradict the command line, and a user without a password. */
 function remoteOf(flags: RemoteFlags, isOnLine: (name: string) => boolean): RemoteFlags {
   const { endpoints, user, password, cacert, cert, key } = flags;
   const hasOwnPassword = isOnLine("user") && user?.includes(":") === true && !isOnLine("password");
   const isPlain =
     /^(http:\/\/|unix:)/i.test(endpoints) && !["cacert", "cert", "key"].some(isOnLine);
   const files = isPlain ? { cacert: null, cert: null, key: null } : { cacert, cert, key };
-  return { endpoints, user, password: hasOwnPassword ? null : password, ...files };
-}
-
-/** A variable may list all members. The one that has applied the most is the best, since another one may be cut off. */
-async function chooseMember(flags: RemoteFlags, io: CommandIo): Promise<string> {
-  const listed = flag.splitList(flags.endpoints);
-  const [first = flags.endpoints] = listed;
-  if (listed.length < 2) return first;
-  const answers = await Promise.all(
-    listed.map(async (endpoint) => {
-      describeEndpoint(endpoint);
-      await using client = clientOf({ ...flags, endpoints: endpoint });
-      const status = await client.maintenance.status({ signal: io.signal }).catch(() => null);
-      return status === null ? [] : [{ endpoint, ...status }];
-    }),
-  );
-  const voters = answers.flat().filter(({ isLearner }) => !isLearner);
-  if (new Set(voters.map(({ header }) => header?.clusterId)).size > 1)
-    throw usageError(
-      `the endpoints ${listed.join(", ")} belong to different clusters: name one with --endpoints`,
-    );
-  // If none answers, the attempt with the first one tells why.
-  const { endpoint = first } =
-    voters.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex)[0] ?? {};
-  io.stderr.write(`taking the snapshot from ${endpoint}\n`);
-  return endpoint;
+  // `ctl` asks for a missing password, but this command cannot.
+  const isUsable = isOnLine("user") || password !== null || user?.includes(":") === true;
+  return {
+    endpoints,
+    user: isUsable ? user : null,
+    password: hasOwnPassword ? null : password,
+    ...files,
+  };
 }
 
 function clientOf(flags: RemoteFlags): Client {

@@ -192,10 +192,15 @@ async function makePlan(
 /** Rejects unless the user agrees. */
 async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise<void> {
   const { flags, io } = ctl;
-  const { deletion, largerDeletion: larger } = plan;
-  if (flags.yes && deletion !== null && larger !== null)
+  const { deletion, deletions } = plan;
+  const rival =
+    plan.largerDeletion ??
+    deletions.find(
+      ({ revision, count: keys }) => revision !== deletion?.revision && keys === deletion?.count,
+    );
+  if (flags.yes && deletion !== null && rival !== undefined)
     throw badArgs(
-      `nothing was written, because an earlier deletion is larger than the latest one. Choose one with --deletion=${larger.revision} or --deletion=${deletion.revision}`,
+      `nothing was written, because an earlier deletion is at least as large as the latest one. Choose one with --deletion=${rival.revision} or --deletion=${deletion.revision}, or go back further with --revision`,
     );
   if (flags.yes) return;
   if (!io.isTerminal || columnsOf(io.stdin) === null)
@@ -265,14 +270,15 @@ function adviceAfter(failure: unknown, plan: UndoPlan): string {
 
 /** Under a prefix, new keys do not keep the old ones from being back. */
 function isComplete(
-  { plan, isPrefix, cutAfter, deletion }: UndoPlan,
+  { plan, isPrefix, cutAfter, deletion, onlyDeletion }: UndoPlan,
   result: UndoResult | null,
 ): boolean {
   const kept =
     countOf(plan, "keepChanged", "leaseEnded") + (isPrefix ? 0 : countOf(plan, "keepNew"));
   const isAllDone = Object.keys(result?.outcomes ?? {}).every((outcome) => outcome === "done");
   // If the deletion has only released locks, the user has meant another one.
-  const isMistaken = plan.lock !== undefined && result === null && deletion !== null;
+  const isMistaken =
+    plan.lock !== undefined && result === null && (deletion ?? onlyDeletion) !== null;
   return kept === 0 && isAllDone && cutAfter === null && !isMistaken;
 }
 

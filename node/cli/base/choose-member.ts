@@ -1,0 +1,32 @@
+/** Chooses the member that a snapshot is taken from, if a variable or DNS lists several members. */
+import { QuorateError } from "../../../src/base/errors.ts";
+import type { Client } from "../../../src/client/client.ts";
+import type { CommandIo } from "./command-io.ts";
+
+/** Returns the member that has applied the most entries, since another member may be cut off. Closes its clients. */
+export async function chooseMember(
+  listed: readonly string[],
+  clientOf: (endpoint: string) => Client | Promise<Client>,
+  io: CommandIo,
+): Promise<string> {
+  const [first = ""] = listed;
+  if (listed.length < 2) return first;
+  const answers = await Promise.all(
+    listed.map(async (endpoint) => {
+      await using client = await clientOf(endpoint);
+      const status = await client.maintenance.status({ signal: io.signal }).catch(() => null);
+      return status === null ? [] : [{ endpoint, ...status }];
+    }),
+  );
+  const voters = answers.flat().filter(({ isLearner }) => !isLearner);
+  if (new Set(voters.map(({ header }) => header?.clusterId)).size > 1)
+    throw new QuorateError(
+      "configuration",
+      `the endpoints ${listed.join(", ")} belong to different clusters: name one with --endpoints`,
+    );
+  // If no member answers, the attempt with the first one tells why.
+  const { endpoint = first } =
+    voters.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex)[0] ?? {};
+  io.stderr.write(`taking the snapshot from ${endpoint}\n`);
+  return endpoint;
+}
