@@ -61,6 +61,7 @@ export class FirstStart {
       await check("listen-peer-urls", listenPeerUrls, tls.peer);
       await check("listen-client-urls", listenClientUrls, tls.client);
       await check("listen-client-http-urls", listenClientHttpUrls, tls.client);
+      await check("listen-metrics-urls", this.#config.listenMetricsUrls, tls.client);
     } finally {
       await server.close();
     }

@@ -167,8 +167,8 @@ describe("the directory of a single etcd", () => {
     await running.start("etcd");
     assert.match(await site.refusal(...running.directories), /etcd is running on it/);
     await running.put("still", "serves");
-    const taken = `--listen-client-urls=${running.member.clientUrl}`;
-    assert.match(await site.refusal(taken), /--listen-client-urls/);
+    for (const flag of ["--listen-client-urls", "--listen-metrics-urls"])
+      assert.match(await site.refusal(`${flag}=${running.member.clientUrl}`), new RegExp(flag));
   });
 
   it("is left alone by a member that cannot read the key for its tokens", async () => {
