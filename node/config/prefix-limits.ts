@@ -9,6 +9,8 @@ export interface PrefixLimit {
 
 /** Each write is compared with every prefix. */
 const LIMITS_MAX = 64;
+/** A smaller number before a separator is probably part of a prefix, as in `/q/shard=5;eu/=1GiB`. */
+const PLAUSIBLE_BYTES = 1_000;
 /** A prefix may contain `=`. The units are spelled as in Kubernetes (Mi, M) or as `usage` prints them (MiB). */
 const LIMIT = /^(?<prefix>.+?)\s*=\s*(?<number>\d+(?:\.\d+)?)\s*(?<unit>[kKMGT]i?)?B?$/s;
 
@@ -20,11 +22,13 @@ const SEPARATOR =
 export function prefixLimits(items: readonly string[]): readonly PrefixLimit[] {
   const separated = items.flatMap((item) => item.split(SEPARATOR)).filter((item) => item !== "");
   try {
-    return readLimits([...new Set(separated)]);
+    const limits = readLimits([...new Set(separated)]);
+    if (limits.every(({ limitBytes }) => limitBytes >= PLAUSIBLE_BYTES)) return limits;
   } catch {
-    // Release 0.2.0 knew only commas, and a member that started with these settings must still start.
-    return readLimits(items);
+    // The other reading reports the error, if it has one too.
   }
+  // Release 0.2.0 knew only commas, and the settings of its members keep their meaning.
+  return readLimits(items);
 }
 
 /** Warns of prefixes that probably limit nothing. */

@@ -23,11 +23,15 @@ describe("--prefix-limits", () => {
 
   it("reads limits that are separated by line ends, spaces, or semicolons", () => {
     for (const between of ["\n", "\r\n", " ", ";", " ; "])
-      assert.deepEqual(limitsOf(["/a b/=10 KiB", "/b/=2", "K/=1k", ""].join(between)), [
+      assert.deepEqual(limitsOf(["/a b/=10 KiB", "/b/=2000", "K/=1k", ""].join(between)), [
         ["/a b/", 10_240],
-        ["/b/", 2],
+        ["/b/", 2_000],
         ["K/", 1_000],
       ]);
+  });
+
+  it("keeps a prefix whole that only looks like a tiny limit and another one", () => {
+    assert.deepEqual(limitsOf("/q/shard=5;eu/=1Ki"), [["/q/shard=5;eu/", 1_024]]);
   });
 
   it("warns of a star, of a repeated flag, and of limits that only commas could make valid", () => {
